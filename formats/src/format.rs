@@ -202,6 +202,7 @@ fn build_codec<T: ?Sized>(
         .iter()
         .find(|format| name.as_ref().and_then(Value::as_str) == Some(format.name));
     if let Some(factory) = found.and_then(factory) {
+        crate::schema_codec::normalize_settings(&mut settings)?;
         let compression = compression::take_setting(&mut settings);
         // Both keys have already been removed; they are in the schema so that misspellings get a
         // suggestion.

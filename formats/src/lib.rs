@@ -39,6 +39,8 @@ mod compression;
 mod csv;
 mod debezium;
 mod format;
+#[doc(hidden)]
+pub mod internal;
 mod json;
 mod json_lines;
 mod messagepack;
@@ -49,6 +51,7 @@ mod schema_codec;
 mod schema_header;
 mod syslog;
 mod text;
+mod type_hints;
 
 pub use avro::{AvroDecoding, AvroEncoding};
 pub use cloudevents::{CloudEventsDecoding, CloudEventsEncoding};

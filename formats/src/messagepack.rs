@@ -1,9 +1,14 @@
 //! The `messagepack` format: MessagePack values.
 
+mod hinted;
+
 use std::sync::Arc;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use hermod_schemas::float_to_json;
+use hermod_schemas::{
+    float_to_json,
+    internal::{HintCollector, item_hints},
+};
 use hermod_sdk::{ConnectorConfig, Message, NESTING_MAX, TransformError, exact_double};
 use jiff::Timestamp;
 use rmp::{Marker, encode};
@@ -13,7 +18,7 @@ use serde_json::{Map, Number, Value, json};
 
 use crate::{
     Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format,
-    format::set_content_type, schema_codec::with_document,
+    format::set_content_type, schema_codec::with_document, type_hints,
 };
 
 /// Maximum number of values per payload (I9). A value can be as small as one byte.
@@ -25,7 +30,7 @@ const TIMESTAMP_EXTENSION: i8 = -1;
 pub(crate) const FORMAT: Format = Format::new(
     "messagepack",
     "MessagePack",
-    "One or more MessagePack values. Binary data becomes base64 and timestamps become strings.",
+    "One or more MessagePack values. Binary data becomes base64 and timestamps become strings; encoding restores both.",
 )
 .decodes::<MessagePackDecoding>()
 .encodes::<MessagePackEncoding>();
@@ -75,6 +80,7 @@ impl Decoder for MessagePackDecoding {
         let mut reader = MessagePackReader {
             rest: &payload,
             values: 0,
+            hints: Value::Null,
         };
         while !reader.rest.is_empty() {
             let value = reader.value(0).map_err(|reason| {
@@ -83,7 +89,9 @@ impl Decoder for MessagePackDecoding {
                     "payload is not valid MessagePack at byte {offset}: {reason}"
                 ))
             })?;
-            out.push(with_document(message, value))?;
+            let mut decoded = with_document(message, value);
+            type_hints::attach(&mut decoded, type_hints::MESSAGEPACK, &reader.hints.take());
+            out.push(decoded)?;
         }
         Ok(())
     }
@@ -92,6 +100,8 @@ impl Decoder for MessagePackDecoding {
 struct MessagePackReader<'a> {
     rest: &'a [u8],
     values: usize,
+    /// The type hints of the value read last, until the enclosing value takes them.
+    hints: Value,
 }
 
 impl<'a> MessagePackReader<'a> {
@@ -116,11 +126,11 @@ impl<'a> MessagePackReader<'a> {
             Marker::I64 => self.number(i64::from_be_bytes)?.into(),
             Marker::F32 => {
                 let number = self.number(f32::from_be_bytes)?;
-                float_to_json(f64::from(number), format_args!("{number:?}"))
+                self.float(f64::from(number), format_args!("{number:?}"))
             }
             Marker::F64 => {
                 let number = self.number(f64::from_be_bytes)?;
-                float_to_json(number, format_args!("{number:?}"))
+                self.float(number, format_args!("{number:?}"))
             }
             Marker::FixStr(length) => self.text(usize::from(length))?.into(),
             Marker::Str8 => self.length_prefixed(Self::length_u8, Self::text)?.into(),
@@ -153,6 +163,13 @@ impl<'a> MessagePackReader<'a> {
             Marker::Ext32 => self.length_prefixed(Self::length_u32, Self::extension)?,
             Marker::Reserved => return Err("reserved marker byte"),
         })
+    }
+
+    fn float(&mut self, number: f64, digits: std::fmt::Arguments<'_>) -> Value {
+        if !number.is_finite() {
+            self.hints = hinted::FLOAT.into();
+        }
+        float_to_json(number, digits)
     }
 
     fn take(&mut self, length: usize) -> Result<&'a [u8], &'static str> {
@@ -200,25 +217,43 @@ impl<'a> MessagePackReader<'a> {
     }
 
     fn bytes(&mut self, length: usize) -> Result<String, &'static str> {
+        self.hints = hinted::BINARY.into();
         Ok(BASE64_STANDARD.encode(self.take(length)?))
     }
 
     fn array(&mut self, length: usize, depth: usize) -> Result<Value, &'static str> {
-        (0..length).map(|_| self.value(depth + 1)).collect()
+        let mut items = Vec::new();
+        let mut hints = HintCollector::default();
+        for index in 0..length {
+            items.push(self.value(depth + 1)?);
+            hints.add(index, self.hints.take());
+        }
+
+        self.hints = hints.finish();
+        Ok(items.into())
     }
 
     fn map(&mut self, length: usize, depth: usize) -> Result<Value, &'static str> {
         let mut fields = Map::new();
+        let mut hints = HintCollector::default();
         for _ in 0..length {
             let name = match self.value(depth + 1)? {
                 Value::String(name) => name,
-                name @ (Value::Number(_) | Value::Bool(_)) => name.to_string(),
+                name @ (Value::Number(_) | Value::Bool(_)) => {
+                    self.hints = hinted::LITERAL.into();
+                    name.to_string()
+                }
                 _ => return Err("a map key is not a string, number or boolean"),
             };
-            if fields.insert(name, self.value(depth + 1)?).is_some() {
+            let key_hint = self.hints.take();
+            let value = self.value(depth + 1)?;
+            hints.add(&name, hinted::join_entry(key_hint, self.hints.take()));
+            if fields.insert(name, value).is_some() {
                 return Err("duplicate map key");
             }
         }
+
+        self.hints = hints.finish();
         Ok(fields.into())
     }
 
@@ -226,8 +261,10 @@ impl<'a> MessagePackReader<'a> {
         let kind = self.number(i8::from_be_bytes)?;
         let data = self.take(length)?;
         if kind == TIMESTAMP_EXTENSION {
+            self.hints = hinted::TIMESTAMP.into();
             return decode_timestamp(data).ok_or("invalid timestamp");
         }
+        self.hints = hinted::EXTENSION.into();
         Ok(json!({"type": kind, "data": BASE64_STANDARD.encode(data)}))
     }
 }
@@ -252,10 +289,11 @@ fn decode_timestamp(data: &[u8]) -> Option<Value> {
 
 impl Encoder for MessagePackEncoding {
     fn encode(&self, mut message: Message) -> Result<Message, TransformError> {
+        let hints = type_hints::take(&mut message, type_hints::MESSAGEPACK)?;
         let value = message.payload.value();
         let value = value.map_err(|error| TransformError::new(error.to_string()))?;
         let mut out = Vec::new();
-        write_value(value, &mut out).map_err(|pointer| {
+        write_value(value, &hints, &mut out).map_err(|pointer| {
             let reason = "MessagePack cannot represent this number exactly; convert it to a string to keep its precision";
             TransformError::new(format!("{pointer}: {reason}"))
         })?;
@@ -266,7 +304,11 @@ impl Encoder for MessagePackEncoding {
 }
 
 /// Writes a value. The error is the JSON pointer of a number that cannot be represented.
-fn write_value(value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
+fn write_value(value: &Value, hints: &Value, out: &mut Vec<u8>) -> Result<(), String> {
+    if hinted::write(value, hints, out).is_some() {
+        return Ok(());
+    }
+
     // A payload is no larger than a log segment, so lengths fit into `u32`.
     let length = |length: usize| length as u32;
     match value {
@@ -278,14 +320,18 @@ fn write_value(value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
             encode::write_array_len(out, length(items.len())).map_err(|_| String::new())?;
             let mut items = items.iter().enumerate();
             items.try_for_each(|(index, item)| {
-                write_value(item, out).map_err(|pointer| format!("/{index}{pointer}"))
+                write_value(item, item_hints(hints, index), out)
+                    .map_err(|pointer| format!("/{index}{pointer}"))
             })
         }
         Value::Object(fields) => {
             encode::write_map_len(out, length(fields.len())).map_err(|_| String::new())?;
             fields.iter().try_for_each(|(name, field)| {
-                encode::write_str(out, name).map_err(|_| String::new())?;
-                write_value(field, out).map_err(|pointer| format!("/{name}{pointer}"))
+                let (key_hint, hints) = hinted::split_entry(&hints[name]);
+                if hinted::write_text(name, key_hint, out).is_none() {
+                    encode::write_str(out, name).map_err(|_| String::new())?;
+                }
+                write_value(field, hints, out).map_err(|pointer| format!("/{name}{pointer}"))
             })
         }
     }

@@ -10,6 +10,7 @@
 //! - [`formula`]: protects against CSV formula injection.
 
 pub mod columns;
+pub(crate) mod container;
 pub mod csv;
 mod cursor;
 pub mod detected;

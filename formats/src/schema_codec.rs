@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
-use hermod_schemas::{Schema, SchemaDefinition, SchemaKind, SchemaViolation};
+use hermod_schemas::{
+    Schema, SchemaDefinition, SchemaKind, SchemaViolation,
+    internal::{HintedDocument, decode_with_hints, encode_with_hints},
+};
 use hermod_sdk::{ConfigProblems, Message, RowMetadata, TransformError};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
-use crate::{Decoder, DecoderOutput, Encoder, format::set_content_type, schema_header};
+use crate::{Decoder, DecoderOutput, Encoder, format::set_content_type, schema_header, type_hints};
 
 /// Encodes and decodes with one schema. Schema errors have already been reported during
 /// configuration validation.
@@ -25,6 +28,43 @@ impl SchemaCodec {
         let schema = self.schema.as_ref();
         schema.map_err(|error| TransformError::new(format!("the schema {error}")))
     }
+}
+
+/// Converts the schemas that a format's settings give as objects or arrays to text.
+///
+/// # Errors
+/// Fails on a file reference. Those are resolved when a workflow file is read, because the schema
+/// must be stored with the messages that need it.
+pub(crate) fn normalize_settings(settings: &mut Map<String, Value>) -> Result<(), ConfigProblems> {
+    let mut problems = ConfigProblems::default();
+    for (key, value) in settings {
+        let has_reference = match (key.as_str(), &*value) {
+            ("schema" | "key_schema", Value::Object(_) | Value::Array(_)) => {
+                *value = value.to_string().into();
+                false
+            }
+            ("schema" | "key_schema", text) => is_file_reference(text),
+            ("imports", Value::Object(files)) => files.values().any(is_file_reference),
+            _ => false,
+        };
+        if has_reference {
+            problems.add(
+                format!("/{key}"),
+                "can refer to a file only in a workflow file; paste the schema here",
+            );
+        }
+    }
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err(problems)
+    }
+}
+
+fn is_file_reference(value: &Value) -> bool {
+    value
+        .as_str()
+        .is_some_and(|text| text.starts_with("${file:"))
 }
 
 /// Reports errors in a configured schema.
@@ -57,11 +97,22 @@ pub(crate) fn decode(
     schema: &Schema,
     data: &[u8],
 ) -> Result<Message, TransformError> {
-    let document = schema.decode(data);
-    let document = document.map_err(|violation| violation_error(&violation))?;
-    let mut decoded = with_document(message, document);
-    decoded.set_row(schema.row_schema().cloned().map(RowMetadata::new));
-    Ok(decoded)
+    let decoded =
+        decode_with_hints(schema, data).map_err(|violation| violation_error(&violation))?;
+    let row = schema.row_schema().cloned().map(RowMetadata::new);
+    Ok(with_typed_document(message, decoded, row))
+}
+
+/// Returns a copy of `message` with a decoded document and everything known about its types.
+pub(crate) fn with_typed_document(
+    message: &Message,
+    decoded: HintedDocument,
+    row: Option<RowMetadata>,
+) -> Message {
+    let mut typed = with_document(message, decoded.document);
+    typed.set_row(row);
+    type_hints::attach(&mut typed, type_hints::AVRO, &decoded.hints);
+    typed
 }
 
 /// Encodes a message's payload.
@@ -79,9 +130,10 @@ pub(crate) fn encode(message: &mut Message, schema: &Schema) -> Result<Vec<u8>, 
             column.name
         )));
     }
+    let hints = type_hints::take(message, type_hints::AVRO)?;
     let document = message.payload.value();
     let document = document.map_err(|error| TransformError::new(error.to_string()))?;
-    let data = schema.encode(document);
+    let data = encode_with_hints(schema, document, &hints);
     schema_header::remove(message, schema_header::VALUE);
     data.map_err(|violation| violation_error(&violation))
 }

@@ -10,7 +10,9 @@ use serde_json::{Value, json};
 
 mod compression;
 mod debezium_schema;
+mod detection;
 mod envelopes;
+mod interoperability;
 mod limits;
 mod messages;
 mod registry;

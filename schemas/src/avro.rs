@@ -3,8 +3,8 @@
 //! Source: the Apache Avro 1.12 specification.
 //!
 //! Documents use the same JSON representation as the rest of Hermod: numbers keep their digits,
-//! bytes are base64, and dates and times are strings. Union values are not wrapped in their branch
-//! name.
+//! bytes are base64, and dates and times are strings. [`union`] describes how a value keeps its
+//! branch.
 
 mod adapt;
 mod arena;
@@ -12,8 +12,10 @@ mod columns;
 mod decode;
 mod default;
 mod encode;
+mod lenient;
 mod resolve;
 mod temporal;
+mod union;
 
 use std::sync::Arc;
 
@@ -23,6 +25,7 @@ use serde_json::Value;
 
 use crate::{
     BreakingChange, InvalidSchemaError, SchemaDefinition, SchemaViolation, budget::DecodeBudget,
+    type_hints::HintedDocument,
 };
 use arena::{AvroTypeArena, AvroTypeId};
 
@@ -41,12 +44,16 @@ impl CompiledAvroSchema {
         let references = definition
             .references
             .iter()
-            .map(|reference| &*reference.text);
-        let (schema, dependencies) = Schema::parse_str_with_list(&definition.text, references)
-            .map_err(|error| {
+            .map(|reference| lenient::prepare(&reference.text));
+        let text = lenient::prepare(&definition.text);
+        let (schema, dependencies) =
+            Schema::parse_str_with_list(&text, references).map_err(|error| {
                 InvalidSchemaError::new(format!("is not a valid Avro schema: {error}"))
             })?;
-        let (types, root) = AvroTypeArena::build(&schema, &dependencies)?;
+        let (mut types, root) = AvroTypeArena::build(&schema, &dependencies)?;
+        types.retain_defaults(|types, id, value| {
+            default::to_document_value(types, id, value).is_some()
+        });
         let can_expand = types.can_expand();
         Ok(Self {
             row_schema: columns::columns(&types, root).map(RowSchema::new),
@@ -65,14 +72,30 @@ impl CompiledAvroSchema {
         document: &Value,
         out: &mut Vec<u8>,
     ) -> Result<(), SchemaViolation> {
-        encode::encode(&self.types, self.root, document, out)
+        encode::encode(&self.types, self.root, document, &Value::Null, out)
+    }
+
+    /// Encodes a document, preferring the union branches that `hints` names.
+    pub(crate) fn encode_with_hints(
+        &self,
+        document: &Value,
+        hints: &Value,
+    ) -> Result<Vec<u8>, SchemaViolation> {
+        let mut data = Vec::new();
+        encode::encode(&self.types, self.root, document, hints, &mut data)?;
+        Ok(data)
+    }
+
+    /// Decodes the value at the start of `data`, and advances `data` past it.
+    pub(crate) fn decode_next(&self, data: &mut &[u8]) -> Result<HintedDocument, SchemaViolation> {
+        decode::decode_next(&self.types, self.root, data, DecodeBudget::document())
     }
 
     /// Decodes headerless Avro binary data that was written with this schema.
     ///
     /// # Errors
     /// Returns the problem and its location.
-    pub(crate) fn decode(&self, data: &[u8]) -> Result<Value, SchemaViolation> {
+    pub(crate) fn decode(&self, data: &[u8]) -> Result<HintedDocument, SchemaViolation> {
         decode::decode(&self.types, self.root, data, DecodeBudget::document())
     }
 

@@ -26,9 +26,12 @@ mod compat;
 mod compatibility;
 mod definition;
 mod floating;
+#[doc(hidden)]
+pub mod internal;
 mod json;
 mod protobuf;
 mod schema;
+mod type_hints;
 mod violation;
 
 pub use change::BreakingChange;

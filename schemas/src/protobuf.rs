@@ -4,6 +4,7 @@
 //! `.proto` file, and bytes are base64-encoded. Source: "ProtoJSON Format" and the language guides
 //! of Protocol Buffers.
 
+mod any;
 mod built_in;
 mod columns;
 mod decode;
@@ -55,7 +56,7 @@ impl CompiledProtobufSchema {
                 None => "does not define any message".to_owned(),
             })
         })?;
-        let has_any = pool.get_message_by_name(measure::ANY).is_some();
+        let has_any = pool.get_message_by_name(any::NAME).is_some();
         Ok(Self {
             message,
             has_any,

@@ -37,6 +37,13 @@ impl Schema {
         }))
     }
 
+    pub(crate) fn as_avro(&self) -> Option<&CompiledAvroSchema> {
+        match &self.0 {
+            CompiledSchema::Avro(schema) => Some(schema),
+            CompiledSchema::Json(_) | CompiledSchema::Protobuf(_) => None,
+        }
+    }
+
     /// Returns the schema language.
     pub fn kind(&self) -> SchemaKind {
         match self.0 {
@@ -110,7 +117,7 @@ impl Schema {
     /// Fails if the data is malformed, too large or violates the schema.
     pub fn decode(&self, data: &[u8]) -> Result<Value, SchemaViolation> {
         match &self.0 {
-            CompiledSchema::Avro(schema) => schema.decode(data),
+            CompiledSchema::Avro(schema) => Ok(schema.decode(data)?.document),
             CompiledSchema::Protobuf(schema) => schema.decode(data),
             CompiledSchema::Json(schema) => {
                 let mut payload = hermod_sdk::Payload::from(data.to_vec());
@@ -146,7 +153,7 @@ impl Schema {
     pub fn decode_written(&self, writer: &Self, data: &[u8]) -> Result<Value, SchemaViolation> {
         match (&self.0, &writer.0) {
             (CompiledSchema::Avro(reader), CompiledSchema::Avro(writer)) => {
-                reader.adapt(writer, writer.decode(data)?)
+                reader.adapt(writer, writer.decode(data)?.document)
             }
             // Protobuf fields are identified by number, so the writer schema is not needed.
             _ => self.decode(data),

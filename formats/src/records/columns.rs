@@ -1,6 +1,6 @@
 //! Converts CSV rows to JSON objects.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
@@ -16,12 +16,15 @@ pub use crate::compat::records_columns::*;
 /// The columns of a CSV file.
 pub struct CsvColumns {
     keys: Vec<ColumnKey>,
+    names: HashSet<String>,
     // Size of an object in bytes, excluding its values.
     overhead_bytes: usize,
     // No column names were configured, so columns are numbered and any field count is valid.
     numbered: bool,
-    // Empty fields beyond the named columns are dropped.
-    has_unnamed_tail: bool,
+    // Number of fields in the header, including unnamed ones at its end.
+    pub(crate) header_fields: usize,
+    // Empty fields beyond the named columns are dropped up to this field count.
+    padded_fields: usize,
     // Formula escape prefixes are stripped.
     unescape_formulas: bool,
 }
@@ -72,12 +75,15 @@ impl CsvColumns {
                 name.to_owned()
             })
             .collect();
+        let mut padded_fields = 0;
         if detected.unnamed {
             let last = names.iter().rposition(|name| !name.is_empty());
             names.truncate(last.map_or(0, |last| last + 1));
+            padded_fields = fields.len().max(names.len() + 1);
         }
         Self {
-            has_unnamed_tail: detected.unnamed,
+            header_fields: fields.len(),
+            padded_fields,
             unescape_formulas,
             ..Self::from_names(names.into_iter())
         }
@@ -123,11 +129,22 @@ impl CsvColumns {
         let keys: Vec<ColumnKey> = names.into_iter().map(ColumnKey::new).collect();
         Self {
             overhead_bytes: keys.iter().map(|key| key.json.len() + 3).sum::<usize>() + 2,
+            header_fields: keys.len(),
             keys,
+            names: next_suffix.into_keys().collect(),
             numbered: false,
-            has_unnamed_tail: false,
+            padded_fields: 0,
             unescape_formulas: false,
         }
+    }
+
+    /// Names a field beyond the last column so that it overwrites no other value.
+    fn extra_key(&self, index: usize) -> ColumnKey {
+        let mut name = default_column_name(index);
+        while self.names.contains(&name) {
+            name.push_str("_2");
+        }
+        ColumnKey::new(name)
     }
 
     /// Turns the fields of a record of `length` bytes into a JSON object.
@@ -143,7 +160,7 @@ impl CsvColumns {
         for (index, field) in fields.enumerate() {
             is_blank &= !field.quoted && field.text.iter().all(|&byte| byte == b' ');
             let key = self.keys.get(index);
-            if key.is_none() && self.has_unnamed_tail && field.text.is_empty() {
+            if key.is_none() && index < self.padded_fields && field.text.is_empty() {
                 continue;
             }
             found = index + 1;
@@ -151,12 +168,7 @@ impl CsvColumns {
             let flags = (null_if_empty, self.unescape_formulas);
             is_damaged |= !match key {
                 Some(key) => push_member(&mut json, key, &field, flags),
-                None => push_member(
-                    &mut json,
-                    &ColumnKey::new(default_column_name(index)),
-                    &field,
-                    flags,
-                ),
+                None => push_member(&mut json, &self.extra_key(index), &field, flags),
             };
         }
         json.push(b'}');

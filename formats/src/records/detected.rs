@@ -81,6 +81,11 @@ impl DetectedFormat {
     /// Returns this format with detected values overridden by the configured options.
     #[must_use]
     pub fn with_overrides(self, options: &RecordOptions) -> Self {
+        // The options describe text, which an Avro file does not contain.
+        if self.compression == Compression::Avro {
+            return self;
+        }
+
         let (separator, spaced) = match options.separator {
             Some((ch, spaced)) => ((ch != ',').then_some(ch), spaced),
             None => (self.separator, self.spaced),
@@ -155,6 +160,8 @@ pub enum Compression {
     Xz,
     /// An Excel or OpenDocument workbook, whose rows are read like those of a CSV file.
     Workbook,
+    /// An Avro container file, whose records are read as JSON regardless of the record format.
+    Avro,
 }
 
 /// The line terminator.

@@ -48,7 +48,11 @@ const SIGNATURES: [(usize, &[u8], &str); 19] = [
     (0, b"%PDF-", "a PDF document"),
     (0, b"{\\rtf1", "an RTF document"),
     (0, b"PAR1\x15", "a Parquet file"),
-    (0, b"Obj\x01", "an Avro file"),
+    (
+        0,
+        b"Obj\x01",
+        "an Avro container file inside a compressed file",
+    ),
     (0, b"ORC\x0a", "an ORC file"),
     (0, b"SQLite format 3\0", "an SQLite database"),
     (0, b"\x89PNG", "an image"),
@@ -144,7 +148,20 @@ fn is_non_ascii_utf16(bytes: &[u8], encoding: &'static Encoding) -> bool {
         let is_private = ('\u{e000}'..='\u{f8ff}').contains(&ch);
         !is_private && (!ch.is_control() || ch.is_whitespace())
     };
-    text.is_some_and(|text| text.chars().all(is_text))
+    text.is_some_and(|text| text.chars().all(is_text) && !is_byte_oriented(bytes, &text))
+}
+
+/// Returns whether the bytes are ordinary text with stray zeros. Such text has few bytes outside
+/// printable ASCII, and loses its line breaks when it is decoded as UTF-16.
+fn is_byte_oriented(bytes: &[u8], as_utf16: &str) -> bool {
+    let unprintable = bytes
+        .iter()
+        .filter(|byte| !matches!(byte, 0 | b'\t' | b'\n' | b'\r' | b' '..=b'~'))
+        .count();
+    let breaks = memchr::memchr2_iter(b'\n', b'\r', bytes).count();
+    let breaks_kept = as_utf16.matches(['\n', '\r']).count();
+
+    6 * unprintable <= bytes.len() && 2 * breaks_kept <= breaks
 }
 
 /// Detects a byte-oriented encoding by counting valid and invalid UTF-8 sequences. A single

@@ -46,7 +46,7 @@ pub fn layout(
             JsonLayout::Lines
         }));
     }
-    let Some(invalid) = InvalidJsonValue::find(values, candidate) else {
+    let Some(invalid) = InvalidJsonValue::find(without_partial_token(values), candidate) else {
         return Ok(Some(candidate));
     };
     // An invalid line is delivered unchanged, unless its value continues on the next line.
@@ -57,6 +57,15 @@ pub fn layout(
         return Ok(Some(JsonLayout::Lines));
     }
     Err(invalid.to_error(text, leading_bytes, end_byte))
+}
+
+/// Removes the number, literal or character in which a sample ends. The parser reports `12.` as an
+/// invalid number rather than as incomplete input.
+pub(super) fn without_partial_token(text: &[u8]) -> &[u8] {
+    let last_boundary = text
+        .iter()
+        .rposition(|byte| byte.is_ascii_whitespace() || b"{}[],:\"".contains(byte));
+    last_boundary.map_or(text, |last| &text[..=last])
 }
 
 /// Returns the number of the first complete line in `text` that is not valid JSON.

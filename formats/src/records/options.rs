@@ -154,9 +154,7 @@ pub enum RecordFormat {
     /// JSON are delivered unchanged, and blank lines are skipped.
     #[default]
     Ndjson,
-    /// CSV records or workbook rows. The payload is a JSON object of strings. A row with too few
-    /// fields omits the last columns, and extra fields are named `column_N`. Both cases are
-    /// reported in the metadata (`csv_fields_expected`, `csv_fields_found`). A field that is not
+    /// CSV records or workbook rows. The payload is a JSON object of strings. A field that is not
     /// valid UTF-8 is emitted as `NAME_base64`.
     Csv,
     /// Raw lines without their line break (LF or CRLF). Blank lines are also records.

@@ -17,6 +17,12 @@ use super::{
 #[doc(hidden)]
 pub use crate::compat::records_pieces::*;
 
+/// How far beyond the record size limit the end of a quoted field is looked for (I9).
+const QUOTE_LOOKAHEAD_BYTES: usize = 64 << 20;
+
+/// Exceeds the largest compressed block, which is about 900 kB in bzip2.
+const FIRST_BLOCK_BYTES_MAX: usize = 2 << 20;
+
 /// A record reader that is fed its input in chunks.
 pub struct StreamingRecordReader {
     options: RecordOptions,
@@ -26,6 +32,8 @@ pub struct StreamingRecordReader {
     consumed: usize,
     /// Whether the last chunk has been received.
     input_ended: bool,
+    /// The amount of input at which detection is attempted.
+    detect_from_bytes: u64,
     /// `None` until the format has been detected.
     stream: Option<OpenRecordStream>,
 }
@@ -38,6 +46,8 @@ struct OpenRecordStream {
     cursor: RecordCursor,
     /// Whether all remaining text is in the cursor.
     at_eof: bool,
+    /// Whether the next record had already exceeded the size limit inside a quoted field.
+    is_oversized: bool,
 }
 
 impl StreamingRecordReader {
@@ -49,6 +59,7 @@ impl StreamingRecordReader {
             input: Vec::new(),
             consumed: 0,
             input_ended: false,
+            detect_from_bytes: SAMPLE_BYTES,
             stream: None,
         }
     }
@@ -70,6 +81,14 @@ impl StreamingRecordReader {
         self.stream.as_ref()?.cursor.parser.manner.decimal_comma
     }
 
+    pub(crate) fn parser(&self) -> Option<&RecordParser> {
+        Some(&self.stream.as_ref()?.cursor.parser)
+    }
+
+    pub(crate) fn decompressor(&self) -> Option<&StreamDecompressor> {
+        self.stream.as_ref()?.decompressor.as_ref()
+    }
+
     /// Returns the next record, or `None` if more input is needed or the input is exhausted.
     ///
     /// # Errors
@@ -88,21 +107,31 @@ impl StreamingRecordReader {
             };
             let lookahead = stream.at_eof.then_some(QuoteLookahead::All);
             if let Some(record) = stream.cursor.next(lookahead) {
+                if std::mem::take(&mut stream.is_oversized) && !record.is_open {
+                    return Err(oversized_error(record.line, record_bytes_max));
+                }
                 return Ok(Some(record));
             }
             if stream.at_eof {
                 return Ok(None);
             }
-            if stream.cursor.unread().len() > record_bytes_max {
-                // The record may contain an unterminated quote.
-                if let Some(record) = stream.cursor.next(Some(QuoteLookahead::Some)) {
-                    return Ok(Some(record));
+            stream.is_oversized = false;
+            let excess = stream
+                .cursor
+                .unread()
+                .len()
+                .saturating_sub(record_bytes_max);
+            if excess > 0 {
+                // The lines of a long quoted field can look like rows. Only its closing quote tells
+                // it from a stray quote.
+                stream.is_oversized =
+                    excess < QUOTE_LOOKAHEAD_BYTES && stream.cursor.parser.splitter.is_in_quotes();
+                if !stream.is_oversized {
+                    return match stream.cursor.next(Some(QuoteLookahead::Some)) {
+                        Some(record) => Ok(Some(record)),
+                        None => Err(oversized_error(stream.cursor.line(), record_bytes_max)),
+                    };
                 }
-                let message = format!("record exceeds the limit of {record_bytes_max} bytes");
-                return Err(RecordFormatError::other(
-                    Some(stream.cursor.line() as u32),
-                    message,
-                ));
             }
             let compressed = &self.input[self.consumed..];
             let used = stream
@@ -126,7 +155,8 @@ impl StreamingRecordReader {
     fn detect_format(&mut self) -> Result<Option<OpenRecordStream>, RecordFormatError> {
         let compression = compression(&self.input);
         let is_workbook = compression == Compression::Workbook;
-        if !self.input_ended && (is_workbook || (self.input.len() as u64) < SAMPLE_BYTES) {
+        if !self.input_ended && (is_workbook || (self.input.len() as u64) < self.detect_from_bytes)
+        {
             return Ok(None);
         }
         let mut decompressor =
@@ -138,7 +168,9 @@ impl StreamingRecordReader {
                 .map_err(|error| RecordFormatError::other(None, format!("the input {error}")))?;
             text = std::mem::take(&mut workbook_sheet.text);
             sheet = Some(workbook_sheet);
-        } else if let Some(decompressor) = &mut decompressor {
+        } else if let Some(decompressor) = &mut decompressor
+            && compression != Compression::Avro
+        {
             while (text.len() as u64) < SAMPLE_BYTES {
                 let previous_len = text.len();
                 let compressed = &self.input[self.consumed..];
@@ -149,7 +181,13 @@ impl StreamingRecordReader {
                     break;
                 }
             }
-        } else {
+            // bzip2 and Zstandard yield nothing until a whole block has arrived.
+            if text.is_empty() && !self.input_ended && self.input.len() < FIRST_BLOCK_BYTES_MAX {
+                self.consumed = 0;
+                self.detect_from_bytes = 2 * self.input.len() as u64;
+                return Ok(None);
+            }
+        } else if decompressor.is_none() {
             text = std::mem::take(&mut self.input);
         }
         let sample = InputSample {
@@ -168,6 +206,7 @@ impl StreamingRecordReader {
             decoder: utf16.map(Encoding::new_decoder_without_bom_handling),
             cursor: RecordCursor::new(Vec::new(), 1, parser),
             at_eof: is_workbook,
+            is_oversized: false,
         };
         stream.append_text(&sample.bytes);
         Ok(Some(stream))
@@ -206,6 +245,11 @@ impl OpenRecordStream {
         let (_, _, written, _) = decoder.decode_to_utf8(bytes, &mut text[start..], false);
         text.truncate(start + written);
     }
+}
+
+fn oversized_error(line: usize, bytes_max: usize) -> RecordFormatError {
+    let message = format!("record exceeds the limit of {bytes_max} bytes");
+    RecordFormatError::other(u32::try_from(line).ok(), message)
 }
 
 fn decompression_error(error: &io::Error) -> RecordFormatError {

@@ -65,6 +65,7 @@ impl TextRecordKind {
     pub fn of(format: RecordFormat, detected: &DetectedFormat) -> Self {
         match format {
             _ if detected.compression == Compression::Workbook => Self::Row(detected.dialect()),
+            _ if detected.compression == Compression::Avro => Self::Line,
             RecordFormat::Csv => Self::Row(detected.dialect()),
             RecordFormat::Ndjson if detected.layout != JsonLayout::Lines => {
                 Self::Json(detected.layout)
@@ -147,6 +148,11 @@ impl RecordSplitter {
         let quoted = scanner.within()?;
         self.cached_span = unterminated_row(quoted, *dialect, unread, width, lookahead);
         self.cached_span.clone()
+    }
+
+    /// Returns whether the bytes scanned so far end inside a quoted CSV field.
+    pub(super) fn is_in_quotes(&self) -> bool {
+        matches!(&self.kind, SplitterState::Rows { scanner, .. } if scanner.within().is_some())
     }
 
     /// Returns the remainder at the end of the file and whether it ends inside a value.

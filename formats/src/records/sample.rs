@@ -118,6 +118,7 @@ pub fn compression(bytes: &[u8]) -> Compression {
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => Compression::Zstd,
         [b'B', b'Z', b'h', b'1'..=b'9', ..] if is_bzip2(bytes) => Compression::Bzip2,
         [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Compression::Xz,
+        [b'O', b'b', b'j', 1, ..] => Compression::Avro,
         // A zip archive or the legacy Microsoft Office container.
         [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => Compression::Workbook,
         _ => Compression::None,
@@ -140,6 +141,13 @@ pub fn detect_format(
     sample: &InputSample,
     options: &RecordOptions,
 ) -> Result<Option<DetectedFormat>, RecordFormatError> {
+    if sample.compression == Compression::Avro {
+        return Ok(Some(DetectedFormat {
+            compression: Compression::Avro,
+            ..DetectedFormat::default()
+        }));
+    }
+
     let is_workbook = sample.compression == Compression::Workbook;
     let encoding = if is_workbook {
         UTF_8
@@ -180,7 +188,7 @@ pub fn detect_format(
             return Ok(layout.map(|_| detected));
         }
     }
-    let table = table::detect(text, end_byte, sample.is_all, options)?;
+    let table = detect_table(text, end_byte, sample, options)?;
     Ok(table.map(|table| DetectedFormat {
         separator: (table.separator != b',').then_some(char::from(table.separator)),
         spaced: table.spaced,
@@ -190,6 +198,22 @@ pub fn detect_format(
         unnamed: table.unnamed,
         ..detected
     }))
+}
+
+/// Detects the layout of a table. A full sample may end inside a row, so its last row counts only
+/// if the others are too few.
+fn detect_table(
+    text: &[u8],
+    end_byte: u8,
+    sample: &InputSample,
+    options: &RecordOptions,
+) -> Result<Option<table::CsvLayout>, RecordFormatError> {
+    if sample.bytes.len() as u64 >= SAMPLE_BYTES
+        && let Some(layout) = table::detect(text, end_byte, false, options)?
+    {
+        return Ok(Some(layout));
+    }
+    table::detect(text, end_byte, sample.is_all, options)
 }
 
 /// Detects the encoding. Returns `None` if more input is needed.
@@ -293,6 +317,7 @@ impl DetectedFormat {
             |description: &str, key: &str| findings.push(format!("{description} (`{key}`)"));
         match (self.compression, &sample.sheet) {
             (Compression::None, _) => {}
+            (Compression::Avro, _) => return vec!["an Avro container file".to_owned()],
             (Compression::Gzip, _) => describe("gzip", "compression"),
             (Compression::Zstd, _) => describe("zstd", "compression"),
             (Compression::Bzip2, _) => describe("bzip2", "compression"),

@@ -152,10 +152,7 @@ pub fn detect(
             None if options.has_header => skipped_lines + header_line,
             None => skipped_lines,
         },
-        unnamed: options.has_header
-            && candidate
-                .header()
-                .is_some_and(|header| header.used < header.cells.len()),
+        unnamed: options.has_header && candidate.has_unnamed_tail(),
     }))
 }
 
@@ -260,6 +257,21 @@ impl DelimiterCandidate {
         rows.filter(|row| row.cells.len() != self.width()).count()
     }
 
+    /// Returns whether the header ends in empty names, or every row ends in a delimiter that the
+    /// header lacks.
+    fn has_unnamed_tail(&self) -> bool {
+        let Some([header, rows @ ..]) = self.rows.get(self.header_index..) else {
+            return false;
+        };
+        let width = header.cells.len();
+        let rows_end_in_delimiter = rows.len() > 1
+            && rows
+                .iter()
+                .all(|row| row.cells.len() == width + 1 && row.used <= width);
+
+        header.used < width || rows_end_in_delimiter
+    }
+
     /// Returns whether the first row has one field and all other rows have the same, larger number.
     fn is_uniform_below_title(&self) -> bool {
         match &self.rows[..] {
@@ -353,10 +365,12 @@ fn sample_rows(text: &[u8], dialect: CsvDialect, at_eof: bool) -> Vec<SampleRow>
         } else {
             QuoteLookahead::Some
         };
-        let span = match splitter
-            .next(rest, None)
-            .or_else(|| splitter.row_with_open_quote(rest, None, lookahead))
-        {
+        let complete = splitter.next(rest, None);
+        // The lines of a quoted field that continues beyond the sample are not rows.
+        if complete.is_none() && !at_eof && rows.len() > 1 {
+            break;
+        }
+        let span = match complete.or_else(|| splitter.row_with_open_quote(rest, None, lookahead)) {
             Some(span) => span,
             None if at_eof => splitter.rest(rest).0,
             None => break,
@@ -421,7 +435,8 @@ fn find_header(rows: &[SampleRow], spaced: bool) -> usize {
             .iter()
             .all(|other| other.cells.len() == row.cells.len());
     let is_below_metadata = above.iter().all(is_metadata);
-    if !is_below_metadata && !is_below_title && !is_below_text {
+    let is_below_preamble = (is_below_title || is_below_text) && !is_table(above, row, below);
+    if !is_below_metadata && !is_below_preamble {
         return 0;
     }
     // A row of column group names has gaps and precedes the actual header.
@@ -438,6 +453,19 @@ fn find_header(rows: &[SampleRow], spaced: bool) -> usize {
         }
         _ => header_index,
     }
+}
+
+/// Returns whether the rows above a wide row are the table itself, which would be lost if the wide
+/// row were taken for the header.
+fn is_table(above: &[SampleRow], wide: &SampleRow, below: &[SampleRow]) -> bool {
+    let [header, rows @ ..] = above else {
+        return false;
+    };
+    let is_uniform = rows.iter().all(|row| row.cells.len() == header.cells.len());
+    let has_data = rows.iter().all(|row| starts_with_number(&row.cells[0]))
+        || (below.is_empty() && !(wide.follows_blank && is_header_like(wide)));
+
+    rows.len() > below.len() && is_header_like(header) && is_uniform && has_data
 }
 
 fn has_number(row: &SampleRow) -> bool {

@@ -6,7 +6,7 @@ use flate2::write::GzDecoder;
 use liblzma::stream::{Action, Stream};
 use zstd::stream::raw::{Decoder, Operation};
 
-use super::detected::Compression;
+use super::{container::ContainerReader, detected::Compression};
 #[doc(hidden)]
 pub use crate::compat::records_unpack::*;
 
@@ -25,6 +25,7 @@ enum DecompressorKind {
     Gzip(Box<GzipState>),
     Zstd(Box<ZstdState>),
     Streams(Box<MultiStreamState>),
+    Avro(Box<ContainerReader>),
 }
 
 struct GzipState {
@@ -79,6 +80,7 @@ impl StreamDecompressor {
             })))),
             Compression::Bzip2 => Some(streams(CompressedStream::bzip2())),
             Compression::Xz => Some(streams(CompressedStream::xz()?)),
+            Compression::Avro => Some(Self(DecompressorKind::Avro(Box::default()))),
             Compression::None | Compression::Workbook => None,
         })
     }
@@ -90,6 +92,7 @@ impl StreamDecompressor {
             DecompressorKind::Gzip(gzip) => gzip.decompress(compressed, text),
             DecompressorKind::Zstd(zstd) => zstd.decompress(compressed, text),
             DecompressorKind::Streams(streams) => streams.decompress(compressed, text),
+            DecompressorKind::Avro(container) => container.read_json_lines(compressed, text),
         }
     }
 
@@ -100,6 +103,15 @@ impl StreamDecompressor {
             DecompressorKind::Gzip(gzip) => gzip.in_progress,
             DecompressorKind::Zstd(zstd) => zstd.in_progress,
             DecompressorKind::Streams(streams) => streams.in_progress,
+            DecompressorKind::Avro(container) => container.is_incomplete(),
+        }
+    }
+
+    /// Returns the reader of an Avro container file.
+    pub(crate) fn container(&self) -> Option<&ContainerReader> {
+        match &self.0 {
+            DecompressorKind::Avro(container) => Some(container),
+            _ => None,
         }
     }
 

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use super::{
     arena::{AvroRecordType, AvroType, AvroTypeArena, AvroTypeId},
     decode::format_decimal,
-    default,
+    default, union,
 };
 use crate::{
     SchemaViolation,
@@ -21,10 +21,14 @@ pub(super) fn adapt(
     document: Value,
     budget: &mut DecodeBudget,
 ) -> Result<Value, SchemaViolation> {
+    if let Some(adapted) = adapt_tagged(reader, writer, &document, budget) {
+        return adapted;
+    }
+
     let reader_type = &reader.0[reader.1];
     let mismatch = || SchemaViolation::new(format!("cannot be read as `{}`", reader_type.name()));
     Ok(match (reader_type, &writer.0[writer.1], document) {
-        // Union values are not tagged, so the value itself determines the branch.
+        // The value is not tagged, so the value itself determines the branch.
         (reader_type, AvroType::Union(branches), document)
             if !matches!(reader_type, AvroType::Union(_)) =>
         {
@@ -82,10 +86,48 @@ pub(super) fn adapt(
         }
         (_, _, document) => {
             // Check the value by encoding it: a number is not accepted as a string, for example.
-            super::encode::encode(reader.0, reader.1, &document, &mut Vec::new())?;
+            super::encode::encode(reader.0, reader.1, &document, &Value::Null, &mut Vec::new())?;
             document
         }
     })
+}
+
+/// Converts a record that either schema tags with its union branch. Returns `None` for other values.
+fn adapt_tagged(
+    (types, reader): (&AvroTypeArena, AvroTypeId),
+    (writer_types, writer): (&AvroTypeArena, AvroTypeId),
+    document: &Value,
+    budget: &mut DecodeBudget,
+) -> Option<Result<Value, SchemaViolation>> {
+    match (&types[reader], &writer_types[writer]) {
+        (_, AvroType::Union(branches)) => {
+            let (index, content) = union::untag(writer_types, branches, document)?;
+            union::needs_tag(writer_types, branches, branches[index]).then(|| {
+                adapt(
+                    (types, reader),
+                    (writer_types, branches[index]),
+                    content.clone(),
+                    budget,
+                )
+            })
+        }
+        (AvroType::Union(branches), AvroType::Record(written)) => {
+            let branch = branches.iter().copied().find(|id| match &types[*id] {
+                AvroType::Record(record) => record.name.matches_writer(&written.name),
+                _ => false,
+            })?;
+            union::needs_tag(types, branches, branch).then(|| {
+                adapt(
+                    (types, branch),
+                    (writer_types, writer),
+                    document.clone(),
+                    budget,
+                )
+                .map(|record| union::tag(&types[branch], record))
+            })
+        }
+        _ => None,
+    }
 }
 
 fn adapt_record(

@@ -8,7 +8,7 @@ use apache_avro::schema::{
 };
 use serde_json::Value;
 
-use super::temporal::AvroTimeUnit;
+use super::{lenient::DEFAULT_ATTRIBUTE, temporal::AvroTimeUnit};
 use crate::InvalidSchemaError;
 
 /// The index of a type in the arena.
@@ -168,6 +168,31 @@ impl AvroTypeArena {
         Ok((types, root))
     }
 
+    /// Removes the field defaults that `is_usable` rejects for their type.
+    pub(super) fn retain_defaults(&mut self, is_usable: fn(&Self, AvroTypeId, &Value) -> bool) {
+        for id in 0..self.types.len() {
+            let AvroType::Record(record) = &self[id] else {
+                continue;
+            };
+            let defaults: Vec<_> = record
+                .fields
+                .iter()
+                .map(|field| {
+                    field
+                        .default
+                        .clone()
+                        .filter(|value| is_usable(self, field.type_id, value))
+                })
+                .collect();
+
+            if let AvroType::Record(record) = &mut self.types[id] {
+                for (field, default) in record.fields.iter_mut().zip(defaults) {
+                    field.default = default;
+                }
+            }
+        }
+    }
+
     fn push(&mut self, avro_type: AvroType) -> AvroTypeId {
         self.types.push(avro_type);
         self.types.len() - 1
@@ -257,7 +282,7 @@ impl AvroTypeArena {
             Ok(AvroRecordField {
                 name: field.name.clone(),
                 aliases: field.aliases.clone(),
-                default: field.default.clone(),
+                default: field.custom_attributes.get(DEFAULT_ATTRIBUTE).cloned(),
                 type_id: self.add(&field.schema, referenced)?,
             })
         });

@@ -8,12 +8,14 @@ use uuid::Uuid;
 
 use super::{
     arena::{AvroType, AvroTypeArena, AvroTypeId, UuidEncoding},
-    temporal,
+    encode::rank,
+    temporal, union,
 };
 use crate::{
     SchemaViolation,
     budget::{DecodeBudget, MEMBER_BYTES, VALUE_BYTES},
     floating::float_to_json as floating,
+    type_hints::{HintCollector, HintedDocument},
 };
 
 /// Maximum size of a decimal, about 10,000 digits. Conversion time grows faster than linearly with
@@ -24,28 +26,48 @@ const DECIMAL_BYTES_MAX: usize = 4 << 10;
 pub(super) fn decode(
     types: &AvroTypeArena,
     root: AvroTypeId,
-    data: &[u8],
+    mut data: &[u8],
     budget: DecodeBudget,
-) -> Result<Value, SchemaViolation> {
-    let mut decoder = AvroDecoder {
-        types,
-        data,
-        budget,
-    };
-    let value = decoder.decode_value(root, 0)?;
-    if decoder.data.is_empty() {
-        return Ok(value);
+) -> Result<HintedDocument, SchemaViolation> {
+    let decoded = decode_next(types, root, &mut data, budget)?;
+    if data.is_empty() {
+        return Ok(decoded);
     }
-    let trailing = decoder.data.len();
+    let trailing = data.len();
     Err(SchemaViolation::new(format!(
         "has {trailing} trailing bytes that the schema does not account for"
     )))
+}
+
+/// Decodes the document at the start of `data`, and advances `data` past it.
+pub(super) fn decode_next(
+    types: &AvroTypeArena,
+    root: AvroTypeId,
+    data: &mut &[u8],
+    budget: DecodeBudget,
+) -> Result<HintedDocument, SchemaViolation> {
+    let input = *data;
+    let mut decoder = AvroDecoder {
+        types,
+        data: input,
+        budget,
+        hints: Value::Null,
+    };
+    let document = decoder.decode_value(root, 0)?;
+
+    *data = &input[input.len() - decoder.data.len()..];
+    Ok(HintedDocument {
+        document,
+        hints: decoder.hints,
+    })
 }
 
 struct AvroDecoder<'a> {
     types: &'a AvroTypeArena,
     data: &'a [u8],
     budget: DecodeBudget,
+    /// The type hints of the value decoded last, until the enclosing value takes them.
+    hints: Value,
 }
 
 impl<'a> AvroDecoder<'a> {
@@ -57,11 +79,13 @@ impl<'a> AvroDecoder<'a> {
         self.budget.charge(VALUE_BYTES)?;
         let depth = depth + 1;
         let types = self.types;
-        Ok(match &types[id] {
+        let mut hints = HintCollector::default();
+        let value = match &types[id] {
             AvroType::Array(avro_type) => {
                 let mut items = Vec::new();
                 self.blocks(|decoder| {
                     let item = decoder.decode_value(*avro_type, depth);
+                    hints.add(items.len(), decoder.hints.take());
                     items.push(item.map_err(|violation| violation.within(items.len()))?);
                     Ok(())
                 })?;
@@ -74,25 +98,20 @@ impl<'a> AvroDecoder<'a> {
                     decoder.budget.charge(MEMBER_BYTES + name.len())?;
                     let value = decoder.decode_value(*avro_type, depth);
                     let value = value.map_err(|violation| violation.within(&name))?;
+                    hints.add(&name, decoder.hints.take());
                     fields.insert(name, value);
                     Ok(())
                 })?;
                 Value::Object(fields)
             }
-            AvroType::Union(branches) => {
-                let index = usize::try_from(self.long()?).ok();
-                let branch = index.and_then(|index| branches.get(index));
-                let branch = branch.ok_or_else(|| {
-                    SchemaViolation::new("has a union branch index that is not in the schema")
-                })?;
-                self.decode_value(*branch, depth)?
-            }
+            AvroType::Union(branches) => return self.decode_union(branches, depth),
             AvroType::Record(record) => {
                 let mut fields = Map::new();
                 for field in &record.fields {
                     self.budget.charge(MEMBER_BYTES + field.name.len())?;
                     let value = self.decode_value(field.type_id, depth);
                     let value = value.map_err(|violation| violation.within(&field.name))?;
+                    hints.add(&field.name, self.hints.take());
                     fields.insert(field.name.clone(), value);
                 }
                 Value::Object(fields)
@@ -105,7 +124,56 @@ impl<'a> AvroDecoder<'a> {
                     .charge(value.as_str().or(digits).map_or(0, str::len))?;
                 value
             }
-        })
+        };
+        self.hints = hints.finish();
+        Ok(value)
+    }
+
+    fn decode_union(
+        &mut self,
+        branches: &[AvroTypeId],
+        depth: usize,
+    ) -> Result<Value, SchemaViolation> {
+        let types = self.types;
+        let index = usize::try_from(self.long()?)
+            .ok()
+            .filter(|index| *index < branches.len())
+            .ok_or_else(|| {
+                SchemaViolation::new("has a union branch index that is not in the schema")
+            })?;
+        let branch = &types[branches[index]];
+        let value = self.decode_value(branches[index], depth)?;
+
+        let is_plain = match branches {
+            [first, second]
+                if [first, second]
+                    .iter()
+                    .any(|id| matches!(types[**id], AvroType::Null)) =>
+            {
+                true
+            }
+            _ => {
+                let encoders_choice = branches
+                    .iter()
+                    .enumerate()
+                    .filter_map(|(index, id)| Some((rank(&types[*id], &value)?, index)))
+                    .min();
+                encoders_choice.is_some_and(|(_, choice)| choice == index)
+            }
+        };
+        let needs_tag = union::needs_tag(types, branches, branches[index]);
+        if is_plain && !needs_tag {
+            return Ok(value);
+        }
+
+        let name = branch.name();
+        self.budget
+            .charge(MEMBER_BYTES + 3 * VALUE_BYTES + name.len())?;
+        if needs_tag {
+            return Ok(union::tag(branch, value));
+        }
+        self.hints = Value::Array(vec![name.into(), self.hints.take()]);
+        Ok(value)
     }
 
     /// Decodes a scalar value.
@@ -146,6 +214,7 @@ impl<'a> AvroDecoder<'a> {
                     types: self.types,
                     data: inner,
                     budget: DecodeBudget::document(),
+                    hints: Value::Null,
                 };
                 let digits = inner.bytes()?;
                 let scale = u32::try_from(inner.long()?);

@@ -7,13 +7,39 @@ use serde_json::{Map, Value};
 
 use super::arena::{AvroType, AvroTypeArena, AvroTypeId};
 
-/// Converts a default to the document representation. Returns `None` if it is not a valid value of
+/// Converts a default to the document representation. Returns `None` if it has no clear meaning for
 /// its type.
 pub(super) fn to_document_value(
     types: &AvroTypeArena,
     id: AvroTypeId,
     value: &Value,
 ) -> Option<Value> {
+    as_specified(types, id, value).or_else(|| as_intended(types, id, value))
+}
+
+/// Converts a default that breaks the specification in a common way: a decimal as a number, a date
+/// as text, or a value in needless quotes, such as `"null"`, `"0"` or `"[]"`.
+fn as_intended(types: &AvroTypeArena, id: AvroTypeId, value: &Value) -> Option<Value> {
+    match (&types[id], value) {
+        (AvroType::Union(branches), _) => branches
+            .iter()
+            .find_map(|id| as_intended(types, *id, value)),
+        (AvroType::Decimal { .. } | AvroType::BigDecimal, Value::Number(_)) => Some(value.clone()),
+        (
+            AvroType::Date
+            | AvroType::Time(_)
+            | AvroType::Timestamp(_)
+            | AvroType::LocalTimestamp(_),
+            Value::String(text),
+        ) if text.contains(['-', ':']) => Some(value.clone()),
+        (_, Value::String(text)) => {
+            as_specified(types, id, &hermod_sdk::parse_json(text.as_bytes()).ok()?)
+        }
+        _ => None,
+    }
+}
+
+fn as_specified(types: &AvroTypeArena, id: AvroTypeId, value: &Value) -> Option<Value> {
     Some(match (&types[id], value) {
         (AvroType::Bytes | AvroType::Fixed(..), Value::String(text)) => {
             BASE64_STANDARD.encode(bytes(text)?).into()
@@ -25,7 +51,7 @@ pub(super) fn to_document_value(
         (AvroType::Union(branches), value) => {
             let mut converted = branches
                 .iter()
-                .map(|branch| to_document_value(types, *branch, value));
+                .map(|branch| as_specified(types, *branch, value));
             converted.find_map(|value| value)?
         }
         (AvroType::Array(item_type), Value::Array(items)) => {
@@ -52,12 +78,21 @@ pub(super) fn to_document_value(
             }
             Value::Object(fields)
         }
+        (AvroType::Enum(enum_type), Value::String(text)) if enum_type.symbols.contains(text) => {
+            value.clone()
+        }
+        (AvroType::Float | AvroType::Double, Value::String(text))
+            if matches!(&**text, "NaN" | "Infinity" | "-Infinity") =>
+        {
+            value.clone()
+        }
         (AvroType::Null, Value::Null)
         | (AvroType::Boolean, Value::Bool(_))
-        | (AvroType::String | AvroType::Enum(_) | AvroType::Uuid(_), Value::String(_))
-        | (AvroType::Float | AvroType::Double, Value::Number(_) | Value::String(_))
+        | (AvroType::String | AvroType::Uuid(_), Value::String(_))
         | (
-            AvroType::Int
+            AvroType::Float
+            | AvroType::Double
+            | AvroType::Int
             | AvroType::Long
             | AvroType::Date
             | AvroType::Time(_)

@@ -9,9 +9,9 @@ use uuid::Uuid;
 
 use super::{
     arena::{AvroRecordType, AvroType, AvroTypeArena, AvroTypeId, UuidEncoding},
-    default, temporal,
+    default, temporal, union,
 };
-use crate::SchemaViolation;
+use crate::{SchemaViolation, type_hints::item_hints};
 
 /// Maximum number of values visited per document (I9). Nested unions can cause exponential
 /// backtracking.
@@ -26,10 +26,11 @@ pub(super) fn encode(
     types: &AvroTypeArena,
     root: AvroTypeId,
     document: &Value,
+    hints: &Value,
     out: &mut Vec<u8>,
 ) -> Result<(), SchemaViolation> {
     let mut encoder = AvroEncoder { types, steps: 0 };
-    encoder.encode_value(root, document, 0, out)
+    encoder.encode_value(root, document, hints, 0, out)
 }
 
 struct AvroEncoder<'a> {
@@ -42,6 +43,7 @@ impl AvroEncoder<'_> {
         &mut self,
         id: AvroTypeId,
         value: &Value,
+        hints: &Value,
         depth: usize,
         out: &mut Vec<u8>,
     ) -> Result<(), SchemaViolation> {
@@ -67,7 +69,8 @@ impl AvroEncoder<'_> {
                     write_long(items.len() as i64, out);
                 }
                 for (index, item) in items.iter().enumerate() {
-                    let result = self.encode_value(*avro_type, item, depth, out);
+                    let result =
+                        self.encode_value(*avro_type, item, item_hints(hints, index), depth, out);
                     result.map_err(|violation| violation.within(index))?;
                 }
                 write_long(0, out);
@@ -78,15 +81,17 @@ impl AvroEncoder<'_> {
                 }
                 for (name, value) in fields {
                     write_bytes(name.as_bytes(), out);
-                    let result = self.encode_value(*avro_type, value, depth, out);
+                    let result = self.encode_value(*avro_type, value, &hints[name], depth, out);
                     result.map_err(|violation| violation.within(name))?;
                 }
                 write_long(0, out);
             }
             (AvroType::Record(record), Value::Object(fields)) => {
-                self.encode_record(record, fields, depth, out)?;
+                self.encode_record(record, fields, hints, depth, out)?;
             }
-            (AvroType::Union(branches), value) => self.encode_union(branches, value, depth, out)?,
+            (AvroType::Union(branches), value) => {
+                self.encode_union(branches, value, hints, depth, out)?;
+            }
             (avro_type, Value::Number(input)) => encode_number(avro_type, input, value, out)?,
             (avro_type, Value::String(input)) => encode_string(avro_type, input, value, out)?,
             (avro_type, value) => {
@@ -103,6 +108,7 @@ impl AvroEncoder<'_> {
         &mut self,
         record: &AvroRecordType,
         input: &Map<String, Value>,
+        hints: &Value,
         depth: usize,
         out: &mut Vec<u8>,
     ) -> Result<(), SchemaViolation> {
@@ -121,7 +127,7 @@ impl AvroEncoder<'_> {
                     field.name
                 )));
             };
-            let result = self.encode_value(field.type_id, value, depth, out);
+            let result = self.encode_value(field.type_id, value, &hints[&field.name], depth, out);
             result.map_err(|violation| violation.within(&field.name))?;
         }
         if matched_fields == input.len() {
@@ -148,19 +154,35 @@ impl AvroEncoder<'_> {
         &mut self,
         branches: &[AvroTypeId],
         value: &Value,
+        hints: &Value,
         depth: usize,
         out: &mut Vec<u8>,
     ) -> Result<(), SchemaViolation> {
-        let ranked = branches.iter().enumerate();
-        let ranked =
-            ranked.filter_map(|(index, id)| Some((rank(&self.types[*id], value)?, index, *id)));
-        let mut ranked: Vec<_> = ranked.collect();
+        let types = self.types;
+        let hinted_branch = hints[0].as_str();
+        let hints = hints.get(1).unwrap_or(hints);
+        let tagged = union::untag(types, branches, value);
+
+        let mut ranked: Vec<_> = branches
+            .iter()
+            .enumerate()
+            .filter_map(|(index, id)| Some((rank(&types[*id], value)?, index, *id)))
+            .collect();
         ranked.sort_unstable();
+        if let Some(name) = hinted_branch {
+            ranked.sort_by_cached_key(|(_, _, id)| types[*id].name() != name);
+        } else if tagged
+            .is_some_and(|(index, _)| union::needs_tag(types, branches, branches[index]))
+        {
+            // A map would also accept the tagged record.
+            ranked.retain(|(_, _, id)| !matches!(types[*id], AvroType::Map(_)));
+        }
+
         let start = out.len();
         let mut first_error = None;
         for (_, index, id) in &ranked {
             write_long(*index as i64, out);
-            match self.encode_value(*id, value, depth, out) {
+            match self.encode_value(*id, value, hints, depth, out) {
                 Ok(()) => return Ok(()),
                 Err(violation) if violation.is_too_large() => return Err(violation),
                 Err(violation) => first_error.get_or_insert(violation),
@@ -168,15 +190,11 @@ impl AvroEncoder<'_> {
             out.truncate(start);
         }
         // Avro's JSON encoding names the branch explicitly: `{"string": "text"}`.
-        if let Value::Object(fields) = value
-            && let (1, Some((name, value))) = (fields.len(), fields.iter().next())
-            && let Some(index) = branches
-                .iter()
-                .position(|id| self.types[*id].name() == *name)
-        {
+        if let Some((index, content)) = tagged {
             write_long(index as i64, out);
-            let result = self.encode_value(branches[index], value, depth, out);
-            return result.map_err(|violation| violation.within(name));
+            return self
+                .encode_value(branches[index], content, hints, depth, out)
+                .map_err(|violation| violation.within(types[branches[index]].name()));
         }
         if let (Some(violation), 1) = (first_error, ranked.len()) {
             return Err(violation);
@@ -192,7 +210,7 @@ impl AvroEncoder<'_> {
 
 /// Ranks how well a type matches a value (lower is better). Returns `None` if the type cannot
 /// represent it.
-fn rank(avro_type: &AvroType, value: &Value) -> Option<u8> {
+pub(super) fn rank(avro_type: &AvroType, value: &Value) -> Option<u8> {
     Some(match (avro_type, value) {
         (AvroType::Null, Value::Null)
         | (AvroType::Boolean, Value::Bool(_))

@@ -1,7 +1,7 @@
 //! Describes a Protobuf message as the columns of a row.
 
 use hermod_sdk::{Column, ColumnKind};
-use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
+use prost_reflect::{ExtensionDescriptor, FieldDescriptor, Kind, MessageDescriptor};
 
 use crate::columns::{ColumnBudget, list_of, sized};
 
@@ -23,7 +23,15 @@ struct ProtobufDescriber {
 impl ProtobufDescriber {
     fn fields(&mut self, message: &MessageDescriptor) -> Vec<Column> {
         self.enclosing.push(message.clone());
-        let fields = message.fields().map(|field| self.column(&field)).collect();
+        let fields = message
+            .fields()
+            .map(|field| self.column(&field))
+            .chain(
+                message
+                    .extensions()
+                    .map(|extension| extension_column(&extension)),
+            )
+            .collect();
         self.enclosing.pop();
         fields
     }
@@ -59,6 +67,19 @@ impl ProtobufDescriber {
             column
         }
     }
+}
+
+fn extension_column(extension: &ExtensionDescriptor) -> Column {
+    let (kind, size) = match extension.kind() {
+        Kind::Message(message) if message.package_name() == WELL_KNOWN_PACKAGE => {
+            well_known(message.name())
+        }
+        other => scalar(&other),
+    };
+    let mut column = sized(extension.json_name(), kind, size);
+    column.nullable = true;
+    column.list = extension.is_list();
+    column
 }
 
 fn scalar(kind: &Kind) -> (ColumnKind, Option<u32>) {

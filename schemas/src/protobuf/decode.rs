@@ -4,12 +4,10 @@ use std::collections::BTreeMap;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use hermod_sdk::NESTING_MAX;
-use prost_reflect::{
-    DynamicMessage, FieldDescriptor, Kind, MapKey, ReflectMessage as _, Value as Field,
-};
+use prost_reflect::{DynamicMessage, Kind, MapKey, ReflectMessage as _, Value as Field};
 use serde_json::{Map, Value};
 
-use super::UNKNOWN_FIELDS_KEY;
+use super::{UNKNOWN_FIELDS_KEY, any};
 use crate::{SchemaViolation, floating::float_to_json as floating};
 
 /// Converts a message to JSON. Fields without presence tracking are always emitted, with their
@@ -17,6 +15,9 @@ use crate::{SchemaViolation, floating::float_to_json as floating};
 pub(super) fn document(message: &DynamicMessage, depth: usize) -> Result<Value, SchemaViolation> {
     if depth > NESTING_MAX {
         return Err(SchemaViolation::new("is too deeply nested to decode"));
+    }
+    if message.descriptor().full_name() == any::NAME {
+        return decode_any(message, depth);
     }
     if message.descriptor().package_name() == "google.protobuf" {
         return decode_well_known(message);
@@ -26,10 +27,17 @@ pub(super) fn document(message: &DynamicMessage, depth: usize) -> Result<Value, 
         if descriptor.supports_presence() && !message.has_field(&descriptor) {
             continue;
         }
-        let value = decode_field(&descriptor, &message.get_field(&descriptor), depth);
+        let value = decode_field(&descriptor.kind(), &message.get_field(&descriptor), depth);
         let value = value.map_err(|violation| violation.within(descriptor.name()))?;
         fields.insert(descriptor.json_name().to_owned(), value);
     }
+    for (extension, value) in message.extensions() {
+        let name = extension.json_name();
+        let value = decode_field(&extension.kind(), value, depth)
+            .map_err(|violation| violation.within(name))?;
+        fields.insert(name.to_owned(), value);
+    }
+
     let mut unknown = Vec::new();
     for field in message.unknown_fields() {
         field.encode(&mut unknown);
@@ -39,6 +47,43 @@ pub(super) fn document(message: &DynamicMessage, depth: usize) -> Result<Value, 
             UNKNOWN_FIELDS_KEY.to_owned(),
             BASE64_STANDARD.encode(unknown).into(),
         );
+    }
+    Ok(Value::Object(fields))
+}
+
+fn decode_any(message: &DynamicMessage, depth: usize) -> Result<Value, SchemaViolation> {
+    let url_field = message.get_field_by_number(any::URL_FIELD);
+    let content_field = message.get_field_by_number(any::CONTENT_FIELD);
+    let url = url_field
+        .as_deref()
+        .and_then(Field::as_str)
+        .unwrap_or_default();
+    let data = content_field
+        .as_deref()
+        .and_then(Field::as_bytes)
+        .cloned()
+        .unwrap_or_default();
+
+    let mut fields = Map::new();
+    if !url.is_empty() {
+        fields.insert(any::TYPE_KEY.to_owned(), url.into());
+    }
+    let Some(content_type) = any::content_type(&message.descriptor(), url) else {
+        if !data.is_empty() {
+            fields.insert(
+                UNKNOWN_FIELDS_KEY.to_owned(),
+                BASE64_STANDARD.encode(data).into(),
+            );
+        }
+        return Ok(Value::Object(fields));
+    };
+
+    let content = DynamicMessage::decode(content_type.clone(), data).map_err(|_| {
+        SchemaViolation::new(format!("is not a valid `{}`", content_type.full_name()))
+    })?;
+    match document(&content, depth + 1)? {
+        Value::Object(content) if !any::uses_value_key(&content_type) => fields.extend(content),
+        content => fields.extend([(any::VALUE_KEY.to_owned(), content)]),
     }
     Ok(Value::Object(fields))
 }
@@ -61,21 +106,16 @@ fn decode_well_known(message: &DynamicMessage) -> Result<Value, SchemaViolation>
     })
 }
 
-fn decode_field(
-    descriptor: &FieldDescriptor,
-    value: &Field,
-    depth: usize,
-) -> Result<Value, SchemaViolation> {
+fn decode_field(kind: &Kind, value: &Field, depth: usize) -> Result<Value, SchemaViolation> {
     Ok(match value {
         Field::List(items) => {
             let items = items.iter().enumerate().map(|(index, item)| {
-                singular_value(&descriptor.kind(), item, depth)
-                    .map_err(|violation| violation.within(index))
+                singular_value(kind, item, depth).map_err(|violation| violation.within(index))
             });
             Value::Array(items.collect::<Result<_, _>>()?)
         }
         Field::Map(entries) => {
-            let Kind::Message(entry) = descriptor.kind() else {
+            let Kind::Message(entry) = kind else {
                 return Err(SchemaViolation::new("is a map without an entry type"));
             };
             let kind = entry.map_entry_value_field().kind();
@@ -91,7 +131,7 @@ fn decode_field(
             });
             Value::Object(entries.collect::<Result<_, SchemaViolation>>()?)
         }
-        value => singular_value(&descriptor.kind(), value, depth)?,
+        value => singular_value(kind, value, depth)?,
     })
 }
 

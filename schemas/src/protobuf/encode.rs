@@ -10,11 +10,12 @@ use base64::{
 use hermod_sdk::{Decimal, NESTING_MAX, exact_double, exact_float};
 use prost::Message as _;
 use prost_reflect::{
-    DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescriptor, Value as Field,
+    DynamicMessage, ExtensionDescriptor, FieldDescriptor, Kind, MapKey, MessageDescriptor,
+    Value as Field,
 };
-use serde_json::{Number, Value};
+use serde_json::{Map, Number, Value};
 
-use super::UNKNOWN_FIELDS_KEY;
+use super::{UNKNOWN_FIELDS_KEY, any};
 use crate::SchemaViolation;
 
 /// Accepts base64 with or without padding, as ProtoJSON does.
@@ -31,6 +32,9 @@ pub(super) fn message(
 ) -> Result<DynamicMessage, SchemaViolation> {
     if depth > NESTING_MAX {
         return Err(SchemaViolation::new("is too deeply nested to validate"));
+    }
+    if descriptor.full_name() == any::NAME {
+        return encode_any(descriptor, document, depth);
     }
     if descriptor.package_name() == "google.protobuf" {
         return encode_well_known(descriptor, document);
@@ -51,6 +55,11 @@ pub(super) fn message(
             }
             continue;
         }
+        if let Some(extension) = descriptor.get_extension_by_json_name(name) {
+            set_extension(&mut message, &extension, value, depth)
+                .map_err(|violation| violation.within(name))?;
+            continue;
+        }
         let by_json_name = descriptor.get_field_by_json_name(name);
         let Some(field) = by_json_name.or_else(|| descriptor.get_field_by_name(name)) else {
             let reason = format!("has the field `{name}`, which is not in the schema");
@@ -59,21 +68,7 @@ pub(super) fn message(
         if value.is_null() && !accepts_null(&field) {
             continue;
         }
-        if let Some(other) = field
-            .containing_oneof()
-            .filter(|candidate| !candidate.is_synthetic())
-        {
-            let mut siblings = other
-                .fields()
-                .filter(|candidate| candidate.number() != field.number());
-            if let Some(other) = siblings.find(|other| message.has_field(other)) {
-                let reason = format!(
-                    "sets both `{}` and `{name}`, which belong to the same `oneof`",
-                    other.name()
-                );
-                return Err(SchemaViolation::new(reason));
-            }
-        }
+        check_oneof(&message, &field, name)?;
         let value =
             self::encode_field(&field, value, depth).map_err(|violation| violation.within(name))?;
         let result = message.try_set_field(&field, value);
@@ -87,6 +82,85 @@ pub(super) fn message(
         ))),
         None => Ok(message),
     }
+}
+
+/// Fails if another field of the same `oneof` is already set.
+fn check_oneof(
+    message: &DynamicMessage,
+    field: &FieldDescriptor,
+    name: &str,
+) -> Result<(), SchemaViolation> {
+    let Some(oneof) = field.containing_oneof() else {
+        return Ok(());
+    };
+    match oneof
+        .fields()
+        .find(|other| other != field && message.has_field(other))
+    {
+        Some(other) => Err(SchemaViolation::new(format!(
+            "sets both `{}` and `{name}`, which belong to the same `oneof`",
+            other.name()
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn set_extension(
+    message: &mut DynamicMessage,
+    extension: &ExtensionDescriptor,
+    value: &Value,
+    depth: usize,
+) -> Result<(), SchemaViolation> {
+    let encoded = match value {
+        Value::Null => return Ok(()),
+        _ if extension.is_list() => list_value(&extension.kind(), value, depth)?,
+        _ => singular_value(&extension.kind(), value, depth)?,
+    };
+    message.set_extension(extension, encoded);
+    Ok(())
+}
+
+fn encode_any(
+    descriptor: &MessageDescriptor,
+    document: &Value,
+    depth: usize,
+) -> Result<DynamicMessage, SchemaViolation> {
+    let Value::Object(mut fields) = document.clone() else {
+        return Err(SchemaViolation::type_mismatch(document, "an object"));
+    };
+    let url = match fields.shift_remove(any::TYPE_KEY) {
+        None => String::new(),
+        Some(Value::String(url)) => url,
+        Some(other) => {
+            return Err(SchemaViolation::type_mismatch(&other, "a string").within(any::TYPE_KEY));
+        }
+    };
+
+    let data = match any::content_type(descriptor, &url) {
+        _ if fields.is_empty() => Vec::new(),
+        Some(content_type) if any::uses_value_key(&content_type) => {
+            let content = only_field(&fields, any::VALUE_KEY)
+                .ok_or_else(|| SchemaViolation::new("must have only `@type` and `value`"))?;
+            message(&content_type, content, depth + 1)?.encode_to_vec()
+        }
+        Some(content_type) => message(&content_type, &fields.into(), depth + 1)?.encode_to_vec(),
+        None => only_field(&fields, UNKNOWN_FIELDS_KEY)
+            .and_then(|data| STANDARD.decode(data.as_str()?).ok())
+            .ok_or_else(|| SchemaViolation::new("needs a `@type` that the schema defines"))?,
+    };
+
+    let mut packed = DynamicMessage::new(descriptor.clone());
+    packed
+        .try_set_field_by_number(any::URL_FIELD, Field::String(url))
+        .and_then(|()| {
+            packed.try_set_field_by_number(any::CONTENT_FIELD, Field::Bytes(data.into()))
+        })
+        .map_err(|_| SchemaViolation::new(format!("is not a valid `{}`", any::NAME)))?;
+    Ok(packed)
+}
+
+fn only_field<'a>(fields: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
+    fields.get(name).filter(|_| fields.len() == 1)
 }
 
 /// Returns whether `null` is a value of the field's type, rather than meaning unset.
@@ -159,17 +233,23 @@ fn encode_field(
             ))
         }
         value if descriptor.is_map() => Err(SchemaViolation::type_mismatch(value, "an object")),
-        Value::Array(items) if descriptor.is_list() => {
-            let items = items.iter().enumerate();
-            let items = items.map(|(index, item)| {
-                singular_value(&descriptor.kind(), item, depth)
-                    .map_err(|violation| violation.within(index))
-            });
-            Ok(Field::List(items.collect::<Result<_, _>>()?))
-        }
-        value if descriptor.is_list() => Err(SchemaViolation::type_mismatch(value, "an array")),
+        value if descriptor.is_list() => list_value(&descriptor.kind(), value, depth),
         value => singular_value(&descriptor.kind(), value, depth),
     }
+}
+
+fn list_value(kind: &Kind, value: &Value, depth: usize) -> Result<Field, SchemaViolation> {
+    let Value::Array(items) = value else {
+        return Err(SchemaViolation::type_mismatch(value, "an array"));
+    };
+    items
+        .iter()
+        .enumerate()
+        .map(|(index, item)| {
+            singular_value(kind, item, depth).map_err(|violation| violation.within(index))
+        })
+        .collect::<Result<_, _>>()
+        .map(Field::List)
 }
 
 fn map_key(kind: &Kind, name: &str) -> Result<MapKey, SchemaViolation> {

@@ -47,6 +47,12 @@ pub(super) fn compile(
     if let Err(error) = compiler.include_imports(true).open_file(MAIN_FILE) {
         return Err(InvalidSchemaError::new(describe_error(&error)));
     }
+    // Extensions and the contents of an `Any` are defined in files that the schema does not import.
+    // If one of those does not compile, its data is kept as unknown fields.
+    for reference in references {
+        compiler.open_file(&reference.name).ok();
+    }
+
     let pool = compiler.descriptor_pool();
     let file = pool.get_file_by_name(MAIN_FILE);
     let file = file.ok_or_else(|| InvalidSchemaError::new("is empty"))?;

@@ -5,13 +5,11 @@
 use hermod_sdk::NESTING_MAX;
 use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, ReflectMessage as _, Value};
 
+use super::any;
 use crate::{
     SchemaViolation,
     budget::{DecodeBudget, MEMBER_BYTES, VALUE_BYTES},
 };
-
-/// The message type that holds another message as bytes.
-pub(super) const ANY: &str = "google.protobuf.Any";
 
 /// Wire types.
 const VARINT: u64 = 0;
@@ -60,16 +58,12 @@ pub(super) fn charge_any(
         return Err(too_deep());
     }
     let descriptor = message.descriptor();
-    if descriptor.full_name() == ANY {
-        let (url, data) = (
-            message.get_field_by_number(1),
-            message.get_field_by_number(2),
-        );
-        let name = url
-            .as_ref()
-            .and_then(|url| url.as_str()?.rsplit('/').next());
-        let packed_type = name.and_then(|name| descriptor.parent_pool().get_message_by_name(name));
-        // An unknown type is reported later, when the message is converted to JSON.
+    if descriptor.full_name() == any::NAME {
+        let data = message.get_field_by_number(any::CONTENT_FIELD);
+        let packed_type = message
+            .get_field_by_number(any::URL_FIELD)
+            .and_then(|url| any::content_type(&descriptor, url.as_str()?));
+        // The content of an unknown type stays bytes, which have been charged for.
         let Some((packed_type, data)) =
             packed_type.zip(data.as_ref().and_then(|data| data.as_bytes()))
         else {
