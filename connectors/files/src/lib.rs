@@ -9,6 +9,8 @@
 
 pub mod compat;
 pub mod file;
+mod file_name;
 #[cfg(feature = "objects")]
 pub mod objects;
 pub mod stdout;
+mod uneven_row;

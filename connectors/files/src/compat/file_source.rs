@@ -132,6 +132,7 @@ impl From<FileSourceConfig> for LocalFilesConfig {
             null_if_empty: config.null_if_empty,
             guarded_formulas: false,
             decimal_comma: None,
+            uneven_rows: None,
             sheet: None,
             json_layout: None,
             compression: None,

@@ -22,7 +22,7 @@ const EXTENSIONS: [&str; 4] = [".gz", ".zst", ".xz", ".bz2"];
 pub(super) fn uncompressed_name(name: &str) -> Option<&str> {
     let mut names = EXTENSIONS
         .iter()
-        .map(|extension| name.strip_suffix(extension));
+        .map(|extension| crate::file_name::strip_extension(name, extension));
     names.find_map(|stem| stem.filter(|stem| !stem.is_empty()))
 }
 
@@ -100,7 +100,10 @@ pub(super) fn locate_checkpoint(
 /// Opens the decompressed content of a file from the start.
 fn open_decompressed(file: &File) -> io::Result<Option<(FileText, Compression)>> {
     let compression = compression(&bytes_at(file, 0, 16)?);
-    if matches!(compression, Compression::None | Compression::Workbook) {
+    if matches!(
+        compression,
+        Compression::None | Compression::Workbook | Compression::Avro
+    ) {
         return Ok(None);
     }
     let mut format = DetectedFormat::default();

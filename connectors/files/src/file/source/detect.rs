@@ -135,7 +135,7 @@ fn sample(
     let Some(start) = leading_hole_len(file)?.or_else(|| is_final.then_some(0)) else {
         return Ok(None);
     };
-    let mut bytes = bytes_at(file, start, SAMPLE_BYTES)?;
+    let bytes = bytes_at(file, start, SAMPLE_BYTES)?;
     let reached_end = (bytes.len() as u64) < SAMPLE_BYTES;
     let is_final_sample = !reached_end || is_final;
     if bytes.len() < 4 && !is_final_sample {
@@ -162,19 +162,38 @@ fn sample(
             Err(error) => Err(error),
         };
     }
-    let mut is_truncated = false;
-    if let Some(mut decompressor) = StreamDecompressor::new(compression)? {
-        let mut text = Vec::new();
-        let used = decompressor.decompress_chunk(&bytes, &mut text)?;
-        is_truncated = used < bytes.len();
-        bytes = text;
-    }
+    let bytes = match StreamDecompressor::new(compression)? {
+        Some(decompressor) => decompress_sample(file, start, decompressor)?,
+        None => bytes,
+    };
     Ok(Some(InputSample {
+        is_all: is_final || bytes.len() as u64 >= SAMPLE_BYTES,
         bytes,
         compression,
         sheet: None,
-        is_all: is_final_sample || is_truncated,
     }))
+}
+
+/// Decompresses a file until the sample is full. The first block of compressed data can be much
+/// larger than the sample, and yields nothing until it is complete.
+fn decompress_sample(
+    file: &File,
+    mut offset: u64,
+    mut decompressor: StreamDecompressor,
+) -> io::Result<Vec<u8>> {
+    let mut text = Vec::new();
+    while (text.len() as u64) < SAMPLE_BYTES {
+        let compressed = bytes_at(file, offset, SAMPLE_BYTES)?;
+        let had_text = !text.is_empty();
+        match decompressor.decompress_chunk(&compressed, &mut text) {
+            Ok(0) => break,
+            Ok(used) => offset += used as u64,
+            // The reader reports the damage after the records that precede it.
+            Err(_) if had_text => break,
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(text)
 }
 
 /// Returns the number of leading zeros, or `None` if nothing follows them. A writer that keeps its

@@ -6,7 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_sdk::{ConnectorError, Text};
+use hermod_formats::records::RecordFormat;
+use hermod_sdk::{ConnectorError, Message, Text};
 
 use super::{
     LocalFilesConfig, ReadMode,
@@ -14,7 +15,7 @@ use super::{
     checkpoints::{FileCheckpoint, ReadPrefix},
     discovery::SourceDirectory,
     identity::{SourceFileIdentity, TIMESTAMP_GRANULARITY, now_ns, position_file_key},
-    open_file::OpenSourceFile,
+    open_file::{OpenSourceFile, Truncation, is_json_object},
     position::PAST_MAX,
     window::FillOutcome,
 };
@@ -84,6 +85,8 @@ pub(super) struct FileFollower {
     ended: bool,
     // Whether a last line without a line break counts as a record.
     is_complete: bool,
+    // The truncation that cut the previous record short, if any.
+    previous_cut: Option<Truncation>,
 }
 
 impl FileFollower {
@@ -124,6 +127,7 @@ impl FileFollower {
             is_detached_from_path: false,
             ended: false,
             is_complete: false,
+            previous_cut: None,
         }
     }
 
@@ -320,7 +324,13 @@ impl FileFollower {
                 .as_ref()
                 .is_none_or(|message| batch.try_reserve(message))
             {
-                batch.messages.extend(current.consume(pending));
+                let previous_cut = std::mem::replace(&mut self.previous_cut, pending.cut_by);
+                let message = current.consume(pending);
+                batch.messages.extend(
+                    message.map(|message| {
+                        reject_remainder(message, previous_cut, context.config.format)
+                    }),
+                );
             }
         }
         Ok(batch.is_full() || batch.messages.len() > before)
@@ -370,8 +380,7 @@ impl FileFollower {
             return Ok(true);
         };
         if let Some(path) = context.directory.find_copy(&checkpoint)? {
-            log_reading_copy(&path, &checkpoint);
-            self.resume(context, &path, &checkpoint)?;
+            self.resume_in_copy(context, &path, &checkpoint)?;
             return Ok(true);
         }
         if let Some((path, relocated)) = context.directory.find_compressed_copy(&checkpoint)? {
@@ -380,7 +389,8 @@ impl FileFollower {
             return Ok(true);
         }
         if current.has_partial_record() && !current.is_complete && current.is_uncompressed() {
-            // Deliver a partial line whose end is lost instead of dropping it.
+            // I6: a partial line whose end is lost becomes a dead letter.
+            current.truncation = Some(Truncation::InPlace);
             current.is_complete = true;
             return Ok(true);
         }
@@ -531,6 +541,19 @@ impl FileFollower {
         self.caught_up_stamp = 0;
         Ok(())
     }
+}
+
+/// Turns the first line after a truncation into a dead letter if it is likely to be the second half
+/// of the line that the truncation cut (I12).
+fn reject_remainder(message: Message, cut: Option<Truncation>, format: RecordFormat) -> Message {
+    // Without a copy, the file may just as well have been overwritten with whole lines.
+    let is_suspect =
+        cut.is_some_and(|cut| cut == Truncation::Copied || format == RecordFormat::Ndjson);
+    if !is_suspect || is_json_object(&message.payload.bytes()) {
+        return message;
+    }
+    message
+        .with_unreadable("the file was truncated in the middle of a line, and this may be its end")
 }
 
 fn log_restored(path: &Path, checkpoint: &FileCheckpoint) {

@@ -5,6 +5,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_connectors_kit::connection::offload::{BlockingState, blocking};
+use hermod_formats::UnevenRows;
 use hermod_formats::records::{
     RecordFormat,
     detected::{Compression, JsonLayout, LineEnd, Quote},
@@ -94,6 +95,11 @@ pub struct LocalFilesConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-group" = "CSV"))]
     pub decimal_comma: Option<bool>,
+    /// CSV: how to handle a row with more or fewer fields than the header. If unset, a longer row
+    /// becomes a dead letter and a shorter one is kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-group" = "CSV"))]
+    pub uneven_rows: Option<UnevenRows>,
     /// Workbooks: the name of the sheet to read. Defaults to the first non-empty sheet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-group" = "CSV"))]
@@ -174,6 +180,7 @@ impl LocalFilesConfig {
             null_if_empty: false,
             guarded_formulas: false,
             decimal_comma: None,
+            uneven_rows: None,
             sheet: None,
             json_layout: None,
             compression: None,

@@ -152,6 +152,10 @@ impl FileLookup {
         let (mut has_fields, mut is_empty) = (false, true);
         while let ReadOutcome::Batch(batch) = source.read(READ_LIMIT).await? {
             for message in batch.messages {
+                if let Some(reason) = message.unreadable() {
+                    let message = format!("`{}`: {reason}", self.config.local_path);
+                    return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
+                }
                 let mut payload: Payload = message.payload;
                 let Ok(record) = payload.value() else {
                     continue;

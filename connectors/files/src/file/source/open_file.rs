@@ -7,19 +7,20 @@ use std::{
 };
 
 use hermod_connectors_kit::text::key::ordering_key;
+use hermod_formats::internal::header_fields;
 use hermod_formats::records::{
     RecordFormat,
-    columns::{CsvColumns, FieldCountMismatch},
+    columns::CsvColumns,
     csv,
     detected::{Compression, DetectedFormat},
     encoding::{self, EncodingVerdict},
     reading::RecordParser,
     record::{HOLE_BYTES_MIN, QuoteLookahead, RecordSpan, UTF8_BOM, line_end},
 };
-use hermod_sdk::{ConnectorError, ErrorKind, Message, Payload, Text};
+use hermod_sdk::{ConnectorError, Message, Payload, Text};
 
 use super::{
-    LocalFilesConfig, OversizedRecordPolicy,
+    LocalFilesConfig,
     checkpoints::FileCheckpoint,
     detect::{detect_file_format, read_error},
     discovery::initial_series,
@@ -30,6 +31,10 @@ use super::{
     text::FileText,
     window::FillOutcome,
 };
+use crate::uneven_row;
+use oversized::SkippedRecord;
+
+mod oversized;
 
 /// An open file, positioned at a record boundary.
 pub(super) struct OpenSourceFile {
@@ -47,8 +52,28 @@ pub(super) struct OpenSourceFile {
     series: Option<u64>,
     /// The series of the files that were read before this one.
     pub(super) past: Arc<[u64]>,
-    // Start offset of an oversized record that is being skipped.
-    skipping_from: Option<u64>,
+    /// Set if the file's end is the result of a truncation, and may be in the middle of a line.
+    pub(super) truncation: Option<Truncation>,
+    skipping: Option<Box<SkippedRecord>>,
+    // Set from when the trailing bytes are taken as a record until they are consumed.
+    last_record: Option<LastRecord>,
+}
+
+/// How a file was truncated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Truncation {
+    /// Only the bytes that were already buffered remain.
+    InPlace,
+    /// The open file is a copy made before the truncation, as by logrotate's `copytruncate`.
+    Copied,
+}
+
+/// A record that is ended by the end of its file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LastRecord {
+    WithoutLineBreak,
+    /// It ends inside a quoted field or a JSON value.
+    Unclosed,
 }
 
 /// The next item in a file.
@@ -63,6 +88,8 @@ pub(super) struct PeekedRecord {
     length: usize,
     /// The message, or `None` for a blank line or a header.
     pub(super) message: Option<Message>,
+    /// The truncation that cut the record short, if any.
+    pub(super) cut_by: Option<Truncation>,
 }
 
 impl PeekedRecord {
@@ -70,6 +97,7 @@ impl PeekedRecord {
     const EMPTY: Self = Self {
         length: 0,
         message: None,
+        cut_by: None,
     };
 }
 
@@ -95,7 +123,9 @@ impl OpenSourceFile {
             line_counter: None,
             series: None,
             past,
-            skipping_from: None,
+            truncation: None,
+            skipping: None,
+            last_record: None,
         })
     }
 
@@ -118,7 +148,10 @@ impl OpenSourceFile {
             parser.skip_preamble(text, config.line_bytes_max)?;
         }
         let mut text = FileText::resume(file.try_clone()?, position.offset, &parser.manner, sheet)?;
-        if let Some(checksum) = checkpoint.checksum {
+        // A compressed file is read again from its start, and further than before if it has grown.
+        if let Some(checksum) = checkpoint.checksum
+            && text.window.offset() == position.offset
+        {
             text.window.set_checksum(checksum);
         }
         Ok(Self {
@@ -131,12 +164,21 @@ impl OpenSourceFile {
             line_counter: None,
             series: Some(position.series),
             past: position.past.clone(),
-            skipping_from: None,
+            truncation: None,
+            skipping: None,
+            last_record: None,
         })
     }
 
     /// Returns the current checkpoint, from which [`OpenSourceFile::resume`] continues identically.
     pub(super) fn checkpoint(&mut self) -> Result<FileCheckpoint, ConnectorError> {
+        // Resuming inside a record would turn its remainder into records.
+        if let Some(skipped) = &self.skipping {
+            let mut checkpoint = skipped.checkpoint.clone();
+            checkpoint.position.file = self.name.clone();
+            return Ok(checkpoint);
+        }
+
         let series = self.series()?;
         let checksum = self.text.window.checksum();
         let checksum = checksum.map_err(|error| read_error(&self.path, error))?;
@@ -218,7 +260,7 @@ impl OpenSourceFile {
 
     /// Returns whether bytes remain that do not form a complete record.
     pub(super) fn has_partial_record(&self) -> bool {
-        self.text.has_remaining()
+        self.text.has_remaining() || self.skipping.is_some()
     }
 
     /// Reads more of the file into the buffer.
@@ -241,7 +283,7 @@ impl OpenSourceFile {
         if self.parser.is_none() && !self.detect_format(config)? {
             return Ok(None);
         }
-        if self.skipping_from.is_some() && !self.skip_oversized() {
+        if !self.skip_oversized() {
             return Ok(None);
         }
         if !self.skip_bom() || !self.skip_hole(config) || !self.skip_preamble() {
@@ -252,9 +294,21 @@ impl OpenSourceFile {
             Some(NextRecord::TooLong) => return Ok(Some(PeekedRecord::EMPTY)),
             None => return Ok(None),
         };
-        let length = span.length;
-        let message = self.message(&span, config)?;
-        Ok(Some(PeekedRecord { length, message }))
+        let mut message = self.message(&span, config)?;
+
+        // I12: half a line must not pass for a whole one.
+        let cut_by = self.truncation.filter(|_| {
+            self.last_record.is_some() && !is_json_object(&self.text.unread()[span.record.clone()])
+        });
+        if cut_by.is_some() {
+            let reason = "the file was truncated before the end of this record was read";
+            message = message.map(|message| message.with_unreadable(reason));
+        }
+        Ok(Some(PeekedRecord {
+            length: span.length,
+            message,
+            cut_by,
+        }))
     }
 
     /// Advances past a record and returns its message.
@@ -280,6 +334,7 @@ impl OpenSourceFile {
     }
 
     fn advance(&mut self, length: usize) {
+        self.last_record = None;
         self.text.consume(length);
         if let Some(parser) = &mut self.parser {
             parser.splitter.reset();
@@ -349,6 +404,11 @@ impl OpenSourceFile {
         &mut self,
         config: &LocalFilesConfig,
     ) -> Result<Option<NextRecord>, ConnectorError> {
+        if let Some(scanner) = self.scan_oversized_row(config)? {
+            self.handle_oversized(None, Some(scanner), config)?;
+            return Ok(Some(NextRecord::TooLong));
+        }
+
         let Some(parser) = &mut self.parser else {
             return Ok(None);
         };
@@ -372,25 +432,29 @@ impl OpenSourceFile {
                     .row_with_open_quote(unread, width, lookahead)
             });
         }
+        if self.is_complete
+            && span
+                .as_ref()
+                .is_some_and(|span| span.open_quote.is_some() && span.record.end == unread.len())
+        {
+            self.last_record = Some(LastRecord::Unclosed);
+        }
         let record_len = match &span {
             Some(span) => span.record.len(),
             None => csv::without_line_break(unread).len(),
         };
         if record_len > config.line_bytes_max {
-            self.handle_oversized(span.map(|span| span.length), config)?;
+            self.handle_oversized(span.map(|span| span.length), None, config)?;
             return Ok(Some(NextRecord::TooLong));
         }
         if span.is_some() || !self.is_complete {
             return Ok(span.map(NextRecord::Record));
         }
-        self.final_record(config)
+        self.final_record()
     }
 
     /// Returns the trailing bytes of a finished file as its last record.
-    fn final_record(
-        &mut self,
-        config: &LocalFilesConfig,
-    ) -> Result<Option<NextRecord>, ConnectorError> {
+    fn final_record(&mut self) -> Result<Option<NextRecord>, ConnectorError> {
         // The output of a truncated compressed stream is not a valid record.
         self.text
             .finish()
@@ -400,14 +464,11 @@ impl OpenSourceFile {
             return Ok(None);
         };
         let (span, is_incomplete) = parser.splitter.rest(unread);
-        if is_incomplete {
-            let line = self.line_number(span.record.start, config)?;
-            tracing::warn!(
-                file = %self.path.display(),
-                line,
-                "the file ends in the middle of the record that starts on this line"
-            );
-        }
+        self.last_record = Some(if is_incomplete {
+            LastRecord::Unclosed
+        } else {
+            LastRecord::WithoutLineBreak
+        });
         Ok(Some(NextRecord::Record(span)))
     }
 
@@ -418,10 +479,10 @@ impl OpenSourceFile {
     ) -> Result<Option<Message>, ConnectorError> {
         self.check_encoding(span, config)?;
         let open_quote_line = match span.open_quote {
-            Some(quote_offset) => {
+            Some(quote_offset) if self.truncation != Some(Truncation::InPlace) => {
                 Some(self.warn_unclosed_quote(span.record.start + quote_offset, config)?)
             }
-            None => None,
+            _ => None,
         };
         let Some(parser) = &mut self.parser else {
             return Ok(None);
@@ -431,6 +492,7 @@ impl OpenSourceFile {
             return Ok(None);
         };
         let decimal_comma = parser.manner.decimal_comma;
+        let header_fields = header_fields(parser);
         let should_warn =
             parsed.is_damaged && !std::mem::replace(&mut parser.said, parsed.is_damaged);
         let checksum = crc32fast::hash(record);
@@ -441,11 +503,26 @@ impl OpenSourceFile {
         let key = path.and_then(|path| ordering_key(&mut payload, path));
         let mut message = Message::new(id, payload).with_table(self.name.clone());
         message.key = key;
-        if let Some(FieldCountMismatch { expected, found }) = parsed.mismatch {
-            let metadata = &mut message.metadata;
-            metadata.set("csv_fields_expected", expected.to_string());
-            metadata.set("csv_fields_found", found.to_string());
+        if let Some(row) = self.text.row() {
+            message = message.with_row(row);
         }
+
+        let mut defect = uneven_row::flag(
+            &mut message,
+            parsed.mismatch,
+            header_fields,
+            config.uneven_rows,
+        );
+        if self.last_record == Some(LastRecord::Unclosed) {
+            defect = Some("the file ends in the middle of this record".to_owned());
+        }
+        if let Some(defect) = defect {
+            // Lines cannot be counted in a file that has just been truncated.
+            let line = self.line_number(span.record.start, config);
+            let location = line.map_or_else(|_| String::new(), |line| format!("line {line}: "));
+            message = message.with_unreadable(location + &defect);
+        }
+
         if let Some(is_comma) = decimal_comma {
             message.metadata.set("decimal_comma", is_comma.to_string());
         }
@@ -522,60 +599,6 @@ impl OpenSourceFile {
         Ok(())
     }
 
-    /// Handles an oversized record by failing or by skipping it. If `length` is known, the whole
-    /// record is skipped at once.
-    fn handle_oversized(
-        &mut self,
-        length: Option<usize>,
-        config: &LocalFilesConfig,
-    ) -> Result<(), ConnectorError> {
-        let (offset, max_bytes) = (self.text.position(), config.line_bytes_max);
-        let parser = self.parser.as_ref();
-        let is_header = parser.is_some_and(RecordParser::is_header);
-        if config.oversized == OversizedRecordPolicy::Stop || is_header {
-            let line = self.line_number(0, config)?;
-            let path = self.path.display();
-            let message = format!(
-                "record at offset {offset} of `{path}`, line {line}, exceeds {max_bytes} bytes; \
-                 raise `line_bytes_max` or set `oversized: skip`"
-            );
-            return Err(ConnectorError::new(ErrorKind::Corrupt, message));
-        }
-        self.skipping_from = Some(offset);
-        if let Some(length) = length {
-            self.advance(length);
-            self.finish_skip();
-        }
-        Ok(())
-    }
-
-    /// Skips the rest of an oversized record. Returns `false` if its end has not been written yet.
-    fn skip_oversized(&mut self) -> bool {
-        let Some(parser) = &mut self.parser else {
-            return true;
-        };
-        let (length, is_end) = parser.splitter.skip(self.text.unread());
-        self.text.consume(length);
-        if !is_end && !self.is_complete {
-            return false;
-        }
-        parser.splitter.reset();
-        self.finish_skip();
-        true
-    }
-
-    /// I6: a record is never skipped silently.
-    fn finish_skip(&mut self) {
-        if let Some(start) = self.skipping_from.take() {
-            tracing::warn!(
-                file = %self.path.display(),
-                offset = start,
-                bytes = self.text.position() - start,
-                "skipped an oversized record"
-            );
-        }
-    }
-
     /// Returns the line number at `ahead` bytes past the current read position.
     fn line_number(
         &mut self,
@@ -610,6 +633,12 @@ impl OpenSourceFile {
         self.line_counter = Some(counter);
         Ok(line)
     }
+}
+
+/// Returns whether a record is a JSON object, which shows that no part of it is missing.
+pub(super) fn is_json_object(record: &[u8]) -> bool {
+    record.trim_ascii_start().starts_with(b"{")
+        && serde_json::from_slice::<serde::de::IgnoredAny>(record).is_ok()
 }
 
 /// Counts the lines before the read position incrementally.

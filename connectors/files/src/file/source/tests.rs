@@ -20,12 +20,14 @@ use super::{
 use crate::compat::{FileSource, FileSourceConfig};
 
 mod cases;
+mod containers;
 mod findings;
 mod format_detection;
 mod lifecycle;
 mod loss_warnings;
 mod model;
 mod multi_file_model;
+mod partial_records;
 mod records;
 mod workbooks;
 

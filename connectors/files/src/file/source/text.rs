@@ -7,12 +7,14 @@
 use std::{fs::File, io};
 
 use encoding_rs::{Decoder, Encoding, UTF_16BE, UTF_16LE};
+use hermod_formats::internal::container_row;
 use hermod_formats::records::{
     detected::{Compression, DetectedFormat},
     reading::PrefixReader,
     unpack::{StreamDecompressor, TEXT_BYTES},
     workbook,
 };
+use hermod_sdk::RowMetadata;
 
 use super::window::{FileWindow, FillOutcome};
 
@@ -121,6 +123,14 @@ impl FileText {
         match self.transcoded.as_deref() {
             Some(transcoded) => &transcoded.buffer[transcoded.read_offset..],
             None => self.window.unread(),
+        }
+    }
+
+    /// Returns the field types of the records, if the file declares them.
+    pub(super) fn row(&self) -> Option<RowMetadata> {
+        match &self.transcoded.as_deref()?.decompression {
+            DecompressionState::Streaming(decompressor) => container_row(decompressor),
+            _ => None,
         }
     }
 

@@ -1,5 +1,6 @@
 //! Settings for which objects are read, and in what order.
 
+use hermod_formats::UnevenRows;
 use hermod_formats::records::{
     RecordFormat,
     options::{self, RecordOptions},
@@ -74,6 +75,7 @@ pub(crate) struct ObjectSourceSettings {
     pub(crate) format: ObjectInputFormat,
     pub(crate) text_options: RecordOptions,
     pub(crate) sheet: Option<String>,
+    pub(crate) uneven_rows: Option<UnevenRows>,
     pub(crate) order: ObjectOrder,
     pub(crate) mode: ReadMode,
     pub(crate) poll_interval_ms: u64,

@@ -3,6 +3,7 @@
 use std::marker::PhantomData;
 
 use async_trait::async_trait;
+use hermod_formats::UnevenRows;
 use hermod_formats::records::{
     detected::{JsonLayout, LineEnd, Quote},
     options,
@@ -44,8 +45,8 @@ pub struct ObjectSourceConfig<S> {
     #[serde(default)]
     #[schemars(example = &"orders/")]
     pub key_prefix: String,
-    /// Read only objects whose keys end with this suffix, such as `.csv.gz`. By default, all
-    /// objects are read.
+    /// Read only objects whose keys end with this suffix, such as `.csv.gz`, in any case. By
+    /// default, all objects are read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suffix: Option<String>,
     /// The record format.
@@ -105,6 +106,11 @@ pub struct ObjectSourceConfig<S> {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-group" = "CSV"))]
     pub decimal_comma: Option<bool>,
+    /// CSV: how to handle a row with more or fewer fields than the header. If unset, a longer row
+    /// becomes a dead letter and a shorter one is kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-group" = "CSV"))]
+    pub uneven_rows: Option<UnevenRows>,
     /// Spreadsheets: the name of the sheet to read. Defaults to the first non-empty sheet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-group" = "CSV"))]
@@ -172,6 +178,7 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
             null_if_empty: false,
             guarded_formulas: true,
             decimal_comma: None,
+            uneven_rows: None,
             sheet: None,
             json_layout: None,
             encoding: None,
@@ -211,6 +218,7 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
                 ..options::RecordOptions::unset(self.format.text_format())
             },
             sheet: self.sheet.clone(),
+            uneven_rows: self.uneven_rows,
             order: self.order,
             mode: self.mode,
             poll_interval_ms: self.poll_interval_ms,

@@ -3,9 +3,11 @@
 use std::{collections::VecDeque, ops::Range};
 
 use hermod_connectors_kit::text::key::ordering_key;
-use hermod_formats::records::{
-    ParsedRecord, columns::FieldCountMismatch, pieces::StreamingRecordReader,
-    sample::RecordFormatError,
+use hermod_formats::{
+    internal::{streamed_container_row, streamed_header_fields},
+    records::{
+        ParsedRecord, RecordFormat, pieces::StreamingRecordReader, sample::RecordFormatError,
+    },
 };
 use hermod_sdk::{ConnectorError, ErrorKind, Message, MessageMetadata, Payload};
 
@@ -13,6 +15,7 @@ use super::{
     config::ObjectSourceSettings, encoded::EncodedObject, listing::ListedObject,
     partitions::HivePartitions,
 };
+use crate::uneven_row;
 
 #[cfg(feature = "parquet")]
 use super::config::ObjectInputFormat;
@@ -206,8 +209,13 @@ impl CurrentObject {
                     }
                     let record = parser.next(settings.max_record_bytes);
                     let record = record.map_err(|error| parse_error(&self.entry, &error))?;
-                    let decimal_comma = parser.decimal_comma();
-                    record.map(|record| self.build_message(record, decimal_comma))
+                    record.map(|record| {
+                        if record.made.is_damaged && !std::mem::replace(&mut self.has_warned, true)
+                        {
+                            warn_of_invalid_utf8(&self.entry, record.line);
+                        }
+                        text_message(record, parser, settings)
+                    })
                 }
                 #[cfg(feature = "parquet")]
                 ObjectRecordParser::Parquet(rows) if is_complete => {
@@ -240,34 +248,51 @@ impl CurrentObject {
             return Ok(Some(message));
         }
     }
+}
 
-    fn build_message(&mut self, parsed: ParsedRecord, decimal_comma: Option<bool>) -> Message {
-        let mut message = Message::new("", Payload::from(parsed.made.payload));
-        let metadata = &mut message.metadata;
-        if let Some(FieldCountMismatch {
-            expected,
-            found: parsed,
-        }) = parsed.made.mismatch
-        {
-            metadata.set("csv_fields_expected", expected.to_string());
-            metadata.set("csv_fields_found", parsed.to_string());
-        }
-        if let Some(is_comma) = decimal_comma {
-            metadata.set(MessageMetadata::DECIMAL_COMMA, is_comma.to_string());
-        }
-        if parsed.is_open {
-            metadata.set("csv_open_quote_line", parsed.line.to_string());
-        }
-        if parsed.made.is_damaged && !std::mem::replace(&mut self.has_warned, true) {
-            tracing::warn!(
-                object = %self.entry.key,
-                line = parsed.line,
-                "a value is not valid UTF-8; such values are passed through unchanged, in CSV \
-                 as `NAME_base64`; if the object uses another encoding, set `encoding`"
-            );
-        }
-        message
+fn text_message(
+    record: ParsedRecord,
+    reader: &StreamingRecordReader,
+    settings: &ObjectSourceSettings,
+) -> Message {
+    let line = record.line;
+    let mut message = Message::new("", Payload::from(record.made.payload));
+    if let Some(row) = streamed_container_row(reader) {
+        return message.with_row(row);
     }
+
+    let mut defect = uneven_row::flag(
+        &mut message,
+        record.made.mismatch,
+        streamed_header_fields(reader),
+        settings.uneven_rows,
+    );
+    if let Some(is_comma) = reader.decimal_comma() {
+        message
+            .metadata
+            .set(MessageMetadata::DECIMAL_COMMA, is_comma.to_string());
+    }
+    if record.is_open && settings.text_options.format == RecordFormat::Csv {
+        message
+            .metadata
+            .set("csv_open_quote_line", line.to_string());
+    } else if record.is_open {
+        defect = Some("the object ends in the middle of this record".to_owned());
+    }
+
+    match defect {
+        Some(defect) => message.with_unreadable(format!("line {line}: {defect}")),
+        None => message,
+    }
+}
+
+fn warn_of_invalid_utf8(entry: &ListedObject, line: usize) {
+    tracing::warn!(
+        object = %entry.key,
+        line,
+        "a value is not valid UTF-8; such values are passed through unchanged, in CSV as \
+         `NAME_base64`; if the object uses another encoding, set `encoding`"
+    );
 }
 
 fn parse_error(entry: &ListedObject, error: &RecordFormatError) -> ConnectorError {

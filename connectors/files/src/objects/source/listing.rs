@@ -72,7 +72,7 @@ pub(super) async fn list(
         let Some(next) = next else { break };
         count += 1;
         let entry = ListedObject::from_meta(next);
-        let is_wanted = entry.key.ends_with(&*settings.suffix)
+        let is_wanted = crate::file_name::strip_extension(&entry.key, &settings.suffix).is_some()
             && !is_job_artifact(
                 entry
                     .key

@@ -16,7 +16,7 @@ use super::{
         checkpoints::{FileCheckpoint, ReadPrefix},
         detect::detect_file_format,
         identity::{SourceFileIdentity, now_ns},
-        open_file::OpenSourceFile,
+        open_file::{OpenSourceFile, Truncation},
     },
     FileFollower, FileReadContext, SavedProgress, append_series, earliest_rotation_ns,
     log_reading_copy, log_restored, log_truncated,
@@ -52,8 +52,7 @@ impl FileFollower {
             return self.resume(context, &path, checkpoint);
         }
         if let Some(path) = context.directory.find_copy(checkpoint)? {
-            log_reading_copy(&path, checkpoint);
-            return self.resume(context, &path, checkpoint);
+            return self.resume_in_copy(context, &path, checkpoint);
         }
         if let Some((path, relocated)) = context.directory.find_compressed_copy(checkpoint)? {
             log_reading_copy(&path, checkpoint);
@@ -194,6 +193,29 @@ impl FileFollower {
             return Ok(None);
         }
         Ok(Some(context.directory.path(&self.name)))
+    }
+
+    /// Continues in a copy of the file. If the original was truncated rather than removed, its
+    /// writer may have been in the middle of a line.
+    pub(super) fn resume_in_copy(
+        &mut self,
+        context: &FileReadContext,
+        path: &Path,
+        checkpoint: &FileCheckpoint,
+    ) -> Result<bool, ConnectorError> {
+        log_reading_copy(path, checkpoint);
+        let was_truncated = self
+            .file_at_own_path(context)?
+            .is_some_and(|identity| identity.matches_position(&checkpoint.position));
+
+        let opened = self.resume(context, path, checkpoint)?;
+        if opened
+            && was_truncated
+            && let Some(current) = &mut self.current
+        {
+            current.truncation = Some(Truncation::Copied);
+        }
+        Ok(opened)
     }
 
     pub(super) fn resume(
