@@ -10,6 +10,7 @@ use vrl::{
 use crate::{
     context::PAYLOAD,
     json::{self, JsonEncodeError},
+    meter,
 };
 
 /// The fields that a program references, as reported by the compiler.
@@ -111,7 +112,13 @@ impl ProgramTarget {
     /// Returns the changes to write to the payload. Everything else stays unchanged.
     pub(crate) fn changes(&self, root: &Json) -> Result<PayloadChanges, JsonEncodeError> {
         if self.changed.iter().any(KeyString::is_empty) {
-            return Ok(PayloadChanges::Whole(json::merge(root, &self.fields)?));
+            let whole = match (&self.fields, meter::unnested_path()) {
+                (Value::Array(elements), Some(path)) => {
+                    json::merge_unnested(root, &path, elements)?
+                }
+                _ => json::merge(root, &self.fields)?,
+            };
+            return Ok(PayloadChanges::Whole(whole));
         }
         let updated = self.changed.iter().map(|name| {
             let value = self.fields.as_object().and_then(|fields| fields.get(name));

@@ -6,7 +6,13 @@
 //! time a message is processed.
 
 mod checks;
+mod dated_logs;
+pub(crate) mod in_place;
+mod log;
+mod loops;
 mod overrides;
+pub(crate) mod unavailable;
+mod unnest;
 mod yaml;
 
 use std::{fmt, sync::LazyLock};
@@ -23,27 +29,15 @@ use vrl::{
 
 use crate::meter;
 pub(crate) use checks::{ArgumentCheck, CHECKS, COUNTED, NUMBER};
+use in_place::InPlaceCall;
+use log::LogCall;
+use loops::LoopKind;
+pub(crate) use loops::ProgramVariables;
+use unnest::UnnestCall;
 
-/// Standard library functions that are not available.
-const EXCLUDED: &[&str] = &[
-    // Their patterns can take unbounded time.
-    "match_datadog_query",
-    "parse_grok",
-    "parse_groks",
-    // They decompress or nest without a limit.
-    "decode_lz4",
-    "parse_ruby_hash",
-    // It parses numbers as objects.
-    "parse_aws_cloudwatch_log_subscription_message",
-    // Their results change when a message is reprocessed.
-    "random_bool",
-    "random_bytes",
-    "random_float",
-    "random_int",
-    // They are only useful inside Vector.
-    "log",
-    "type_def",
-];
+/// Functions that loops commonly call on whole collections, and that create no strings. Their
+/// results need not be [detached](meter::detach_in_loop).
+const COLLECTION_FUNCTIONS: &[&str] = &["append", "array", "get", "merge", "object", "push", "set"];
 
 /// Describes a function for users.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,9 +55,17 @@ type FunctionList = Vec<Box<dyn Function>>;
 
 /// All user-callable functions, plus those that [`guard`](crate::guard) inserts.
 pub(crate) static ALL: LazyLock<FunctionList> = LazyLock::new(|| {
-    let all = vrl::stdlib::all().into_iter();
-    let known = all.filter(|function| !EXCLUDED.contains(&function.identifier()));
-    known.map(metered).chain(checks::functions()).collect()
+    let available = vrl::stdlib::all()
+        .into_iter()
+        .filter(|function| unavailable::reason(function.identifier()).is_none())
+        .map(|function| metered(function.identifier(), function));
+    let in_place = vrl::stdlib::all()
+        .into_iter()
+        .filter_map(|function| Some(metered(in_place::name_of(function.identifier())?, function)));
+    available
+        .chain(in_place)
+        .chain(checks::functions())
+        .collect()
 });
 
 /// Returns every function that a program may call, sorted by name.
@@ -102,11 +104,11 @@ fn info(function: &dyn Function) -> FunctionInfo {
     }
 }
 
-fn metered(inner: Box<dyn Function>) -> Box<dyn Function> {
+fn metered(name: &'static str, inner: Box<dyn Function>) -> Box<dyn Function> {
     let overrides = overrides::FUNCTIONS.iter();
     let mut overrides = overrides.filter(|(name, _)| *name == inner.identifier());
     let run = overrides.next().map(|(_, run)| *run);
-    Box::new(MeteredFunction { inner, run })
+    Box::new(MeteredFunction { name, inner, run })
 }
 
 /// The implementation of an overridden function. Receives its arguments in parameter order.
@@ -114,8 +116,42 @@ type OverrideFn = fn(&[Option<Value>]) -> Resolved;
 
 /// Wraps a standard library function to meter its results, optionally replacing its implementation.
 struct MeteredFunction {
+    name: &'static str,
     inner: Box<dyn Function>,
     run: Option<OverrideFn>,
+}
+
+impl MeteredFunction {
+    fn compile_without_override(
+        &self,
+        state: &TypeState,
+        ctx: &mut FunctionCompileContext,
+        arguments: &ArgumentList,
+    ) -> Compiled {
+        let function = self.inner.identifier();
+        let standard = self.inner.compile(state, ctx, arguments.clone())?;
+        let call: Box<dyn Expression> = match function {
+            "filter" => loops::compile(LoopKind::Filter, standard, arguments, ctx)?,
+            "for_each" => loops::compile(LoopKind::ForEach, standard, arguments, ctx)?,
+            "log" => Box::new(LogCall::new(standard, arguments)),
+            "map_keys" => loops::compile(LoopKind::MapKeys, standard, arguments, ctx)?,
+            "map_values" => loops::compile(LoopKind::MapValues, standard, arguments, ctx)?,
+            "unnest" => Box::new(UnnestCall {
+                standard,
+                array: arguments.required_query("path")?,
+            }),
+            _ => standard,
+        };
+
+        let metered = Box::new(MeteredCall {
+            call,
+            detaches: !COLLECTION_FUNCTIONS.contains(&function),
+        });
+        if self.name == function {
+            return Ok(metered);
+        }
+        Ok(Box::new(InPlaceCall::new(function, metered, arguments)))
+    }
 }
 
 impl fmt::Debug for MeteredFunction {
@@ -126,7 +162,7 @@ impl fmt::Debug for MeteredFunction {
 
 impl Function for MeteredFunction {
     fn identifier(&self) -> &'static str {
-        self.inner.identifier()
+        self.name
     }
 
     fn description(&self) -> &'static str {
@@ -164,8 +200,7 @@ impl Function for MeteredFunction {
         arguments: ArgumentList,
     ) -> Compiled {
         let Some(run) = self.run else {
-            let inner = self.inner.compile(state, ctx, arguments)?;
-            return Ok(Box::new(MeteredCall(inner)));
+            return self.compile_without_override(state, ctx, &arguments);
         };
         let args = self.inner.parameters().iter();
         let args = args.map(|parameter| arguments.optional(parameter.keyword));
@@ -180,21 +215,27 @@ impl Function for MeteredFunction {
 
 /// A call whose result is metered.
 #[derive(Clone, Debug)]
-struct MeteredCall(Box<dyn Expression>);
+struct MeteredCall {
+    call: Box<dyn Expression>,
+    detaches: bool,
+}
 
 impl Expression for MeteredCall {
     fn resolve(&self, ctx: &mut Context<'_>) -> Resolved {
-        let value = self.0.resolve(ctx)?;
+        let mut value = self.call.resolve(ctx)?;
         meter::charge(&value)?;
+        if self.detaches {
+            meter::detach_in_loop(&mut value);
+        }
         Ok(value)
     }
 
     fn resolve_constant(&self, state: &TypeState) -> Option<Value> {
-        self.0.resolve_constant(state).filter(checks::is_small)
+        self.call.resolve_constant(state).filter(checks::is_small)
     }
 
     fn type_info(&self, state: &TypeState) -> TypeInfo {
-        checks::limit_type(self.0.type_info(state))
+        checks::limit_type(self.call.type_info(state))
     }
 }
 
@@ -210,8 +251,9 @@ impl Expression for OverrideCall {
     fn resolve(&self, ctx: &mut Context<'_>) -> Resolved {
         let args = self.args.iter();
         let args = args.map(|arg| arg.as_ref().map(|arg| arg.resolve(ctx)).transpose());
-        let value = (self.run)(&args.collect::<Result<Vec<_>, _>>()?)?;
+        let mut value = (self.run)(&args.collect::<Result<Vec<_>, _>>()?)?;
         meter::charge(&value)?;
+        meter::detach_in_loop(&mut value);
         Ok(value)
     }
 

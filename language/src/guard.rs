@@ -6,19 +6,23 @@
 //! them, and multiplication operands in one that rejects strings. Functions meter their own results
 //! ([`functions`](crate::functions)).
 
+use std::collections::BTreeSet;
+
 use vrl::{
     parser::{
         Program, Span,
         ast::{
-            Abort, Array, Assignment, AssignmentTarget, Block, Container, Expr, FunctionArgument,
-            FunctionCall, FunctionClosure, Group, Ident, IfStatement, Literal, Node, Not, Object,
-            Op, Opcode, Predicate, Query, QueryTarget, Return, RootExpr, Unary,
+            Abort, Array, Assignment, AssignmentOp, AssignmentTarget, Block, Container, Expr,
+            FunctionArgument, FunctionCall, FunctionClosure, Group, Ident, IfStatement, Literal,
+            Node, Not, Object, Op, Opcode, Predicate, Query, QueryTarget, Return, RootExpr, Unary,
         },
     },
     path::{OwnedSegment, OwnedValuePath},
 };
 
-use crate::functions::{self, ArgumentCheck, CHECKS, COUNTED, NUMBER};
+use crate::functions::{
+    self, ArgumentCheck, CHECKS, COUNTED, NUMBER, ProgramVariables, in_place, unavailable,
+};
 
 /// Maximum nesting depth of expressions. Operator chains count too, since each operator contains
 /// the preceding ones.
@@ -31,6 +35,15 @@ const EXPRESSIONS_MAX: usize = 2_000;
 /// Maximum array index that a program may assign to, because all preceding elements are filled in.
 pub(crate) const INDEX_MAX: isize = 65_535;
 
+/// Functions that do more than return a value. The ID generators advance a counter.
+const SIDE_EFFECTS: &[&str] = &["del", "log", "uuid_v4", "uuid_v7"];
+
+/// A program with its meter calls.
+pub(crate) struct InstrumentedProgram {
+    pub(crate) syntax: Program,
+    pub(crate) variables: ProgramVariables,
+}
+
 /// A construct that is not allowed in a program.
 pub(crate) struct InstrumentationError {
     pub(crate) span: Span,
@@ -39,12 +52,17 @@ pub(crate) struct InstrumentationError {
 
 /// Rewrites a program to meter its work. Without `checks`, the original types are preserved, so
 /// that compiler errors refer to the program as the user wrote it.
-pub(crate) fn guard(program: Program, checks: bool) -> Result<Program, InstrumentationError> {
+pub(crate) fn guard(
+    program: Program,
+    checks: bool,
+) -> Result<InstrumentedProgram, InstrumentationError> {
     let mut instrumenter = ProgramInstrumenter {
         checks,
         count: 0,
         depth: 0,
         calls: 0,
+        side_effects: 0,
+        variables: BTreeSet::new(),
     };
     let mut roots = Vec::new();
     for root in program.0 {
@@ -55,7 +73,10 @@ pub(crate) fn guard(program: Program, checks: bool) -> Result<Program, Instrumen
         };
         roots.push(Node::new(span, root));
     }
-    Ok(Program(roots))
+    Ok(InstrumentedProgram {
+        syntax: Program(roots),
+        variables: ProgramVariables(instrumenter.variables.into_iter().collect()),
+    })
 }
 
 type RewriteResult = Result<Node<Expr>, InstrumentationError>;
@@ -76,6 +97,9 @@ struct ProgramInstrumenter {
     count: usize,
     depth: usize,
     calls: usize,
+    /// Number of assignments and calls with side effects so far.
+    side_effects: usize,
+    variables: BTreeSet<Ident>,
 }
 
 impl ProgramInstrumenter {
@@ -286,17 +310,40 @@ impl ProgramInstrumenter {
     fn assignment(&mut self, assignment: Assignment) -> Result<Assignment, InstrumentationError> {
         Ok(match assignment {
             Assignment::Single { target, op, expr } => {
-                check_target(&target)?;
-                let expr = Box::new(self.rewrite(*expr, ValueUsage::Stored)?);
-                Assignment::Single { target, op, expr }
+                self.record_target(&target)?;
+                let side_effects = self.side_effects;
+                let mut expr = self.rewrite(*expr, ValueUsage::Stored)?;
+                if self.checks && op == AssignmentOp::Assign && self.side_effects == side_effects {
+                    expr = update_in_place(&target, expr);
+                }
+                Assignment::Single {
+                    target,
+                    op,
+                    expr: Box::new(expr),
+                }
             }
             Assignment::Infallible { ok, err, op, expr } => {
-                check_target(&ok)?;
-                check_target(&err)?;
+                self.record_target(&ok)?;
+                self.record_target(&err)?;
                 let expr = Box::new(self.rewrite(*expr, ValueUsage::Stored)?);
                 Assignment::Infallible { ok, err, op, expr }
             }
         })
+    }
+
+    fn record_target(
+        &mut self,
+        target: &Node<AssignmentTarget>,
+    ) -> Result<(), InstrumentationError> {
+        self.side_effects += 1;
+        if let AssignmentTarget::Internal(name, _) = target.inner() {
+            self.variables.insert(name.clone());
+        } else if let AssignmentTarget::Query(query) = target.inner()
+            && let QueryTarget::Internal(name) = query.target.inner()
+        {
+            self.variables.insert(name.clone());
+        }
+        check_target(target)
     }
 
     fn query(&mut self, query: Query) -> Result<Query, InstrumentationError> {
@@ -320,6 +367,10 @@ impl ProgramInstrumenter {
         call: FunctionCall,
         span: Span,
     ) -> Result<FunctionCall, InstrumentationError> {
+        let name: &str = &call.ident;
+        check_available(name, span)?;
+        self.side_effects += usize::from(SIDE_EFFECTS.contains(&name));
+
         if self.calls == CALLS_MAX {
             return Err(InstrumentationError {
                 span,
@@ -363,6 +414,58 @@ impl ProgramInstrumenter {
             arguments,
             closure: closure.transpose()?,
         })
+    }
+}
+
+/// Rejects a call to a function that is left out, or that only the instrumentation may insert.
+fn check_available(name: &str, span: Span) -> Result<(), InstrumentationError> {
+    let is_internal = in_place::as_written(name) != name;
+    match unavailable::reason(name).or(is_internal.then_some("it is internal")) {
+        Some(reason) => Err(InstrumentationError {
+            span,
+            message: format!("`{name}` is not available in Hermod: {reason}"),
+        }),
+        None => Ok(()),
+    }
+}
+
+/// Makes a call work [in place](in_place) if its result replaces its first argument.
+fn update_in_place(target: &AssignmentTarget, node: Node<Expr>) -> Node<Expr> {
+    let (span, expr) = node.take();
+    let Expr::FunctionCall(call) = expr else {
+        return Node::new(span, expr);
+    };
+
+    let (call_span, mut call) = call.take();
+    if let Some(name) = in_place::name_of(&call.ident)
+        && collection_argument(&call).is_some_and(|collection| is_target(collection, target))
+    {
+        call.ident = Node::new(call.ident.span(), Ident::new(name));
+    }
+    Node::new(span, Expr::FunctionCall(Node::new(call_span, call)))
+}
+
+/// Returns the argument named `value`, or else the first positional one.
+fn collection_argument(call: &FunctionCall) -> Option<&Expr> {
+    let with_keyword = |keyword| {
+        call.arguments
+            .iter()
+            .find(|argument| argument.ident.as_ref().map(|name| &**name.inner()) == keyword)
+    };
+    let argument = with_keyword(Some("value")).or_else(|| with_keyword(None))?;
+    Some(argument.expr.inner())
+}
+
+fn is_target(expr: &Expr, target: &AssignmentTarget) -> bool {
+    match (expr, target) {
+        (Expr::Variable(read), AssignmentTarget::Internal(written, None)) => {
+            read.inner() == written
+        }
+        (Expr::Query(read), AssignmentTarget::Query(written)) => {
+            read.target.inner() == written.target.inner()
+                && read.path.inner() == written.path.inner()
+        }
+        _ => false,
     }
 }
 

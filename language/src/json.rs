@@ -7,6 +7,7 @@
 use hermod_sdk::{Payload, Text, parse_number};
 use serde_json::{Map, Number, Value as Json};
 use vrl::{
+    path::{OwnedSegment, OwnedValuePath},
     prelude::NotNan,
     value::{KeyString, ObjectMap, Value},
 };
@@ -112,6 +113,41 @@ pub(crate) fn merge(old: &Json, updated: &Value) -> Result<Json, JsonEncodeError
         _ if to_value(old) == *updated => Ok(old.clone()),
         _ => to_json(updated),
     }
+}
+
+/// Converts the result of `unnest` back to JSON. Each element is [merged](merge) with what it was
+/// copied from: `old`, with one item in place of the array at `path`.
+pub(crate) fn merge_unnested(
+    old: &Json,
+    path: &OwnedValuePath,
+    elements: &[Value],
+) -> Result<Json, JsonEncodeError> {
+    let mut origin = old.clone();
+    let mut items = get_mut(&mut origin, path)
+        .map(Json::take)
+        .unwrap_or_default();
+
+    let mut merged = Vec::with_capacity(elements.len());
+    for (index, element) in elements.iter().enumerate() {
+        // If the program added or removed elements, their indexes no longer identify the items.
+        let aligned = items
+            .as_array_mut()
+            .filter(|items| items.len() == elements.len());
+        if let (Some(slot), Some(items)) = (get_mut(&mut origin, path), aligned) {
+            *slot = items[index].take();
+        }
+        merged.push(merge(&origin, element).map_err(|error| error.in_field(index))?);
+    }
+    Ok(Json::Array(merged))
+}
+
+fn get_mut<'a>(root: &'a mut Json, path: &OwnedValuePath) -> Option<&'a mut Json> {
+    path.segments
+        .iter()
+        .try_fold(root, |value, segment| match segment {
+            OwnedSegment::Field(name) => value.get_mut(name.as_str()),
+            OwnedSegment::Index(index) => value.get_mut(usize::try_from(*index).ok()?),
+        })
 }
 
 /// Converts a value to JSON, merging it with the previous value if there was one.

@@ -21,6 +21,13 @@ mod lua;
 mod meter;
 mod program;
 mod shallow;
+mod split;
+
+/// Items for Hermod's own crates. They are not part of the public API.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::split::change_and_split;
+}
 
 #[doc(hidden)]
 pub use compat::*;

@@ -13,11 +13,16 @@ use std::{
 
 use hermod_sdk::Decimal;
 use rustix::time::{ClockId, clock_gettime};
-use vrl::{compiler::ExpressionError, value::Value};
+use vrl::{compiler::ExpressionError, path::OwnedValuePath, value::Value};
+
+pub(crate) use loops::{LoopMeter, detach_in_loop};
+
+mod loops;
 
 /// CPU time limit for one run.
 pub(crate) const TIME_MAX: Duration = Duration::from_secs(2);
-/// Maximum number of bytes that one run may allocate, including those it frees again.
+/// Maximum number of bytes that one run may allocate. Loops get back what they free
+/// ([`LoopMeter`]).
 pub(crate) const BYTES_MAX: usize = 128 << 20;
 /// Maximum nesting depth of a value.
 pub(crate) const DEPTH_MAX: usize = 128;
@@ -77,6 +82,10 @@ struct RunMeter {
     deadline: Cell<Option<Duration>>,
     exceeded: Cell<Option<ExceededRunLimit>>,
     now_ms: Cell<i64>,
+    /// Number of loops that are running.
+    loop_depth: Cell<u32>,
+    /// The path of the array that was last passed to `unnest`.
+    unnested: RefCell<Option<OwnedValuePath>>,
     /// The seed for generated IDs, and the number of IDs generated so far.
     seed: RefCell<(String, u32)>,
     /// The notation of each number read, keyed by the bits of its value.
@@ -96,6 +105,7 @@ pub(crate) fn begin(now_ms: i64, salt: &str, id: &str) {
         meter.deadline.set(None);
         meter.exceeded.set(None);
         meter.now_ms.set(now_ms);
+        meter.unnested.take();
         let mut seed = meter.seed.borrow_mut();
         seed.0.clear();
         seed.0.push_str(salt);
@@ -177,6 +187,12 @@ pub(crate) fn charge(value: &Value) -> Result<(), ExpressionError> {
     })
 }
 
+/// Returns the amount that a value is charged, or [`BYTES_MAX`] if it exceeds a limit.
+pub(crate) fn size(value: &Value) -> usize {
+    let mut bytes = 0;
+    count(value, 0, &mut bytes).map_or(BYTES_MAX, |()| bytes)
+}
+
 /// Meters bytes that a function is about to allocate.
 pub(crate) fn charge_bytes(additional: usize) -> Result<(), ExpressionError> {
     METER.with(|meter| {
@@ -187,6 +203,11 @@ pub(crate) fn charge_bytes(additional: usize) -> Result<(), ExpressionError> {
         }
         Ok(())
     })
+}
+
+/// Aborts the run because a value would exceed the memory limit.
+pub(crate) fn too_large() -> ExpressionError {
+    METER.with(|meter| stop(meter, ExceededRunLimit::Bytes))
 }
 
 /// Aborts the run because a value is nested too deeply.
@@ -204,7 +225,10 @@ fn count(value: &Value, depth: usize, bytes: &mut usize) -> Result<(), ExceededR
     let shallow_bytes = match value {
         Value::Bytes(text) => text.len(),
         Value::String(text) => text.len(),
-        Value::Object(fields) => ELEMENT_BYTES * fields.len(),
+        Value::Object(fields) => fields
+            .keys()
+            .map(|name| name.len().max(ELEMENT_BYTES))
+            .sum(),
         Value::Array(items) => ELEMENT_BYTES * items.len(),
         _ => 0,
     };
@@ -231,6 +255,24 @@ fn count(value: &Value, depth: usize, bytes: &mut usize) -> Result<(), ExceededR
 /// Returns the message's ingest time, which is the same each time the message is processed.
 pub(crate) fn now_ms() -> i64 {
     METER.with(|meter| meter.now_ms.get())
+}
+
+/// Returns the ID of the message being processed.
+pub(crate) fn message_id() -> String {
+    METER.with(|meter| {
+        let seed = meter.seed.borrow();
+        seed.0.split_once('\n').unwrap_or_default().1.to_owned()
+    })
+}
+
+/// Records a successful call to `unnest`.
+pub(crate) fn record_unnest(path: &OwnedValuePath) {
+    METER.with(|meter| meter.unnested.replace(Some(path.clone())));
+}
+
+/// Returns the path that the current or last run passed to `unnest`, if it called it.
+pub(crate) fn unnested_path() -> Option<OwnedValuePath> {
+    METER.with(|meter| meter.unnested.borrow().clone())
 }
 
 /// Returns a seed that is unique across all generated IDs and the same each time the message is

@@ -24,7 +24,9 @@ use crate::{
     context,
     diagnostic::{ProgramDiagnostic, ProgramDiagnostics},
     document::{PayloadChanges, ProgramTarget, ReferencedFields},
-    functions, guard, json, meter,
+    functions::{self, in_place},
+    guard::{self, InstrumentedProgram},
+    json, meter,
     shallow::ShallowObject,
 };
 
@@ -73,6 +75,7 @@ pub struct Program {
     compiled: Compiled,
     referenced: ReferencedFields,
     text: String,
+    may_unnest: bool,
     /// Makes generated IDs differ from those of other programs.
     salt: String,
 }
@@ -123,8 +126,14 @@ impl Program {
             referenced: ReferencedFields::from_program_info(compiled.info()),
             compiled,
             text: text.to_owned(),
+            may_unnest: text.contains("unnest"),
             salt: salt.to_owned(),
         })
+    }
+
+    /// Returns `false` if the program certainly does not call `unnest`.
+    pub(crate) fn may_unnest(&self) -> bool {
+        self.may_unnest
     }
 
     /// Returns whether the program accesses the payload.
@@ -394,7 +403,7 @@ impl Program {
         };
         let mut function = None;
         while let Some((callee, rest)) = split_call_error(&message) {
-            function = Some(callee.to_owned())
+            function = Some(in_place::as_written(callee).to_owned())
                 .filter(|name| !name.starts_with('_'))
                 .or(function);
             message = String::from(rest);
@@ -442,7 +451,7 @@ fn not_an_object(actual: &str) -> ProgramRunError {
 /// Parses the source into two programs: one with its original types and one with all checks.
 fn parse_and_instrument(
     text: &str,
-) -> Result<(parser::Program, parser::Program), ProgramDiagnostics> {
+) -> Result<(InstrumentedProgram, InstrumentedProgram), ProgramDiagnostics> {
     let parse = || {
         parser::parse(text).map_err(|error| {
             let error: Box<dyn vrl::diagnostic::DiagnosticMessage> = Box::new(error);
@@ -474,10 +483,11 @@ fn parse_and_instrument(
 
 fn compile(
     text: &str,
-    program: parser::Program,
+    program: InstrumentedProgram,
     purpose: ProgramPurpose,
 ) -> Result<Compiled, ProgramDiagnostics> {
     let mut config = CompileConfig::default();
+    config.set_custom(program.variables);
     match purpose {
         ProgramPurpose::Change => context::mark_read_only(&mut config),
         ProgramPurpose::Condition | ProgramPurpose::Value => config.set_read_only(),
@@ -486,7 +496,7 @@ fn compile(
         local: LocalEnv::default(),
         external: context::environment(),
     };
-    let compiled = Compiler::compile(&functions::ALL, program, &state, config);
+    let compiled = Compiler::compile(&functions::ALL, program.syntax, &state, config);
     let compiled =
         compiled.map_err(|diagnostics| ProgramDiagnostics::from_diagnostics(text, &diagnostics))?;
     Ok(compiled.program)

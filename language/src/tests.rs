@@ -4,6 +4,8 @@ use hermod_sdk::{Message, Operation};
 
 use crate::{Program, ProgramOutcome, ProgramPurpose};
 
+mod vector_idioms;
+
 fn program(text: &str) -> Program {
     Program::compile(text, ProgramPurpose::Change, "")
         .unwrap_or_else(|diagnostics| panic!("{text}\n{diagnostics}"))

@@ -11,7 +11,7 @@ use vrl::{
     value::{Kind, Value},
 };
 
-use super::OverrideFn;
+use super::{OverrideFn, dated_logs};
 use crate::{context, json, meter};
 
 /// Maximum decompressed size in bytes.
@@ -33,6 +33,9 @@ pub(super) const FUNCTIONS: &[(&str, OverrideFn)] = &[
         )))
     }),
     ("parse_json", parse_json),
+    ("parse_klog", dated_logs::parse_klog),
+    ("parse_linux_authorization", dated_logs::parse_syslog),
+    ("parse_syslog", dated_logs::parse_syslog),
     ("replace", replace),
     ("split", split),
     ("to_string", to_string),
@@ -45,7 +48,7 @@ pub(super) const FUNCTIONS: &[(&str, OverrideFn)] = &[
     ("uuid_v7", uuid_v7),
 ];
 
-fn argument(args: &[Option<Value>], index: usize) -> &Value {
+pub(super) fn argument(args: &[Option<Value>], index: usize) -> &Value {
     args.get(index)
         .and_then(Option::as_ref)
         .unwrap_or(&Value::Null)

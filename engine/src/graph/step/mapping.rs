@@ -9,7 +9,7 @@
 //!
 //! The before image is mapped too, separately, so that it does not expose what the mapping hides.
 
-use hermod_language::{Program, ProgramOutcome, ProgramPurpose};
+use hermod_language::{Program, ProgramPurpose, internal::change_and_split};
 use hermod_sdk::{
     FieldPath, Message, PathError, Transform, TransformError, TransformOutputs, get_path,
     path_prefix,
@@ -91,13 +91,11 @@ struct VrlMappingStep(Program);
 impl Transform for VrlMappingStep {
     fn apply(
         &self,
-        mut message: Message,
+        message: Message,
         outputs: &mut TransformOutputs,
     ) -> Result<(), TransformError> {
-        if self.0.change(&mut message).map_err(script::runtime_error)? == ProgramOutcome::GoesOn {
-            outputs.push(message);
-        }
-        Ok(())
+        change_and_split(&self.0, message, |message| outputs.push(message))
+            .map_err(script::runtime_error)
     }
 }
 
