@@ -1,6 +1,7 @@
 //! Reads and validates workflow files in JSON or YAML, tracking the line of each value.
 
 mod json;
+mod schema_files;
 mod yaml;
 
 use std::{
@@ -368,7 +369,7 @@ pub(crate) fn read(file: &Path) -> Result<ParsedDocument, FileFinding> {
     let text =
         read_text(file).map_err(|error| unreadable(format!("cannot read the file: {error}")))?;
     let is_stdin = file == Path::new(STANDARD_INPUT);
-    let parsed = match file.extension().and_then(|extension| extension.to_str()) {
+    let parsed = match extension(file).as_deref() {
         Some("json") => json::parse(&text),
         Some("yaml" | "yml") => yaml::parse(&text),
         _ if is_stdin => yaml::parse(&text),
@@ -383,11 +384,24 @@ pub(crate) fn read(file: &Path) -> Result<ParsedDocument, FileFinding> {
         pointer: syntax_error.pointer,
         ..unreadable(syntax_error.message)
     })?;
-    Ok(ParsedDocument {
+
+    let mut document = ParsedDocument {
         file: file.to_owned(),
         value,
         lines,
-    })
+    };
+    schema_files::inline(&mut document)?;
+    Ok(document)
+}
+
+/// Returns a file's extension in lower case.
+pub(crate) fn extension(file: &Path) -> Option<String> {
+    Some(file.extension()?.to_str()?.to_ascii_lowercase())
+}
+
+/// Returns whether a file is named like a workflow document.
+pub(crate) fn has_document_extension(file: &Path) -> bool {
+    extension(file).is_some_and(|extension| EXTENSIONS.contains(&&*extension))
 }
 
 fn read_text(file: &Path) -> io::Result<String> {
@@ -418,11 +432,7 @@ pub(crate) fn files_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
         let hidden = path
             .file_name()
             .is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
-        let extension = path.extension().and_then(|extension| extension.to_str());
-        if !hidden
-            && extension.is_some_and(|extension| EXTENSIONS.contains(&extension))
-            && path.is_file()
-        {
+        if !hidden && has_document_extension(&path) && path.is_file() {
             files.push(path);
         }
     }

@@ -176,8 +176,7 @@ fn workflow_file_hint(error: &clap::Error) -> Option<String> {
     let Some(ContextValue::String(file)) = error.get(ContextKind::InvalidSubcommand) else {
         return None;
     };
-    let extension = Path::new(file).extension()?.to_str()?;
-    matches!(extension, "json" | "yaml" | "yml")
+    crate::bundle::has_document_extension(Path::new(file))
         .then(|| format!("\nTo run a workflow document, use `hermod run {file}`."))
 }
 

@@ -141,7 +141,7 @@ fn write_failure(path: &Path, error: &io::Error) -> CommandError {
 /// Writes a document to a new file. Never overwrites, since the output of an earlier import may
 /// have been edited.
 fn save(document: &Value, file: &Path) -> Result<(), CommandError> {
-    let text = match file.extension().and_then(|extension| extension.to_str()) {
+    let text = match bundle::extension(file).as_deref() {
         Some("json") => format!("{document:#}\n"),
         Some("yaml" | "yml") => bundle::yaml(document),
         _ => {

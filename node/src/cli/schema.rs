@@ -103,7 +103,7 @@ enum SchemaTypeArg {
 
 impl SchemaTypeArg {
     fn from_extension(file: &Path) -> Self {
-        match file.extension().and_then(|extension| extension.to_str()) {
+        match crate::bundle::extension(file).as_deref() {
             Some("avsc") => Self::Avro,
             Some("proto") => Self::Protobuf,
             _ => Self::Json,

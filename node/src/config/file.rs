@@ -66,8 +66,8 @@ pub(super) fn parse(file: &str, text: &str, config_errors: &mut ConfigErrors) ->
 
 /// Explains a YAML or JSON file, in which every line would be a TOML syntax error.
 fn wrong_format_message(file: &str, text: &str) -> Option<String> {
-    let extension = Path::new(file).extension()?.to_str()?;
-    if !matches!(extension, "json" | "yaml" | "yml") {
+    let extension = Path::new(file).extension()?.to_str()?.to_ascii_lowercase();
+    if !matches!(&*extension, "json" | "yaml" | "yml") {
         return None;
     }
     let is_workflow = ["sources", "sinks", "nodes"]

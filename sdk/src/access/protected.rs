@@ -182,7 +182,11 @@ impl ProtectedPath {
             PathScope::Extensions(extensions) => {
                 let matches = |file: &Path| {
                     let extension = file.extension().and_then(OsStr::to_str);
-                    extension.is_some_and(|extension| extensions.contains(&extension))
+                    extension.is_some_and(|extension| {
+                        extensions
+                            .iter()
+                            .any(|known| known.eq_ignore_ascii_case(extension))
+                    })
                 };
                 if path.ancestors().any(|ancestor| {
                     matches(ancestor) && ancestor.parent() == Some(real_path(&self.path).as_path())
@@ -293,6 +297,7 @@ mod tests {
             "hermod.toml",
             "hermod.toml/x",
             "workflows/new.yaml",
+            "workflows/NEW.YAML",
             "mounted/a.yaml",
             "/proc/self/environ",
             "/proc/thread-self/mem",

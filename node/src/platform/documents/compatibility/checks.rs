@@ -1,6 +1,7 @@
 //! Checks documents against the features that members at older compatibility levels support.
 
 mod connectors;
+mod formats;
 #[cfg(test)]
 mod tests;
 mod workflow;
@@ -9,14 +10,17 @@ use hermod_api::platform::{ConnectorDirection, DocumentDiagnostic};
 use serde_json::Value;
 
 use super::{
-    CLUSTER_BUFFER, CONNECTORS, ClusterCompatibility, FILE_BUFFER_ALIAS, MANAGED_SERVICES,
-    OIDC_EMAIL_RULES, OutdatedMember, RETENTION, SCHEMAS, STEPS,
+    CLUSTER_BUFFER, CONNECTORS, ClusterCompatibility, FILE_BUFFER_ALIAS, INTEGRITY_ALERTS,
+    MANAGED_SERVICES, OIDC_EMAIL_RULES, OutdatedMember, RETENTION, SCHEMAS, STEPS,
+    WINDOW_TIME_ZONES,
 };
 use connectors::{
     config_unsupported_at_level_6, config_unsupported_at_level_7, unsupported_at_level_1,
     unsupported_format_keys,
 };
-use workflow::{check_conditions, unsupported_at_level_3, workflow_unsupported_at_level_6};
+use workflow::{
+    check_conditions, unsupported_at_level_3, window_time_zones, workflow_unsupported_at_level_6,
+};
 
 /// JSON pointer to a bundle's buffer type.
 const BUFFER_TYPE: &str = "/workflow/buffer/type";
@@ -53,6 +57,9 @@ impl ClusterCompatibility {
         if let Some(member) = self.member_below(MANAGED_SERVICES) {
             problems.extend(unsupported_format_keys(&member, document));
         }
+        if let Some(member) = self.member_below(formats::LEVEL) {
+            problems.extend(formats::in_connector(&member, document));
+        }
         if let Some(member) = self.member_below(CONNECTORS) {
             problems.extend(unsupported_at_level_1(&member, direction, document));
         } else if let Some(member) = self.member_below(CLUSTER_BUFFER) {
@@ -88,6 +95,9 @@ impl ClusterCompatibility {
                 &bundle["workflow"],
             ));
         }
+        if let Some(member) = self.member_below(WINDOW_TIME_ZONES) {
+            found.extend(window_time_zones(&member, &bundle["workflow"]));
+        }
         let buffer = bundle.pointer(BUFFER_TYPE).and_then(Value::as_str);
         for (name, level) in [
             ("file_buffer", FILE_BUFFER_ALIAS),
@@ -116,6 +126,9 @@ impl ClusterCompatibility {
                 }));
             }
         }
+        if let Some(member) = self.member_below(formats::LEVEL) {
+            found.extend(formats::in_workflow(&member, &bundle["workflow"]));
+        }
         let member = self.member_below(CONNECTORS);
         if let Some((member, nodes)) = member.zip(bundle.pointer("/workflow/nodes")) {
             check_conditions(&member, "/workflow/nodes", nodes, &mut found);
@@ -132,16 +145,20 @@ impl ClusterCompatibility {
     /// Returns an error message if a member would reject a setting's value.
     pub(crate) fn check_setting(&self, name: &str, value: &Value) -> Option<String> {
         if name == hermod_alerts::RULES_SETTING {
-            let member = self.member_below(CLUSTER_BUFFER)?;
-            let mut rules = [
-                "buffer_unavailable",
-                "buffer_under_replicated",
-                "orphaned_backlog",
-                "table_diverged",
-            ]
-            .into_iter();
-            let rule = rules.find(|rule| value.get(rule).is_some())?;
-            return Some(problem(&member, "", rule).message);
+            let levels = [
+                ("buffer_unavailable", CLUSTER_BUFFER),
+                ("buffer_under_replicated", CLUSTER_BUFFER),
+                ("orphaned_backlog", CLUSTER_BUFFER),
+                ("table_diverged", CLUSTER_BUFFER),
+                ("clock_skew", INTEGRITY_ALERTS),
+                ("replica_conflict", INTEGRITY_ALERTS),
+            ];
+            return levels
+                .into_iter()
+                .filter(|(rule, _)| value.get(rule).is_some())
+                .find_map(|(rule, level)| {
+                    Some(problem(&self.member_below(level)?, "", rule).message)
+                });
         }
         let member = self
             .member_below(OIDC_EMAIL_RULES)
