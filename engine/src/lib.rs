@@ -100,3 +100,9 @@ pub use validation::check;
 pub use validation::{DryRunOutput, DryRunStep, DryRunTrace, trace};
 pub use validation::{RowSteps, VerificationSchedule};
 pub use validation::{TestOutcome, WorkflowTestResults, run_tests};
+
+/// Items that are public only for Hermod's other crates. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::runtime::engine::salvage::{RecordDigest, SalvageReport, SurvivingLog, salvage};
+}

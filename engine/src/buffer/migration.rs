@@ -201,7 +201,7 @@ async fn copy(
     Ok(())
 }
 
-async fn write(log: &DataLog, build: impl Fn(&mut Batch)) -> Result<(), LogError> {
+pub(crate) async fn write(log: &DataLog, build: impl Fn(&mut Batch)) -> Result<(), LogError> {
     let append = log.append(|| {
         let mut batch = Batch::new();
         build(&mut batch);

@@ -2,6 +2,7 @@
 
 mod buffer_change;
 mod cluster;
+pub(crate) mod salvage;
 mod transfer;
 
 use std::{

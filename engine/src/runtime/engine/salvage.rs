@@ -1,0 +1,236 @@
+//! Rescues the messages in a copy of a replicated log whose group has continued without them (I6).
+//!
+//! The group has reused their sequence numbers, so they become an orphaned backlog in the node's own
+//! log, under a new stream name. Dead letters also move there, and from there to their owner.
+
+use std::ops::Range;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use hermod_wal::{Batch, Log, Seq};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use super::Engine;
+use crate::{
+    buffer::{
+        migration::{self, MigrationError, write},
+        orphaned::{self, BufferBacklog},
+    },
+    dead_letter::DeadLetterQueue,
+    storage::{
+        cursor::StoredCursor,
+        held, keys,
+        log::{DataLog, LogError},
+    },
+};
+
+/// Identifies a record and its contents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordDigest {
+    seq: u64,
+    digest: [u8; 32],
+}
+
+impl RecordDigest {
+    /// Describes the first record of a stream at or after `from`, if there is one.
+    pub async fn read(log: &Log, stream: &str, from: u64) -> Result<Option<Self>, MigrationError> {
+        let stored = stored_range(log, stream);
+        let seq = from.max(stored.start);
+        if seq >= stored.end {
+            return Ok(None);
+        }
+
+        let records = read(log, stream, seq).await?;
+        Ok(Some(Self {
+            seq,
+            digest: Sha256::digest(&records[0]).into(),
+        }))
+    }
+}
+
+/// The log with which the group has continued.
+#[async_trait]
+pub trait SurvivingLog: Sync {
+    /// See [`RecordDigest::read`].
+    async fn digest(&self, stream: &str, from: u64)
+    -> Result<Option<RecordDigest>, MigrationError>;
+}
+
+/// What was found in the copy.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct SalvageReport {
+    /// Messages that are now in orphaned backlogs.
+    pub messages: u64,
+    /// Open dead letters that were rescued.
+    pub dead_letters: u64,
+    /// Messages that stateful steps hold. State cannot be merged, so they stay in the copy.
+    pub held: u64,
+}
+
+/// Moves the undelivered messages and open dead letters of `copy` to the node's log, except for
+/// those that `surviving` is known to have. It can be repeated with a fresh copy.
+pub async fn salvage(
+    engine: &Engine,
+    copy: &Log,
+    surviving: &dyn SurvivingLog,
+) -> Result<SalvageReport, MigrationError> {
+    let no_log = || MigrationError::Source("the node has no log".to_owned());
+    let target = engine.log().ok_or_else(no_log)?;
+    let mut report = SalvageReport::default();
+
+    for mut backlog in orphaned::backlogs(copy) {
+        backlog.cursor = backlog
+            .cursor
+            .max(shared_end(copy, surviving, &backlog.stream).await?);
+        if backlog.messages() > 0 {
+            copy_backlog(copy, &target, &backlog).await?;
+        }
+        report.messages += backlog.messages();
+        report.held += held::total(copy, &backlog.scope);
+        report.dead_letters +=
+            move_dead_letters(engine, copy, surviving, &backlog.workflow).await?;
+    }
+    Ok(report)
+}
+
+/// Returns the sequence number up to which both logs are known to have had the same records. Records
+/// contain IDs and times, so if one is equal, it and all earlier ones precede the fork.
+async fn shared_end(
+    copy: &Log,
+    surviving: &dyn SurvivingLog,
+    stream: &str,
+) -> Result<u64, MigrationError> {
+    let mut unknown = stored_range(copy, stream);
+    while !unknown.is_empty() {
+        let middle = unknown.start.midpoint(unknown.end);
+        if let Some(theirs) = surviving.digest(stream, middle).await?
+            && RecordDigest::read(copy, stream, theirs.seq).await? == Some(theirs)
+        {
+            unknown.start = theirs.seq + 1;
+        } else {
+            unknown.end = middle;
+        }
+    }
+    Ok(unknown.start)
+}
+
+async fn copy_backlog(
+    copy: &Log,
+    target: &DataLog,
+    backlog: &BufferBacklog,
+) -> Result<(), MigrationError> {
+    // Each attempt derives the same name, so transactional sinks recognize a repetition.
+    let last = read(copy, &backlog.stream, backlog.end - 1).await?;
+    let instance = format!(
+        "{:016x}-{}",
+        hermod_sdk::fingerprint(&last[0]),
+        backlog.epoch
+    );
+    let scope = format!("{}~{instance}", backlog.workflow);
+    let name = keys::buffer_stream(&backlog.workflow, &instance);
+    if orphaned::stream_of(target.log(), &scope).is_some() {
+        return Ok(());
+    }
+
+    if let Some(incomplete) = target.log().find_stream(&name) {
+        write(target, |batch| batch.remove(incomplete)).await?;
+    }
+    let stream = target.log().stream(&name).map_err(LogError::from)?;
+    let mut next = backlog.cursor;
+    write(target, |batch| batch.start_at(stream, Seq(next))).await?;
+    while next < backlog.end {
+        let records = read(copy, &backlog.stream, next).await?;
+        write(target, |batch| {
+            for record in &records {
+                batch.append(stream, record);
+            }
+        })
+        .await?;
+        next += records.len() as u64;
+    }
+
+    // The backlog exists only once it has its registers.
+    Ok(write(target, |batch| {
+        copy_registers(copy, backlog, &scope, &name, batch);
+    })
+    .await?)
+}
+
+fn copy_registers(
+    copy: &Log,
+    backlog: &BufferBacklog,
+    scope: &str,
+    stream: &str,
+    batch: &mut Batch,
+) {
+    let original = &backlog.scope;
+    let unchanged = [keys::epoch, keys::level, keys::replayed, keys::store]
+        .into_iter()
+        .filter_map(|key| Some((key(original), copy.register(&key(original))?)))
+        .chain(copy.registers(&keys::graphs(original)));
+    for (name, value) in unchanged {
+        batch.set(&keys::rescoped(&name, original, scope), &value);
+    }
+
+    for (name, value) in copy.registers(&keys::row_schemas(&backlog.stream)) {
+        batch.set(&name.replacen(&backlog.stream, stream, 1), &value);
+    }
+
+    for (name, value) in copy.registers(&keys::cursors(original)) {
+        let stored = StoredCursor::from_bytes(&value);
+        if let Some(mut cursor) = stored.filter(|cursor| *cursor.stream == *backlog.stream) {
+            cursor.next = cursor.next.max(backlog.cursor);
+            cursor.stream = stream.into();
+            batch.set(&keys::rescoped(&name, original, scope), &cursor.to_bytes());
+        }
+    }
+    batch.set(&keys::buffer(scope), stream.as_bytes());
+}
+
+async fn move_dead_letters(
+    engine: &Engine,
+    copy: &Log,
+    surviving: &dyn SurvivingLog,
+    workflow: &str,
+) -> Result<u64, MigrationError> {
+    let name = keys::dead_letter_stream(workflow);
+    let Some(stream) = copy.find_stream(&name) else {
+        return Ok(0);
+    };
+    let shared = shared_end(copy, surviving, &name).await?;
+    write(&DataLog::new(copy.clone()), |batch| {
+        batch.trim(stream, Seq(shared));
+    })
+    .await?;
+
+    let Some(queue) = DeadLetterQueue::open(copy, workflow) else {
+        return Ok(0);
+    };
+    let count = queue.count();
+    queue
+        .hand_over(0, |chunk| engine.adopt_dead_letters(workflow, false, chunk))
+        .await?;
+    Ok(count)
+}
+
+fn stored_range(log: &Log, stream: &str) -> Range<u64> {
+    let bounds = log
+        .find_stream(stream)
+        .and_then(|stream| log.bounds(stream));
+    bounds.map_or(0..0, |bounds| bounds.first.0..bounds.durable.0)
+}
+
+/// Reads at least one record.
+async fn read(log: &Log, stream: &str, from: u64) -> Result<Vec<Bytes>, MigrationError> {
+    let log = log.clone();
+    let name = stream.to_owned();
+    let records = tokio::task::spawn_blocking(move || migration::read_records(&log, &name, from))
+        .await
+        .map_err(|error| MigrationError::Source(error.to_string()))??;
+
+    if records.is_empty() {
+        return Err(MigrationError::Source(format!("`{stream}` ends at {from}")));
+    }
+    Ok(records)
+}
