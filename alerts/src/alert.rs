@@ -84,6 +84,8 @@ impl Alert {
                 | AlertKind::Certificate
                 | AlertKind::BufferUnavailable
                 | AlertKind::BufferUnderReplicated
+                | AlertKind::ClockSkew
+                | AlertKind::ReplicaConflict
         )
     }
 }

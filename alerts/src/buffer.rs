@@ -7,7 +7,7 @@ use crate::{AlertKind, AlertRules, snapshot::RuleViolation};
 /// The subject of alerts about groups. One failed node affects all groups, and raises one alert.
 const SUBJECT: &str = "cluster-buffer";
 
-/// The problems of the buffers at one point in time.
+/// The problems of the buffers and their nodes at one point in time.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct BufferObservation {
@@ -17,6 +17,10 @@ pub struct BufferObservation {
     pub under_replicated: Vec<String>,
     /// The number of messages in orphaned backlogs, by workflow and node name.
     pub orphaned: BTreeMap<String, BTreeMap<String, u64>>,
+    /// By node name, a description of its replicas that conflict with their groups.
+    pub conflicts: BTreeMap<String, String>,
+    /// By node name, a description of its clock's skew.
+    pub skewed_clocks: BTreeMap<String, String>,
 }
 
 impl BufferObservation {
@@ -35,7 +39,26 @@ impl BufferObservation {
                 since_ms: None,
             })
         });
-        self.evaluate_groups(rules).chain(orphaned)
+        self.evaluate_groups(rules)
+            .chain(orphaned)
+            .chain(self.evaluate_nodes(rules))
+    }
+
+    fn evaluate_nodes(&self, rules: &AlertRules) -> impl Iterator<Item = RuleViolation> {
+        [
+            (AlertKind::ReplicaConflict, &self.conflicts),
+            (AlertKind::ClockSkew, &self.skewed_clocks),
+        ]
+        .into_iter()
+        .filter(|(kind, _)| rules.enabled_rule(*kind).is_some())
+        .flat_map(|(kind, nodes)| {
+            nodes.iter().map(move |(node, text)| RuleViolation {
+                kind,
+                subject: node.clone(),
+                text: text.clone(),
+                since_ms: None,
+            })
+        })
     }
 
     fn evaluate_groups(&self, rules: &AlertRules) -> impl Iterator<Item = RuleViolation> {
@@ -71,6 +94,7 @@ mod tests {
             unavailable: vec!["group 0 is down".to_owned()],
             under_replicated: vec!["group 1 lags".to_owned(), "group 2 lags".to_owned()],
             orphaned: [("orders".to_owned(), [("n1".to_owned(), 7)].into())].into(),
+            ..BufferObservation::default()
         };
         let mut evaluator = AlertEvaluator::default();
         let mut fired_at = |second: u64| -> Vec<String> {

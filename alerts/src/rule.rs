@@ -40,6 +40,10 @@ pub enum AlertKind {
     OrphanedBacklog,
     /// A copy of one of a workflow's tables may differ from the source.
     TableDiverged,
+    /// A node's system clock differs from those of the other nodes.
+    ClockSkew,
+    /// A node holds acknowledged messages or metadata changes that the cluster has lost.
+    ReplicaConflict,
 }
 
 /// The effective configuration of an alert rule.
@@ -90,7 +94,7 @@ impl AlertSettingError {
 const HOUR: u64 = 3_600;
 
 /// Each alert kind with its name, default limit and default delay in seconds.
-const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 13] = [
+const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 15] = [
     (AlertKind::WorkflowFailed, "workflow_failed", None, 30),
     (AlertKind::WorkflowStalled, "workflow_stalled", None, 300),
     (AlertKind::DeadLetters, "dead_letters", Some(100), 0),
@@ -109,6 +113,8 @@ const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 13] = [
     ),
     (AlertKind::OrphanedBacklog, "orphaned_backlog", None, 300),
     (AlertKind::TableDiverged, "table_diverged", None, 60),
+    (AlertKind::ClockSkew, "clock_skew", None, 60),
+    (AlertKind::ReplicaConflict, "replica_conflict", None, 0),
 ];
 
 impl AlertKind {

@@ -1,8 +1,14 @@
-//! RFC 3339 timestamp formatting.
+//! The system clock, and RFC 3339 timestamp formatting.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hermod_sdk::civil_from_days;
+
+/// Returns the system clock in seconds since the Unix epoch. Use it for times that other systems
+/// have issued: unlike store time, it moves back when it is corrected.
+pub(crate) fn system_time_s() -> u64 {
+    UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
+}
 
 /// Formats a time as RFC 3339 in UTC with milliseconds, for example `2026-01-22T20:00:00.000Z`.
 pub fn rfc3339(time: SystemTime) -> String {

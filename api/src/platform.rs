@@ -18,6 +18,7 @@ mod history;
 mod job;
 mod message;
 mod payload;
+mod replica_conflict;
 pub(crate) mod secret_pointers;
 mod service;
 mod sink_control;
@@ -56,6 +57,7 @@ pub use job::{
 };
 pub use message::{MessageView, SampleMessageInput};
 pub use payload::{EncodedPayload, PayloadTextEncoding};
+pub use replica_conflict::ReplicaConflict;
 pub use service::{
     ClusterService, ConnectorService, DeadLetterService, EndpointClaim, PlatformServices,
     SecretService, WorkflowService,

@@ -76,6 +76,7 @@ use services::{
     singletons, sink_controls, verification,
 };
 
+pub(crate) use cluster::status::describe_clock_skew;
 pub(crate) use metadata::{
     PendingStoreKey, create_store, rekey, rekey_store, replace_directory, store_key, store_location,
 };

@@ -19,6 +19,8 @@ pub enum BufferGroupState {
     /// No majority of the voters responds.
     #[default]
     NoQuorum,
+    /// A replica holds acknowledged writes that the group has lost, so it accepts no messages.
+    Conflict,
 }
 
 /// A replicated log of the cluster buffer. Its leader runs its workflows.
@@ -78,11 +80,20 @@ impl fmt::Display for BufferGroupStatus {
             BufferGroupState::UnderReplicated => "is under-replicated",
             BufferGroupState::NoLeader => "has no leader",
             BufferGroupState::NoQuorum => "has no quorum",
+            BufferGroupState::Conflict => "has stopped because its replicas conflict",
         };
         write!(f, "buffer group {} {state}", self.group)?;
         let down = self.replicas.iter().filter(|replica| replica.lag.is_none());
         let down: Vec<_> = down.map(|replica| &*replica.node).collect();
+        let failed = self
+            .replicas
+            .iter()
+            .find_map(|replica| Some((&replica.node, replica.error.as_ref()?)));
+        if let Some((node, error)) = failed.filter(|_| down.is_empty() && self.is_available()) {
+            return write!(f, ": its replica on `{node}` cannot write ({error})");
+        }
         match (&down[..], self.state) {
+            (_, BufferGroupState::Conflict) => f.write_str("; see `hermod cluster status`"),
             ([], BufferGroupState::UnderReplicated) => f.write_str(": a replica is catching up"),
             ([], BufferGroupState::NoQuorum) => f.write_str(": none of its replicas responds"),
             ([], _) => Ok(()),

@@ -1,9 +1,11 @@
 //! The status of a cluster as a whole: its metadata store, buffer groups and network links.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{BufferGroupState, BufferGroupStatus, ClusterOverview};
+use super::{BufferGroupState, BufferGroupStatus, ClusterOverview, ReplicaConflict};
 
 /// The cluster as seen by one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -31,6 +33,12 @@ pub struct ClusterStatus {
     /// The workflows whose acknowledged messages are on only one disk.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreplicated_workflows: Vec<String>,
+    /// For each node whose system clock is skewed, how many milliseconds it is ahead of the median.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub clock_skew_ms: BTreeMap<String, i64>,
+    /// The conflicts that an administrator must resolve.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conflicts: Vec<ReplicaConflict>,
 }
 
 impl ClusterStatus {
@@ -46,6 +54,8 @@ impl ClusterStatus {
             quorum_lost: Some(overview.is_quorum_lost()),
             limited_by: None,
             unreplicated_workflows: Vec::new(),
+            clock_skew_ms: BTreeMap::new(),
+            conflicts: Vec::new(),
             overview,
             cut_links,
         };

@@ -250,7 +250,7 @@ async fn sign_in(
             },
         )
         .await?;
-    let now_s = context.registry.store().now_ms() / 1_000;
+    let now_s = crate::clock::system_time_s();
     claims.check(&provider.issuer, &settings.client_id, &pending.nonce, now_s)?;
     let user = account::resolve(context, request, settings, &claims).await;
     let user = user.map_err(|error| SignInError {

@@ -264,7 +264,7 @@ fn verify_totp(
         .decrypt(&second_factor_key(user), &factor.secret)?;
     let generator = secret.as_str().and_then(|secret| build_totp(secret, user));
     let code: String = code.chars().filter(char::is_ascii_digit).collect();
-    let now = context.registry.store().now_ms() / 1_000;
+    let now = crate::clock::system_time_s();
     let step = generator.and_then(|generator| generator.check(&code, now));
     Ok(step.filter(|step| *step > factor.last_step))
 }

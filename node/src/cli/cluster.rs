@@ -1,11 +1,13 @@
 //! `hermod cluster`: manages cluster members through the node running on the data directory.
 
+mod resolve;
+
 use std::{fs, path::Path};
 
 use clap::{Args, Subcommand};
 use hermod_api::{
     ErrorCode,
-    platform::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus},
+    platform::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus, ReplicaConflict},
 };
 use hermod_storage::{MetadataState, RaftRepairError, RaftStore, StoreArchive};
 use serde_json::Value;
@@ -42,7 +44,7 @@ pub(super) struct ClusterArgs {
 #[derive(Subcommand)]
 enum ClusterCommand {
     /// List members, the number of failures the cluster tolerates, and the buffer groups; exits
-    /// with 1 if the cluster or a buffer group has lost its quorum
+    /// with 1 if the cluster or a buffer group has lost its quorum, or if replicas conflict
     Status {
         #[command(flatten)]
         output: OutputArgs,
@@ -66,6 +68,9 @@ enum ClusterCommand {
     /// Create a single-node cluster from this stopped node after the other members are permanently
     /// lost
     Recover(ReplicaSourceArgs),
+    /// Deliver or discard the data that this node has, and that the cluster lost when another
+    /// node's disk was set back
+    Resolve(resolve::ResolveArgs),
     /// Transfer leadership to another member
     TransferLeader {
         /// Member name [default: the member with the least lag]
@@ -82,6 +87,7 @@ pub(super) fn run(
 ) -> Result<ProcessExit, CommandError> {
     let (request, output) = match &arguments.action {
         ClusterCommand::Recover(replicas) => return recover(&config.data_dir, replicas),
+        ClusterCommand::Resolve(arguments) => return resolve::run(&config.data_dir, arguments),
         ClusterCommand::Status { output } => (ControlRequest::Cluster, output),
         ClusterCommand::Remove { name, output } => {
             (ControlRequest::RemoveNode { name: name.clone() }, output)
@@ -106,7 +112,10 @@ pub(super) fn run(
             print_buffer_groups(&groups);
         }
     }
-    if is_quorum_lost && matches!(arguments.action, ClusterCommand::Status { .. }) {
+    let has_conflicts = response["conflicts"][0].is_object();
+    if (is_quorum_lost || has_conflicts)
+        && matches!(arguments.action, ClusterCommand::Status { .. })
+    {
         return Ok(ProcessExit::Failed);
     }
     Ok(ProcessExit::Success)
@@ -179,6 +188,7 @@ fn print_buffer_groups(groups: &[BufferGroupStatus]) {
                 BufferGroupState::Healthy => "healthy",
                 BufferGroupState::UnderReplicated => "under-replicated",
                 BufferGroupState::NoLeader => "no leader",
+                BufferGroupState::Conflict => "conflict",
                 _ => "no quorum",
             };
             let replicas: Vec<_> = group.replicas.iter().map(describe_replica).collect();
@@ -256,6 +266,17 @@ fn print_warnings(response: &Value) {
             text(&link[0]),
             text(&link[1])
         ));
+    }
+
+    for (node, skew_ms) in response["clock_skew_ms"].as_object().into_iter().flatten() {
+        let skew = platform::describe_clock_skew(node, skew_ms.as_i64().unwrap_or(0));
+        output::line(format!("warning: {skew}"));
+    }
+
+    let conflicts: Vec<ReplicaConflict> =
+        serde_json::from_value(response["conflicts"].clone()).unwrap_or_default();
+    for conflict in conflicts {
+        output::line(format!("error: {conflict}"));
     }
 
     let unreplicated: Vec<_> = items("unreplicated_workflows").map(text).collect();

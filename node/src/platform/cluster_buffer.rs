@@ -6,6 +6,7 @@
 //! groups that this node leads to its worker.
 
 pub(crate) mod backup;
+pub(crate) mod conflicts;
 mod controller;
 mod leadership;
 pub(crate) mod placement;
@@ -77,6 +78,8 @@ pub(crate) struct ClusterBuffer {
     state: Mutex<ClusterBufferState>,
     /// The groups that this node leads and offers to its worker, by number.
     led: watch::Sender<BTreeMap<usize, LedGroup>>,
+    /// Held while an administrator resolves a conflict.
+    pub(crate) resolution_lock: tokio::sync::Mutex<()>,
     /// Wakes the controller.
     wake: Notify,
 }
@@ -136,6 +139,7 @@ impl ClusterBuffer {
             host: OnceCell::new(),
             state: Mutex::default(),
             led: watch::Sender::default(),
+            resolution_lock: tokio::sync::Mutex::default(),
             wake: Notify::new(),
         }
     }
@@ -175,6 +179,11 @@ impl ClusterBuffer {
             );
         }
         opened.ok()
+    }
+
+    /// Returns this node's replica of a group.
+    pub(crate) fn group(&self, number: usize) -> Option<BufferGroup> {
+        self.state().groups.get(&number).cloned()
     }
 
     /// Reads which nodes host replicas.

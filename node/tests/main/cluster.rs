@@ -4,6 +4,7 @@
 mod buffer;
 mod buffer_lifecycle;
 mod buffer_operations;
+mod clocks;
 mod dead_letters;
 mod handover;
 mod handshakes;
@@ -15,6 +16,7 @@ mod next_owner;
 mod operator_state;
 mod recovery;
 mod replacement;
+mod restored_disks;
 mod streams;
 mod test_message;
 mod versions;

@@ -2519,15 +2519,36 @@ export interface components {
             paused?: boolean;
             /**
              * Format: uint64
-             * @description Number of messages that a `wait` or `collect` step holds, in addition to its backlog. Absent
-             *     if there are none.
+             * @description Number of messages, open windows or unmatched rows that a stateful step holds, in addition
+             *     to its backlog. Absent if there are none.
              */
             held?: number | null;
+            /** @description The watermark, late events and state size of a stateful step. Absent for other sinks. */
+            operator?: components["schemas"]["OperatorStatus"] | null;
             /**
              * @description Kind of the error in `trouble`, such as `unavailable`, `auth` or `misconfigured`. Absent if
              *     unknown.
              */
             error_kind?: string | null;
+        };
+        /** @description The status of a stateful operator. */
+        OperatorStatus: {
+            /**
+             * Format: int64
+             * @description The watermark of an `aggregate` or `join` step, in milliseconds since the Unix epoch. Absent
+             *     until every input has sent a message or is idle.
+             */
+            watermark_ms?: number | null;
+            /**
+             * Format: uint64
+             * @description Number of late events in the current run.
+             */
+            late_events: number;
+            /**
+             * Format: uint64
+             * @description Approximate size of the state in memory.
+             */
+            state_bytes: number;
         };
         /** @description Message counts for a workflow step in the current run. Counts reset when a new run starts. */
         NodeCount: {
@@ -2689,6 +2710,8 @@ export interface components {
              * @description The number of the buffer group, for the cluster buffer.
              */
             group?: number | null;
+            /** @description Whether the workflow runs in a cluster, yet keeps its acknowledged messages on only one disk. */
+            unreplicated?: boolean;
         };
         /** @description The path of a message through a workflow graph. */
         Trace: {
@@ -3626,6 +3649,18 @@ export interface components {
             advice?: string | null;
             /** @description Whether too few voters are reachable to make changes. Omitted by earlier releases. */
             quorum_lost?: boolean | null;
+            /** @description Why the cluster tolerates fewer failures than the number of reachable voters suggests. */
+            limited_by?: string | null;
+            /** @description The pairs of running nodes that cannot reach each other directly. */
+            cut_links?: string[][];
+            /** @description The workflows whose acknowledged messages are on only one disk. */
+            unreplicated_workflows?: string[];
+            /** @description For each node whose system clock is skewed, how many milliseconds it is ahead of the median. */
+            clock_skew_ms?: {
+                [key: string]: number;
+            };
+            /** @description The conflicts that an administrator must resolve. */
+            conflicts?: components["schemas"]["ReplicaConflict"][];
         };
         /** @description A member of the cluster. */
         Member: {
@@ -3662,6 +3697,16 @@ export interface components {
              */
             free_bytes: number;
         };
+        /** @description A node's copy of committed data that the cluster lost when another node's disk was set back. */
+        ReplicaConflict: {
+            /** @description The name of the node that has the data. */
+            node: string;
+            /**
+             * Format: uint32
+             * @description The buffer group's number. Absent for the metadata store.
+             */
+            group?: number | null;
+        };
         /** @description A complete list that is short enough not to need pagination. */
         Whole8: {
             /** @description The objects. */
@@ -3694,7 +3739,7 @@ export interface components {
             workflows: string[];
         };
         /** @description The health of a buffer group. */
-        BufferGroupState: "healthy" | "under_replicated" | "no_leader" | "no_quorum";
+        BufferGroupState: "healthy" | "under_replicated" | "no_leader" | "no_quorum" | "conflict";
         /** @description One node's copy of a buffer group. */
         BufferReplicaStatus: {
             /** @description The node's name, or its ID if it has left the cluster. */
@@ -3882,7 +3927,7 @@ export interface components {
             solved_ms?: number | null;
         };
         /** @description The condition that an alert rule checks. */
-        Kind: "workflow_failed" | "workflow_stalled" | "dead_letters" | "lag" | "disk" | "quota" | "node_gone" | "certificate" | "slot" | "buffer_unavailable" | "buffer_under_replicated" | "orphaned_backlog" | "table_diverged";
+        Kind: "workflow_failed" | "workflow_stalled" | "dead_letters" | "lag" | "disk" | "quota" | "node_gone" | "certificate" | "slot" | "buffer_unavailable" | "buffer_under_replicated" | "orphaned_backlog" | "table_diverged" | "clock_skew" | "replica_conflict";
         /** @description The full set of alert rules. */
         Rules: {
             /** @description One rule per alert kind. */

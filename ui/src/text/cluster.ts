@@ -79,7 +79,13 @@ export const cluster = {
     under_replicated: "under-replicated",
     no_leader: "no leader",
     no_quorum: "no quorum",
+    conflict: "conflict",
   },
+  clockSkew: (node: string, skewMs: number) =>
+    `The clock of ${node} is ${(Math.abs(skewMs) / 1000).toFixed(1)} s ${skewMs > 0 ? "ahead of" : "behind"} the others.`,
+  conflict: (node: string, group: number | null | undefined) =>
+    `${node} holds writes that ${group == null ? "the metadata store" : `buffer group ${group}`} has lost. ` +
+    "Run hermod cluster status there to see how to resolve this.",
   groupLeader: "Leader",
   replicas: "Replicas",
   replicaDown: (node: string) => `${node}: down`,

@@ -209,6 +209,8 @@ fn alert_summary(kind: Option<AlertKind>, workflow: &str, text: &str) -> Option<
             | AlertKind::Certificate
             | AlertKind::BufferUnavailable
             | AlertKind::BufferUnderReplicated
+            | AlertKind::ClockSkew
+            | AlertKind::ReplicaConflict
             | AlertKind::OrphanedBacklog
             | AlertKind::TableDiverged,
         ) => return None,

@@ -79,6 +79,15 @@ pub(crate) enum ControlRequest {
         /// The new leader. Defaults to the member with the least lag.
         to: Option<String>,
     },
+    /// Resolves the conflict between this node's replica of a buffer group and that group.
+    ResolveGroupConflict {
+        /// The group's number.
+        group: usize,
+        /// Whether to deliver the messages that only this node has.
+        deliver: bool,
+    },
+    /// Accepts the loss of the metadata changes that only this node has.
+    DismissMetadataConflict,
     /// Exports the entire metadata store to the data directory.
     CopyStore {
         /// Whether to block writes afterward, until the store is released.

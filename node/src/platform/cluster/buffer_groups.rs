@@ -50,6 +50,8 @@ pub(crate) async fn all(
             *group = merge(group, &views);
         }
     }
+    context.cluster_buffer.mark_conflicts(&mut groups).await;
+
     let workflows = context.cluster_buffer.workflows_by_group().await;
     let mut workflows = workflows.map_err(|error| from_registry_error(&error))?;
     for group in &mut groups {

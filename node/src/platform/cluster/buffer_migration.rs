@@ -1,5 +1,7 @@
 //! Moves a workflow's data into and out of the cluster buffer, with the help of other nodes.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
@@ -7,10 +9,12 @@ use futures_util::future::join_all;
 use hermod_api::platform::{PlatformError, PlatformErrorKind};
 use hermod_engine::{
     ClusterLog, DeadLetterChunk, MigrationError, MigrationSource, WorkflowManifest,
+    internal::RecordDigest,
 };
 use hermod_storage::{ObjectKind, ReadConsistency};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use tokio::time::timeout;
 
 use super::{
     key_transfer,
@@ -24,6 +28,9 @@ use crate::{
         context::{PlatformContext, workflow_lease_name},
     },
 };
+
+/// How long a request waits for a new leader to open its group's log.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Reason why a workflow's data has not been moved.
 pub(crate) enum BufferMoveError {
@@ -141,6 +148,11 @@ pub(crate) async fn handle(
             let records = records.map_err(|error| conflict(&error))?;
             to_json(&encode_records(&records))
         }
+        BufferMigrationRequest::RecordDigest {
+            group,
+            stream,
+            from,
+        } => record_digest(context, group, &stream, from).await,
         BufferMigrationRequest::Remove { workflow, digest } => {
             let removed = engine.remove_exported(&workflow, digest).await;
             to_json(&removed.map_err(|error| conflict(&error))?)
@@ -175,19 +187,43 @@ pub(crate) async fn handle(
             let sent = key_transfer::send_on_request(context, &workflow, since, to).await;
             to_json(&sent.map_err(|error| conflict(&error))?)
         }
-        BufferMigrationRequest::Release { workflow } => {
-            let group = context.cluster_buffer.led_group(&workflow);
-            let Some(group) = group.filter(|_| engine.workflow(&workflow).is_none()) else {
-                return to_json(&false);
-            };
-            group
-                .log
-                .release(&workflow)
-                .await
-                .map_err(|error| conflict(&error))?;
-            to_json(&true)
-        }
+        BufferMigrationRequest::Release { workflow } => release(context, &workflow).await,
     }
+}
+
+async fn release(context: &PlatformContext, workflow: &str) -> Result<Value, PlatformError> {
+    let group = context.cluster_buffer.led_group(workflow);
+    let Some(group) = group.filter(|_| context.engine.workflow(workflow).is_none()) else {
+        return to_json(&false);
+    };
+    group
+        .log
+        .release(workflow)
+        .await
+        .map_err(|error| conflict(&error))?;
+    to_json(&true)
+}
+
+async fn record_digest(
+    context: &PlatformContext,
+    group: usize,
+    stream: &str,
+    from: u64,
+) -> Result<Value, PlatformError> {
+    let not_leader = || conflict(&"the buffer group is electing a leader");
+    let mut sessions = context
+        .cluster_buffer
+        .group(group)
+        .ok_or_else(not_leader)?
+        .sessions();
+    let session = timeout(SESSION_TIMEOUT, sessions.wait_for(Option::is_some))
+        .await
+        .ok()
+        .and_then(|session| session.ok()?.clone())
+        .ok_or_else(not_leader)?;
+
+    let digest = RecordDigest::read(&session.log, stream, from).await;
+    to_json(&digest.map_err(|error| conflict(&error))?)
 }
 
 fn conflict(error: &dyn ToString) -> PlatformError {

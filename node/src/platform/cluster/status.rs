@@ -1,9 +1,13 @@
 //! The status of the cluster that the API, the CLI and the web UI all show.
 
+use std::collections::BTreeMap;
+
 use hermod_api::platform::{BufferGroupStatus, ClusterStatus, PlatformError};
+use hermod_storage::internal::{clock_skews, rebuilding_members};
 
 use super::{buffer_groups, members};
 use crate::platform::{
+    base::node_id::hex,
     cluster_buffer::{group_of, placement},
     context::PlatformContext,
 };
@@ -12,7 +16,12 @@ use crate::platform::{
 pub(crate) async fn gather(
     context: &PlatformContext,
 ) -> Result<(ClusterStatus, Vec<BufferGroupStatus>), PlatformError> {
-    let (overview, groups) = tokio::join!(members::cluster(context), buffer_groups::all(context));
+    let (overview, groups, skews, rebuilding) = tokio::join!(
+        members::cluster(context),
+        buffer_groups::all(context),
+        skewed_clocks(context),
+        rebuilding(context)
+    );
     let groups = match context.metadata.raft {
         Some(_) => groups?,
         // The status must be available while an external database is not.
@@ -20,13 +29,55 @@ pub(crate) async fn gather(
     };
 
     let cut_links = context.metadata.links.cut_links(&context.name);
+    let spare_voters = overview.survives;
     let mut status = ClusterStatus::new(overview, &groups, cut_links);
+    status.clock_skew_ms = skews;
+    status.conflicts = context.cluster_buffer.conflicts().await;
+    limit_by_rebuilding(&mut status, spare_voters, &rebuilding);
+
     for workflow in context.paths.durable_workflows() {
         if is_unreplicated(context, &workflow, &groups).await {
             status.unreplicated_workflows.push(workflow);
         }
     }
     Ok((status, groups))
+}
+
+/// Returns by how many milliseconds each skewed clock is ahead, by node name.
+pub(crate) async fn skewed_clocks(context: &PlatformContext) -> BTreeMap<String, i64> {
+    match &context.metadata.raft {
+        Some(raft) => clock_skews(raft).await,
+        None => BTreeMap::new(),
+    }
+}
+
+/// Describes a skewed clock for the CLI and for alerts.
+pub(crate) fn describe_clock_skew(node: &str, skew_ms: i64) -> String {
+    let direction = if skew_ms > 0 { "ahead of" } else { "behind" };
+    let seconds = skew_ms.unsigned_abs() as f64 / 1_000.0;
+    format!(
+        "the clock of node `{node}` is {seconds:.1} s {direction} the others; check its time synchronization"
+    )
+}
+
+async fn rebuilding(context: &PlatformContext) -> Vec<u64> {
+    match &context.metadata.raft {
+        Some(raft) => rebuilding_members(raft).await,
+        None => Vec::new(),
+    }
+}
+
+/// Counts each voter whose metadata is being rebuilt as failed.
+fn limit_by_rebuilding(status: &mut ClusterStatus, mut spare_voters: u32, rebuilding: &[u64]) {
+    for member in status.overview.members.clone() {
+        if member.voter && rebuilding.iter().any(|id| hex(*id) == member.id) {
+            spare_voters = spare_voters.saturating_sub(1);
+            status.limit(
+                spare_voters,
+                format!("the metadata on `{}` is catching up", member.name),
+            );
+        }
+    }
 }
 
 /// Returns whether a workflow has run in a cluster, and would lose acknowledged messages with a

@@ -40,7 +40,17 @@ impl ClusterBuffer {
 
     /// Runs until the tasks are canceled.
     pub(crate) async fn run(self: Arc<Self>, tasks: TaskGroup) {
-        if self.raft.is_none() || !self.has_worker {
+        let Some(raft) = self.raft.clone() else {
+            return;
+        };
+        let buffer = self.clone();
+        let stop = tasks.cancelled().clone();
+        tasks.spawn("replica conflicts", async move {
+            stop.run_until_cancelled(buffer.record_conflicts(&raft))
+                .await;
+        });
+
+        if !self.has_worker {
             return;
         }
         let mut watch = self.registry.store().watch();
@@ -76,7 +86,7 @@ impl ClusterBuffer {
                 let lead = leadership::run(self.clone(), *number, group, host.member());
                 let stop = tasks.cancelled().clone();
                 tasks.spawn("buffer group", async move {
-                    stop.run_until_cancelled(lead).await;
+                    stop.run_until_cancelled(Box::pin(lead)).await;
                 });
             }
         }

@@ -70,12 +70,9 @@ pub(super) async fn run(
             ended: session.ended,
             users: TaskTracker::new(),
         };
-        buffer
-            .led
-            .send_modify(|all| drop(all.insert(number, led.clone())));
-        let leading = lead(&buffer, number, &group, local);
+        let leading = serve(&buffer, number, &group, local, &led);
         // A handover ends the session, and must then still transfer the leadership.
-        if let Some(successor) = led.ended.run_until_cancelled(leading).await {
+        if let Some(Some(successor)) = led.ended.run_until_cancelled(leading).await {
             hand_over(&buffer, number, &group, successor).await;
         }
         led.ended.cancel();
@@ -95,6 +92,27 @@ async fn next_session(
             .is_some_and(|session| !session.ended.is_cancelled())
     };
     sessions.wait_for(is_open).await.ok()?.clone()
+}
+
+/// Lends the group to the worker while its replicas do not conflict. Returns the node that should
+/// lead next, or `None` if this one should open a new session.
+async fn serve(
+    buffer: &ClusterBuffer,
+    number: usize,
+    group: &BufferGroup,
+    local: GroupMember,
+    led: &LedGroup,
+) -> Option<GroupMember> {
+    // I6: a group that has lost acknowledged messages accepts no more until an administrator acts.
+    buffer.wait_for_conflict(number, group, false).await;
+    buffer
+        .led
+        .send_modify(|all| drop(all.insert(number, led.clone())));
+
+    tokio::select! {
+        successor = lead(buffer, number, group, local) => Some(successor),
+        () = buffer.wait_for_conflict(number, group, true) => None,
+    }
 }
 
 /// Adjusts the replicas until another node should lead, and returns that node.

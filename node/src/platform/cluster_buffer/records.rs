@@ -32,7 +32,7 @@ pub(super) struct GroupRecord {
 }
 
 /// Reads the records below a prefix, with the rest of their keys and their revisions.
-async fn read_all<T: DeserializeOwned>(
+pub(super) async fn read_all<T: DeserializeOwned>(
     registry: &MetadataRegistry,
     prefix: &str,
 ) -> Result<Vec<(String, Revision, T)>, RegistryError> {
@@ -48,7 +48,7 @@ async fn read_all<T: DeserializeOwned>(
     Ok(records.collect())
 }
 
-async fn write(
+pub(super) async fn write(
     registry: &MetadataRegistry,
     key: String,
     precondition: ObjectPrecondition,

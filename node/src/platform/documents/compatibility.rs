@@ -60,8 +60,14 @@ pub(crate) const CLUSTER_BUFFER: u32 = 7;
 /// First level that knows the alert and the timeline events about tables.
 pub(crate) const TABLE_STATUS: u32 = 7;
 
+/// The alerts `clock_skew` and `replica_conflict`.
+pub(crate) const INTEGRITY_ALERTS: u32 = 8;
+
 /// First level that supports the connector and format keys for managed services.
 const MANAGED_SERVICES: u32 = 8;
+
+/// First level that aligns windows to a time zone.
+const WINDOW_TIME_ZONES: u32 = 8;
 
 /// The level of a member that publishes none.
 pub(crate) const FIRST: u32 = 1;

@@ -92,6 +92,8 @@ pub(crate) enum UnassignedReason {
          backlog once a majority is back"
     )]
     NoBufferQuorum(BufferGroupStatus),
+    #[error("{0}")]
+    BufferConflict(BufferGroupStatus),
     #[error("{reason}; also, {group}")]
     NoStoreOrBufferQuorum {
         reason: Box<Self>,
@@ -213,6 +215,9 @@ impl WorkerPool {
             }
             (Some(reason), _) => reason,
             (None, None) => UnassignedReason::NoBufferGroup { group },
+            (None, Some(status)) if status.state == BufferGroupState::Conflict => {
+                UnassignedReason::BufferConflict(status.clone())
+            }
             (None, Some(status)) if !status.quorum => {
                 UnassignedReason::NoBufferQuorum(status.clone())
             }

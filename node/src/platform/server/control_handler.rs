@@ -3,6 +3,7 @@
 
 mod administrator;
 mod backup;
+mod conflicts;
 mod holds;
 mod key_rotation;
 
@@ -117,19 +118,15 @@ impl ControlHandler for PlatformControlHandler {
                 audit_log.record(action, node, Value::Null).await?;
                 self.transfer_leader(to.as_deref()).await
             }
+            ControlRequest::ResolveGroupConflict { group, deliver } => {
+                self.resolve_group_conflict(&audit_log, group, deliver)
+                    .await
+            }
+            ControlRequest::DismissMetadataConflict => self.dismiss_metadata(&audit_log).await,
             ControlRequest::CopyStore { hold, allow_stale } => {
                 self.copy_store(&audit_log, hold, allow_stale).await
             }
-            ControlRequest::ReleaseStore => {
-                let store = self.context.store();
-                registry::release(&**store)
-                    .await
-                    .map_err(|error| CommandError::new(ErrorCode::Store, error))?;
-                audit_log
-                    .record("store.release", AuditObject::STORE, Value::Null)
-                    .await?;
-                Ok(Value::Null)
-            }
+            ControlRequest::ReleaseStore => self.release_store(&audit_log).await,
             ControlRequest::RotateKey => self.rotate_key(&audit_log).await,
             ControlRequest::HoldLog => self.hold_log(&audit_log).await,
             ControlRequest::ExtendHold { hold } => self.extend_hold(hold),
@@ -159,6 +156,18 @@ impl PlatformControlHandler {
             directory,
             holds: CopyHolds::default(),
         }
+    }
+
+    /// Allows writes again after an export.
+    async fn release_store(&self, audit_log: &LocalAuditLog<'_>) -> Result<Value, CommandError> {
+        let store = self.context.store();
+        registry::release(&**store)
+            .await
+            .map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+        audit_log
+            .record("store.release", AuditObject::STORE, Value::Null)
+            .await?;
+        Ok(Value::Null)
     }
 
     /// Issues a new setup link.

@@ -18,6 +18,8 @@ const NODE_ALERT_KINDS: readonly Alert["kind"][] = [
   "certificate",
   "buffer_unavailable",
   "buffer_under_replicated",
+  "clock_skew",
+  "replica_conflict",
 ];
 
 export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {

@@ -11,6 +11,7 @@ const STYLES = {
   under_replicated: { color: "yellow", shape: "▲" },
   no_leader: { color: "red", shape: "◆" },
   no_quorum: { color: "red", shape: "◆" },
+  conflict: { color: "red", shape: "≠" },
 } as const;
 
 /** The number of workflows that are listed per group. */

@@ -15,9 +15,13 @@ export function describeQuorum(cluster: Cluster): string {
 
 const LISTED_WORKFLOWS_MAX = 10;
 
-/** Describes the cut links, and the workflows that depend on a single disk. */
+/** Describes cut links, conflicts, skewed clocks, and the workflows that depend on a single disk. */
 export function clusterWarnings(cluster: Cluster): string[] {
   const warnings = (cluster.cut_links ?? []).map(strings.cutLink);
+  for (const { node, group } of cluster.conflicts ?? []) warnings.push(strings.conflict(node, group));
+  for (const [node, skewMs] of Object.entries(cluster.clock_skew_ms ?? {})) {
+    warnings.push(strings.clockSkew(node, skewMs));
+  }
   const workflows = cluster.unreplicated_workflows ?? [];
   const shown = workflows.slice(0, LISTED_WORKFLOWS_MAX);
   if (shown.length > 0) warnings.push(strings.unreplicated(shown, workflows.length - shown.length));

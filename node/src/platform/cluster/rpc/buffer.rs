@@ -10,6 +10,12 @@ pub(crate) enum BufferMigrationRequest {
     Manifest { workflow: String, since: u64 },
     /// Returns some records of a stream, in Base64.
     Records { stream: String, from: u64 },
+    /// Describes the first record at or after `from` in a stream of a group that the node leads.
+    RecordDigest {
+        group: usize,
+        stream: String,
+        from: u64,
+    },
     /// Removes a workflow's data from the node's log, if it is unchanged.
     Remove { workflow: String, digest: [u8; 32] },
     /// Appends a former owner's dead letters, in Base64, to a workflow's queue. If that is

@@ -1,6 +1,6 @@
 //! Builds the cluster snapshot that alert rules are evaluated against.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::UNIX_EPOCH};
 
 use hermod_alerts::{
     BlockedConnector, BufferObservation, NodeObservation, PlatformSnapshot, SlotRetention,
@@ -15,9 +15,9 @@ use serde_json::Value;
 
 use super::vitals::{PREFIX, STALE_AFTER_MS, VitalsReport};
 use crate::platform::{
-    cluster::members,
+    cluster::{members, status},
     context::PlatformContext,
-    documents::compatibility::{CLUSTER_BUFFER, TABLE_STATUS},
+    documents::compatibility::{CLUSTER_BUFFER, INTEGRITY_ALERTS, TABLE_STATUS},
     scheduler::{backlogs, cluster_status},
 };
 
@@ -39,11 +39,12 @@ pub(super) async fn take(
     }
     let workflows = statuses.into_values();
     let workflows = workflows.map(|reported| workflow_snapshot(reported.status));
-    let snapshot = PlatformSnapshot {
+    let mut snapshot = PlatformSnapshot {
         now_ms: context.store().now_ms(),
         workflows: workflows.collect(),
         nodes: nodes(context).await?,
     };
+    to_store_time(&mut snapshot);
     Ok((snapshot, tables))
 }
 
@@ -68,6 +69,9 @@ pub(super) async fn buffers(context: &PlatformContext) -> BufferObservation {
     if !context.compatibility.all_support(CLUSTER_BUFFER) {
         return observation;
     }
+    if context.compatibility.all_support(INTEGRITY_ALERTS) {
+        observe_nodes(context, &mut observation).await;
+    }
     for backlog in backlogs::all(context).await.unwrap_or_default() {
         let messages = backlog.messages.unwrap_or(0);
         if !backlog.stranded || backlog.barred || messages == 0 {
@@ -81,6 +85,34 @@ pub(super) async fn buffers(context: &PlatformContext) -> BufferObservation {
         }
     }
     observation
+}
+
+async fn observe_nodes(context: &PlatformContext, observation: &mut BufferObservation) {
+    for conflict in context.cluster_buffer.conflicts().await {
+        // A node's alert describes one conflict at a time.
+        let text = conflict.to_string();
+        observation.conflicts.entry(conflict.node).or_insert(text);
+    }
+    for (node, skew_ms) in status::skewed_clocks(context).await {
+        let text = status::describe_clock_skew(&node, skew_ms);
+        observation.skewed_clocks.insert(node, text);
+    }
+}
+
+/// Converts the times that workflows report from the system clock to store time, which stays ahead
+/// after the system clocks have been set back.
+fn to_store_time(snapshot: &mut PlatformSnapshot) {
+    let system_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+    let ahead_ms = snapshot.now_ms.saturating_sub(system_ms);
+    for workflow in &mut snapshot.workflows {
+        let outages = workflow
+            .blocked
+            .iter_mut()
+            .map(|blocked| &mut blocked.since_ms);
+        for time_ms in outages.chain(&mut workflow.oldest_ms) {
+            *time_ms += ahead_ms;
+        }
+    }
 }
 
 fn workflow_snapshot(status: ExtendedWorkflowStatus) -> WorkflowObservation {

@@ -1,0 +1,117 @@
+//! A node whose disk was set back elects a leader that lacks acknowledged messages.
+
+use std::{fs, process::Command, sync::atomic::Ordering};
+
+use rustix::process::Signal;
+use serde_json::json;
+
+use super::{ClusterScenario, NAMES, NodeProcessCluster};
+use crate::process::{run, text, wait_for};
+
+impl NodeProcessCluster {
+    fn snapshot_disk(&self, index: usize) {
+        let node = self.running_node(index);
+        node.signal(Signal::STOP);
+        let copied = Command::new("cp")
+            .args(["-a", "--sparse=always", "data", "snapshot"])
+            .current_dir(self.node_dir(index))
+            .status();
+        node.signal(Signal::CONT);
+        assert!(copied.unwrap().success());
+    }
+
+    fn restore_disk(&self, index: usize) {
+        let dir = self.node_dir(index);
+        fs::remove_dir_all(dir.join("data")).unwrap();
+        fs::rename(dir.join("snapshot"), dir.join("data")).unwrap();
+    }
+
+    /// Starts two nodes that need each other for a quorum.
+    fn start_pair(&mut self, one: usize, other: usize) {
+        let (first, second) = std::thread::scope(|scope| {
+            let first = scope.spawn(|| self.start_node(one));
+            let second = self.start_node(other);
+            (first.join().unwrap(), second)
+        });
+        self.nodes[one] = Some(first);
+        self.nodes[other] = Some(second);
+    }
+}
+
+#[test]
+fn i6_messages_that_a_restored_disk_cost_the_group_are_reported_and_delivered() {
+    let mut scenario = ClusterScenario::with_buffer(&json!({"type": "cluster"}));
+    let intact = scenario.cluster.wait_for_owner();
+    let restored = (intact + 1) % NAMES.len();
+    let behind = (intact + 2) % NAMES.len();
+    scenario.dead_letter_range(0..2);
+    scenario.service.unavailable.store(true, Ordering::SeqCst);
+    scenario.send_range(2..5);
+    scenario.cluster.snapshot_disk(restored);
+
+    scenario.cluster.nodes[behind].take().unwrap().kill();
+    scenario.send_range(5..15);
+    // Metadata is lost too. A member stores that a change is committed along with a later one.
+    for name in ["first", "second", "third"] {
+        scenario
+            .cluster
+            .set_workflow_key(intact, "orders", "name", json!(name));
+    }
+    for index in [restored, intact] {
+        scenario.cluster.nodes[index].take().unwrap().kill();
+    }
+    scenario.cluster.restore_disk(restored);
+    scenario.cluster.start_pair(restored, behind);
+    scenario.send_range(15..20);
+
+    scenario.cluster.nodes[intact] = Some(scenario.cluster.start_node(intact));
+    wait_for("the group to stop, and the alert", || {
+        let conflicts = scenario
+            .cluster
+            .get(scenario.cluster.running_node(intact), "/api/cluster")["conflicts"]
+            .take();
+        let status = scenario.get("/api/workflows/orders/status").to_string();
+        let alerts = scenario.get("/api/alerts").to_string();
+        (conflicts[1].is_object()
+            && status.contains("replicas conflict")
+            && alerts.contains("replica_conflict"))
+        .then_some(())
+    });
+    let status = scenario.get("/api/cluster");
+    assert_eq!(status["survives"], 0);
+    let group = status["conflicts"][0]["group"].to_string();
+
+    let command = |index: usize, arguments: &[&str]| {
+        run(
+            &scenario.cluster.node_dir(index),
+            &[&["cluster"], arguments].concat(),
+        )
+    };
+    assert!(!command(behind, &["status"]).status.success());
+    assert!(
+        !command(behind, &["resolve", &group, "--discard"])
+            .status
+            .success()
+    );
+    let resolved = command(intact, &["resolve", &group, "--deliver"]);
+    assert!(
+        text(&resolved.stdout).contains("10 messages and 0 dead letters"),
+        "{resolved:?}"
+    );
+    assert!(!command(intact, &["status"]).status.success());
+    assert!(
+        command(intact, &["resolve", "metadata", "--discard"])
+            .status
+            .success()
+    );
+    wait_for("the status to pass", || {
+        command(behind, &["status"]).status.success().then_some(())
+    });
+
+    scenario.service.unavailable.store(false, Ordering::SeqCst);
+    scenario.send_range(20..23);
+    scenario.wait_for_dead_letters(2);
+    scenario.expected.retain(|body| body.as_str() >= "0002");
+    scenario.wait_for_delivery();
+    scenario.cluster.wait_for_fault_tolerance(1);
+}
