@@ -21,6 +21,17 @@ fn pointers(problems: &[DocumentDiagnostic]) -> Vec<&str> {
 }
 
 #[test]
+fn window_time_zone_requires_level_8() {
+    let step = |kind| json!({"type": kind, "config": {"time_zone": "Europe/Berlin"}});
+    let bundle = json!({"workflow": {"nodes": [step("convert"), step("aggregate")]}});
+    assert_eq!(
+        pointers(&with_member_at_level(7).check_bundle(&bundle)),
+        ["/workflow/nodes/1/config/time_zone"]
+    );
+    assert!(with_member_at_level(8).check_bundle(&bundle).is_empty());
+}
+
+#[test]
 fn rejects_unsupported_keys_and_names_the_member() {
     let bundle = json!({
         "workflow": {"nodes": [

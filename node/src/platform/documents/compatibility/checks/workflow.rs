@@ -126,6 +126,22 @@ pub(super) fn workflow_unsupported_at_level_6(
     keys.chain(steps).collect()
 }
 
+/// Finds the `aggregate` steps with a time zone, which an older member would run in UTC.
+pub(super) fn window_time_zones(
+    member: &OutdatedMember,
+    workflow: &Value,
+) -> Vec<DocumentDiagnostic> {
+    let steps = workflow["nodes"].as_array().into_iter().flatten();
+    steps
+        .enumerate()
+        .filter(|(_, step)| step["type"] == "aggregate" && !step["config"]["time_zone"].is_null())
+        .map(|(index, _)| {
+            let pointer = format!("/workflow/nodes/{index}/config/time_zone");
+            problem(member, &pointer, "time_zone")
+        })
+        .collect()
+}
+
 /// Finds unsupported condition keys anywhere in the steps.
 pub(super) fn check_conditions(
     member: &OutdatedMember,
