@@ -116,7 +116,7 @@ fn advance_sample(sample: &mut WorkflowCounterSample, now_ms: u64, step_ms: u64)
 }
 
 /// Returns the CPU time of this process, in seconds.
-fn cpu_seconds() -> anyhow::Result<f64> {
+pub(crate) fn cpu_seconds() -> anyhow::Result<f64> {
     let stat = std::fs::read_to_string("/proc/self/stat")?;
     // After the process name, which may contain any character, `utime` is field 12 and `stime`
     // field 13, in hundredths of a second (proc(5)).

@@ -7,9 +7,12 @@
 //! | `NODE` | marginal cost per message of one more step of that type, in µs, from comparing one step with nine | `first`: the first step, which also parses and serializes the JSON |
 //! | `lookup` | the same, for a cached result | `limit`: the allowed maximum |
 //! | `aggregate`, `restart` | memory for a million groups, and restart time with that state | `limit` |
+//! | `scaling-OPERATOR` | CPU time for ten times the input, as a multiple, with all state kept open | `limit` |
+//! | `windowed` | rate through the log with a windowed aggregate, which must be at least half the reference | `plain`: the same pipeline without it |
 
 mod aggregate;
 mod lookup;
+mod scaling;
 
 use std::{sync::Arc, time::Instant};
 
@@ -105,7 +108,7 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
     if options.is_selected("aggregate") || options.is_selected("restart") {
         aggregate::run(&runtime, (options, report))?;
     }
-    Ok(())
+    scaling::run(&runtime, options, report)
 }
 
 /// Returns an order of about 1 KiB.
