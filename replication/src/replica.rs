@@ -199,6 +199,7 @@ impl Replica {
             last_log: self.log.last_log_id().await?,
             is_rebuilding: !self.may_campaign().await?,
             is_conflicting: false,
+            is_full: self.available_bytes() == 0,
         })
     }
 

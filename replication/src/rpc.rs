@@ -117,6 +117,9 @@ pub(crate) struct ProbeResponse {
     /// Whether its history conflicts with the sender's.
     #[serde(deserialize_with = "codec::trailing")]
     pub(crate) is_conflicting: bool,
+    /// Whether it is out of disk space.
+    #[serde(deserialize_with = "codec::trailing")]
+    pub(crate) is_full: bool,
 }
 
 /// Sends requests to the replicas of one group.

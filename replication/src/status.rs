@@ -48,6 +48,8 @@ pub struct ReplicaStatus {
     pub is_voter: bool,
     /// Whether it leads the group and has a quorum.
     pub is_leader: bool,
+    /// Whether it is out of disk space, so that it cannot complete a quorum for new messages.
+    pub is_full: bool,
     /// How many entries it is behind the most advanced replica; `None` if it did not respond.
     pub lag: Option<u64>,
 }
@@ -76,6 +78,7 @@ pub(crate) async fn gather(replica: &Replica) -> GroupStatus {
             is_voter: is_voter(membership, member.replica)
                 && !response.is_some_and(|response| response.is_rebuilding),
             is_leader: response.is_some_and(|response| response.is_leader),
+            is_full: response.is_some_and(|response| response.is_full),
             lag: response.map(|response| end.saturating_sub(next_index(response.last_log))),
         })
         .collect();

@@ -127,6 +127,10 @@ fn i8_one_full_disk_does_not_stop_the_group_even_if_it_is_the_leaders() {
         assert_ne!(leader, node);
         let successors = cluster.group(leader, 0).unwrap().successors();
         assert!(!successors.contains(&cluster.member(node)));
+        for replica in cluster.status(leader).unwrap().replicas {
+            let is_unusable = replica.is_full || replica.lag.is_none();
+            assert_eq!(is_unusable, replica.member == cluster.member(node));
+        }
         cluster.heal();
         cluster.assert_converges();
     }

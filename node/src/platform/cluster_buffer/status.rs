@@ -121,11 +121,15 @@ fn describe(
     desired_replicas: usize,
     name_of: impl Fn(u64) -> String,
 ) {
+    // A full replica responds between its restarts, but cannot stand in for another. If all are
+    // full, the group is backpressured rather than degraded (I8).
+    let has_space = gathered.replicas.iter().any(|replica| !replica.is_full);
     for gathered in &gathered.replicas {
         let mut replica = BufferReplicaStatus::default();
         replica.node = name_of(gathered.member.node);
         (replica.voter, replica.leader) = (gathered.is_voter, gathered.is_leader);
         replica.lag = gathered.lag;
+        replica.error = (gathered.is_full && has_space).then(|| "out of disk space".to_owned());
         status.replicas.push(replica);
     }
     status.replicas.sort_by(|a, b| a.node.cmp(&b.node));
@@ -133,7 +137,9 @@ fn describe(
     status.leader = leader.map(|leader| leader.node.clone());
     (status.term, status.quorum) = (Some(gathered.term), gathered.has_quorum);
     let voters = || status.replicas.iter().filter(|replica| replica.voter);
-    let in_sync = voters().filter(|replica| replica.lag.is_some_and(|lag| lag <= IN_SYNC_LAG_MAX));
+    let in_sync = voters()
+        .filter(|replica| replica.error.is_none())
+        .filter(|replica| replica.lag.is_some_and(|lag| lag <= IN_SYNC_LAG_MAX));
     status.state = if !status.quorum {
         BufferGroupState::NoQuorum
     } else if status.leader.is_none() {
