@@ -14,3 +14,14 @@
 mod f3fb254 {
     include!("releases/f3fb254.rs");
 }
+
+#[allow(
+    warnings,
+    clippy::all,
+    clippy::pedantic,
+    clippy::let_underscore_must_use,
+    reason = "generated code that is never run"
+)]
+mod release_333a044 {
+    include!("releases/333a044.rs");
+}

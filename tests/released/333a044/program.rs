@@ -9,7 +9,7 @@ use std::{
 };
 
 use hermod::{
-    Buffer, Connectors, DrainOutcome, Engine, PushError, RunningEngine,
+    Buffer, Connectors, Engine, PushError, RunningEngine,
     connectors::{FileAppender, WebhookSource},
     sdk::PushRequest,
 };
@@ -63,17 +63,27 @@ async fn push(engine: &RunningEngine, id: u32) -> Result<(), Box<dyn Error>> {
     Err("the engine does not accept messages".into())
 }
 
+async fn wait_for_lines(file: &Path, count: usize) -> Result<(), Box<dyn Error>> {
+    for _ in 0..6000 {
+        if fs::read_to_string(file).is_ok_and(|text| text.lines().count() >= count) {
+            return Ok(());
+        }
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    Err("the messages were not delivered".into())
+}
+
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let directory = PathBuf::from(std::env::args_os().nth(1).ok_or("name a directory")?);
 
-    for ids in [[1, 2], [2, 3]] {
+    for (ids, lines) in [([1, 2], 2), ([2, 3], 3)] {
         let engine = start(&directory).await?;
         for id in ids {
             push(&engine, id).await?;
         }
-        let outcome: DrainOutcome = engine.stop(Duration::from_mins(1)).await;
-        assert_eq!(outcome.undelivered, 0);
+        wait_for_lines(&directory.join("out.ndjson"), lines).await?;
+        engine.stop(Duration::from_mins(1)).await;
     }
 
     let written = fs::read_to_string(directory.join("out.ndjson"))?;
