@@ -1,6 +1,6 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-mongodb bench-brokers bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
+.PHONY: help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model sql-equivalence lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-mongodb bench-brokers bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
 
 CARGO ?= cargo
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
@@ -25,7 +25,7 @@ PROFILE ?= quick
 BINARY = $(TARGET)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))/hermod
 run: ## Builds Hermod with the quick profile and starts a node with the example workflows
 	@scripts/servers build
-	@scripts/ui
+	@scripts/ui & $(CARGO) fetch --quiet --target host-tuple && wait $$!
 	$(CARGO) build --profile $(PROFILE) --bin hermod
 	@$(if $(filter release,$(PROFILE)),,echo 'This build is for trying Hermod out. For production and benchmarks, `make release` builds the fully optimized binary.')
 	@exec $(BINARY) --mode=standalone --workflows examples/workflows --data-dir $(DATA) --port $(PORT)
@@ -91,6 +91,9 @@ GRAPHS ?= 100000
 model: ## Compares the engine with its model on GRAPHS (100000) random workflows; FIRST=n starts at a seed, SEED=n repeats one
 	HERMOD_MODEL_RUNS=$(GRAPHS) $(if $(FIRST),HERMOD_MODEL_FIRST=$(FIRST)) $(if $(SEED),HERMOD_MODEL_SEED=$(SEED)) $(CARGO) test $(OPTIMIZED) -p hermod-engine --test main -- model:: --nocapture
 
+sql-equivalence: ## Compares join, aggregate and deduplicate with PostgreSQL on SEEDS (1000) random inputs; FIRST=n starts at a seed
+	HERMOD_SQL_RUNS=$(or $(SEEDS),1000) HERMOD_SQL_FIRST=$(or $(FIRST),0) $(CARGO) test -p hermod-engine --test main -- sql_equivalence::
+
 # Each run is a seed with a dozen kills; `make test` runs one to four. FIRST=n starts at a seed, SEED=n repeats one.
 RUNS ?= 100
 SWEEP = HERMOD_SWEEP_RUNS=$(RUNS) $(if $(FIRST),HERMOD_SWEEP_FIRST=$(FIRST)) $(if $(SEED),HERMOD_SWEEP_SEED=$(SEED)) $(CARGO) test
@@ -98,7 +101,7 @@ SWEPT = kafka nats redis rabbitmq mqtt elasticsearch mongodb s3 http
 sweep-%: ## Fault-injection sweep for kafka, nats, redis, rabbitmq, mqtt, elasticsearch, mongodb, s3 or http: RUNS (100) rounds of kills, then compares source and target
 	@$(if $(filter $*,$(SWEPT)),,$(error there is no sweep of `$*`; there are $(SWEPT) mysql postgres differential disks replication))
 	@scripts/servers test
-	$(SWEEP) -p hermod-connectors --test main -- $(if $(filter http,$*),http_source,$*)::kills --nocapture
+	$(SWEEP) -p hermod-connectors --test main -- $(if $(filter http,$*),http_source,$*)::kills --include-ignored --nocapture
 
 sweep-mysql: ## Fault-injection sweep for MySQL CDC
 	@scripts/servers test
@@ -106,11 +109,11 @@ sweep-mysql: ## Fault-injection sweep for MySQL CDC
 
 sweep-differential: ## Differential test of CDC for four database pairs, RUNS (100) seeds each; FIRST=n starts at a seed, SEED=n repeats one, PAIR=mysql_to_postgres selects one
 	@scripts/servers test
-	$(SWEEP) -p hermod-node --test main -- differential::i12_$(PAIR) --nocapture --test-threads=2
+	$(SWEEP) -p hermod-node --test main -- differential::i12_$(PAIR) --include-ignored --nocapture --test-threads=2
 
 sweep-disks: ## Kills a workflow's owner and wipes its disk RUNS (100) times, with a NATS and then a Kafka buffer
 	@scripts/servers test
-	$(SWEEP) -p hermod-node --test main -- lost_disks --nocapture
+	$(SWEEP) -p hermod-node --test main -- lost_disks --include-ignored --nocapture
 
 sweep-replication: ## Simulates the cluster buffer's groups under RUNS (100) seeded fault schedules; FIRST=n starts at a seed, SEED=n repeats one
 	$(SWEEP) $(OPTIMIZED) -p hermod-replication --test main -- sweep:: --nocapture
