@@ -98,6 +98,49 @@ async fn check_row_history(sink: &mut Box<dyn Sink>, rows: impl Fn() -> String) 
         "w"
     );
     assert!(rows().ends_with("1|A|7|5|9 2|b|1|1|3 2|c|1|3|4 2|d|1|4|5 2|f|2|6|9"));
+
+    check_late_changes(sink, rows).await;
+}
+
+async fn check_late_changes(sink: &mut Box<dyn Sink>, rows: impl Fn() -> String) {
+    let before = rows();
+    let decoded = [
+        change_at(20, CREATE, &thing(4, "a", 1)),
+        change_at(40, UPDATE, &thing(4, "b", 1)),
+        // Between two versions, and before the first.
+        change_at(30, UPDATE, &json!({"id": 4, "level": 2})),
+        change_at(10, UPDATE, &thing(4, "c", 1)),
+        // A late delete leaves a gap, which the next change partly fills.
+        change_at(33, DELETE, &thing(4, "a", 2)),
+        change_at(36, CREATE, &thing(4, "d", 1)),
+        // A late change does not bring a deleted row back.
+        change_at(20, CREATE, &thing(5, "a", 1)),
+        change_at(40, DELETE, &thing(5, "a", 1)),
+        change_at(30, UPDATE, &thing(5, "b", 1)),
+    ]
+    .map(|mut change| {
+        change.metadata.set("debezium_source", "{}");
+        change
+    });
+    let expected = format!(
+        "{before} 4|c|1|10|20 4|a|1|20|30 4|a|2|30|33 4|d|1|36|40 4|b|1|40|- 5|a|1|20|30 5|b|1|30|40"
+    );
+    for first_seq in [14, 23] {
+        let outcomes = write(sink, &batch(first_seq, decoded.clone())).await;
+        assert_eq!(outcome_codes(&outcomes), "wwwwwwwww");
+        assert_eq!(rows(), expected);
+    }
+
+    // From a CDC source, the last change is the current one, whatever its timestamp.
+    let captured = [
+        change_at(20, CREATE, &thing(6, "a", 1)),
+        change_at(19, UPDATE, &thing(6, "b", 1)),
+    ];
+    assert_eq!(
+        outcome_codes(&write(sink, &batch(32, captured)).await),
+        "ww"
+    );
+    assert_eq!(rows(), format!("{expected} 6|b|1|20|-"));
 }
 
 /// Returns a query for all versions. `seconds` builds the SQL expression for a time column.

@@ -257,22 +257,7 @@ fn flush_groups<'a>(
     for group in groups.iter_mut().rev() {
         // Sort so that concurrent writers acquire locks in the same order.
         group.rows.sort_by(|one, b| one.key.cmp(&b.key));
-        let deleted = group.rows.iter().filter(|row| row.is_deleted);
-        let rows: Vec<_> = deleted.map(|row| row.cells.clone()).collect();
-        if !rows.is_empty() {
-            let (mut action, mut columns) = (SqlStatementKind::Delete, group.table.key.clone());
-            if let Some(versions) = &group.table.versions {
-                action = SqlStatementKind::CloseVersion;
-                columns.push(versions.from);
-            }
-            steps.push(SqlWriteStep {
-                table: group.table,
-                action,
-                columns,
-                inherited: Vec::new(),
-                rows,
-            });
-        }
+        group.emit_deletes(steps);
     }
     for group in groups {
         group.emit_steps(direct, steps);
@@ -359,6 +344,39 @@ impl<'a> TableChangeGroup<'a> {
         row.mapping = change.mapping;
         // A delete suggests that the target may hold a row that never appeared in the log.
         row.is_new &= !row.is_deleted;
+    }
+
+    fn emit_deletes(&self, steps: &mut Vec<SqlWriteStep<'a>>) {
+        let versions = self.table.versions.as_ref();
+        // Only the deletes that a history table places by time have a `to` cell.
+        let (by_time, by_arrival): (Vec<_>, Vec<_>) = self
+            .rows
+            .iter()
+            .filter(|row| row.is_deleted)
+            .map(|row| row.cells.clone())
+            .partition(|cells| {
+                versions.is_some_and(|versions| cells[versions.to] != SqlRowCell::Absent)
+            });
+
+        for (rows, has_to) in [(by_arrival, false), (by_time, true)] {
+            if rows.is_empty() {
+                continue;
+            }
+            let mut action = SqlStatementKind::Delete;
+            let mut columns = self.table.key.clone();
+            if let Some(versions) = versions {
+                action = SqlStatementKind::CloseVersion;
+                columns.push(versions.from);
+                columns.extend(has_to.then_some(versions.to));
+            }
+            steps.push(SqlWriteStep {
+                table: self.table,
+                action,
+                columns,
+                inherited: Vec::new(),
+                rows,
+            });
+        }
     }
 
     fn emit_steps(mut self, direct: bool, steps: &mut Vec<SqlWriteStep<'a>>) {

@@ -3,6 +3,8 @@
 //!
 //! Source: Kimball, Ross, The Data Warehouse Toolkit, "slowly changing dimensions", type 2.
 
+mod statement;
+
 use hermod_sdk::{ColumnKind, ConfigProblems, ConnectorError, ErrorKind, Message};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,8 +12,13 @@ use serde::{Deserialize, Serialize};
 use super::{
     coalesce::{SqlStatementKind, SqlWriteStep},
     config::SqlDelete,
-    table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
+    table::{SqlTableColumn, SqlTargetTable},
+    value::SqlRowCell,
 };
+use statement::HistoryStatements;
+
+/// The metadata key that the `debezium` format sets on the changes that it decodes.
+const DEBEZIUM_SOURCE: &str = "debezium_source";
 
 /// Settings for keeping row history (slowly changing dimensions, type 2).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -166,6 +173,22 @@ pub(crate) fn change_time_ms(message: &Message) -> i64 {
     message.event_time_ms.unwrap_or(message.ingest_time_ms)
 }
 
+/// Returns a change's cell in the `to` column: NULL if the change is placed by its event time, and
+/// absent if it applies to the current version.
+///
+/// A CDC source delivers a row's changes in commit order, which its timestamps can contradict: a
+/// snapshot has Hermod's clock, and MySQL logs the second in which a statement began. Placing those
+/// by time would leave a stale version current (I12). They are the typed rows that were not decoded
+/// from a Debezium event.
+pub(crate) fn valid_to_cell(message: &Message) -> SqlRowCell<'static> {
+    let is_captured = message.row().is_some() && message.metadata.get(DEBEZIUM_SOURCE).is_none();
+    if is_captured || message.event_time_ms.is_none() {
+        SqlRowCell::Absent
+    } else {
+        SqlRowCell::Null
+    }
+}
+
 /// Database-specific SQL for history statements. The incoming rows have the alias `s`, and the
 /// target table has the alias `t`.
 pub trait HistorySqlDialect {
@@ -193,103 +216,15 @@ pub trait HistorySqlDialect {
     }
 }
 
-/// Returns the conditions under which the row `alias` has the key of the row being written.
-fn key_conditions(
-    step: &SqlWriteStep<'_>,
-    dialect: &impl HistorySqlDialect,
-    alias: &str,
-) -> Vec<String> {
-    let table = step.table;
-    let equal = |index: &usize| {
-        let column = dialect.name(&table.columns[*index].spec.name);
-        format!("{alias}.{column} = {}", dialect.value(*index))
-    };
-    let key = step
-        .columns
-        .iter()
-        .filter(|index| table.key.contains(index));
-    key.map(equal).collect()
-}
-
-/// Returns the condition under which the row `alias` is the current version of the row being
-/// written.
-fn current_version_condition(
-    step: &SqlWriteStep<'_>,
-    dialect: &impl HistorySqlDialect,
-    alias: &str,
-    valid_to: &str,
-) -> String {
-    let mut terms = key_conditions(step, dialect, alias);
-    terms.push(format!("{alias}.{valid_to} IS NULL"));
-    terms.join(" AND ")
-}
-
 /// Returns the statements for a step that writes history, or `None` for any other step.
 pub fn statements(
     step: &SqlWriteStep<'_>,
     dialect: &impl HistorySqlDialect,
 ) -> Option<Vec<String>> {
-    let table = step.table;
-    let versions = table.versions.as_ref()?;
-    let column = |index: usize| dialect.name(&table.columns[index].spec.name);
-    let (from, to) = (column(versions.from), column(versions.to));
-    let valid_from = dialect.value(versions.from);
-    let is_current = |alias: &str| current_version_condition(step, dialect, alias, &to);
-    let close_version = |differs: &str| {
-        let condition = format!("{} AND t.{from} < {valid_from}{differs}", is_current("t"));
-        dialect.update(&table.sql, &[(to.clone(), valid_from.clone())], &condition)
-    };
-    if step.action == SqlStatementKind::CloseVersion {
-        // A version that starts at the same instant was never valid, so it is deleted.
-        return Some(vec![
-            close_version(""),
-            dialect.delete(&table.sql, &is_current("t")),
-        ]);
+    let builder = HistoryStatements::new(step, dialect)?;
+    match step.action {
+        SqlStatementKind::AddVersion => Some(builder.add_version()),
+        SqlStatementKind::CloseVersion => Some(builder.close_version()),
+        _ => None,
     }
-    if step.action != SqlStatementKind::AddVersion {
-        return None;
-    }
-    let is_value = |index: &usize| !table.key.contains(index) && *index != versions.from;
-    let values: Vec<usize> = step.columns.iter().copied().filter(is_value).collect();
-    let differences = values
-        .iter()
-        .filter(|index| versions.tracked[**index])
-        .map(|index| {
-            let current = format!("t.{}", column(*index));
-            dialect.differs(&table.columns[*index], &current, &dialect.value(*index))
-        });
-    let differences: Vec<_> = differences.collect();
-    let mut statements = Vec::new();
-    if !differences.is_empty() {
-        let differs = format!(" AND ({})", differences.join(" OR "));
-        statements.push(close_version(&differs));
-    }
-    let assignments = values
-        .iter()
-        .filter(|index| table.columns[**index].writability == ColumnWritability::Always);
-    let assignments: Vec<_> = assignments
-        .map(|index| (column(*index), dialect.value(*index)))
-        .collect();
-    if !assignments.is_empty() {
-        statements.push(dialect.update(&table.sql, &assignments, &is_current("t")));
-    }
-    let inherited = step.inherited.iter();
-    let names = step.columns.iter().chain(inherited.clone());
-    let names: Vec<_> = names.map(|index| column(*index)).collect();
-    let selected = step.columns.iter().map(|index| dialect.value(*index));
-    let selected = selected.chain(inherited.map(|index| format!("p.{}", column(*index))));
-    let key = column(table.key[0]);
-    let mut previous = key_conditions(step, dialect, "p");
-    previous.push(format!("p.{to} = {valid_from}"));
-    statements.push(format!(
-        "INSERT INTO {} ({}){} SELECT {} FROM {} LEFT JOIN {0} p ON {} LEFT JOIN {0} h ON {} WHERE h.{key} IS NULL",
-        table.sql,
-        names.join(", "),
-        dialect.before_values(),
-        selected.collect::<Vec<_>>().join(", "),
-        dialect.rows(),
-        previous.join(" AND "),
-        is_current("h"),
-    ));
-    Some(statements)
 }

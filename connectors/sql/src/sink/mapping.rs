@@ -516,7 +516,7 @@ impl SqlTableMapping {
     fn set_validity(&self, message: &Message, cells: &mut [SqlRowCell<'_>]) {
         if let Some(versions) = &self.table.versions {
             cells[versions.from] = SqlRowCell::Time(history::change_time_ms(message));
-            cells[versions.to] = SqlRowCell::Absent;
+            cells[versions.to] = history::valid_to_cell(message);
         }
     }
 
