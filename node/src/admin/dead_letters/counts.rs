@@ -69,7 +69,11 @@ impl CauseCountCache {
     ) -> Result<NodeCauseGroups, PlatformError> {
         let mut by_cause = GroupsByCause::default();
         let mut complete = true;
+        let mut total = 0;
         for range in ranges(dead_letters) {
+            // Like the groups, the total leaves out dead letters that arrive during the scan.
+            total += dead_letters.count_between(range.start, range.end);
+
             let count = self.count(workflow, dead_letters, range, deadline)?;
             complete &= count.complete;
             for group in &count.groups {
@@ -80,7 +84,7 @@ impl CauseCountCache {
         complete &= keep_largest(&mut groups);
         Ok(NodeCauseGroups {
             groups,
-            total: dead_letters.count(),
+            total,
             complete,
         })
     }

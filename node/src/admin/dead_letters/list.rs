@@ -39,6 +39,9 @@ pub(super) fn list(
     let is_by_cause = filter.is_by_cause() && !query.closed && contains.is_none();
     let is_unfiltered = is_by_cause && filter.matches_all();
     for range in ranges(&dead_letters) {
+        // Counting by range leaves out dead letters that arrive during the scan, as the page does.
+        page.open += dead_letters.count_between(range.start, range.end);
+
         let is_outside_page = range.end <= query.from || page.data.len() >= query.limit;
         if is_unfiltered && is_outside_page {
             continue;
@@ -81,7 +84,6 @@ pub(super) fn list(
         }
         page.damaged.extend(scanner.damaged);
     }
-    page.open = dead_letters.count();
     if is_unfiltered {
         page.total = page.open;
     }
