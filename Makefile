@@ -78,7 +78,7 @@ mixed-cluster: ## Builds each release from source and performs a rolling upgrade
 	@set -e; for source in tests/released/*/source.tar.gz; do tests/released/build $$(basename $$(dirname $$source)); done
 	$(CARGO) test --workspace --test main -- --ignored cluster::versions
 
-# `make test` tries 100,000. A failure prints how to reproduce it and keeps the disk image.
+# `make test` tries 20,000. A failure prints how to reproduce it and keeps the disk image.
 STATES ?= 10000000
 crash: ## Recovers the WAL from STATES (10000000) simulated power losses and from every single-bit flip; FIRST=n starts at a seed, SEED=n repeats one
 	HERMOD_WAL_STATES=$(STATES) $(if $(FIRST),HERMOD_WAL_FIRST=$(FIRST)) $(if $(SEED),HERMOD_WAL_SEED=$(SEED)) $(CARGO) test -p hermod-wal --test main -- power:: flips:: cleaning:: --nocapture
@@ -86,7 +86,7 @@ crash: ## Recovers the WAL from STATES (10000000) simulated power losses and fro
 # The simulations reuse the test build. For very long runs, PROFILE=release repays its own build.
 OPTIMIZED = $(if $(filter release,$(PROFILE)),--release)
 
-# `make test` tries a few hundred. The progress output names the FIRST to resume from.
+# `make test` tries 60. The progress output names the FIRST to resume from.
 GRAPHS ?= 100000
 model: ## Compares the engine with its model on GRAPHS (100000) random workflows; FIRST=n starts at a seed, SEED=n repeats one
 	HERMOD_MODEL_RUNS=$(GRAPHS) $(if $(FIRST),HERMOD_MODEL_FIRST=$(FIRST)) $(if $(SEED),HERMOD_MODEL_SEED=$(SEED)) $(CARGO) test $(OPTIMIZED) -p hermod-engine --test main -- model:: --nocapture
@@ -94,7 +94,7 @@ model: ## Compares the engine with its model on GRAPHS (100000) random workflows
 sql-equivalence: ## Compares join, aggregate and deduplicate with PostgreSQL on SEEDS (1000) random inputs; FIRST=n starts at a seed
 	HERMOD_SQL_RUNS=$(or $(SEEDS),1000) HERMOD_SQL_FIRST=$(or $(FIRST),0) $(CARGO) test -p hermod-engine --test main -- sql_equivalence::
 
-# Each run is a seed with a dozen kills; `make test` runs one to four. FIRST=n starts at a seed, SEED=n repeats one.
+# Each run is a seed with a dozen kills; `make test-long` runs one to four. FIRST=n starts at a seed, SEED=n repeats one.
 RUNS ?= 100
 SWEEP = HERMOD_SWEEP_RUNS=$(RUNS) $(if $(FIRST),HERMOD_SWEEP_FIRST=$(FIRST)) $(if $(SEED),HERMOD_SWEEP_SEED=$(SEED)) $(CARGO) test
 SWEPT = kafka nats redis rabbitmq mqtt elasticsearch mongodb s3 http

@@ -5,7 +5,7 @@ use std::{fs, path::Path, time::Duration};
 
 use hermod_connectors::{SINKS, SOURCES};
 use hermod_engine::{ConnectorCatalog, Engine, EngineOptions, Workflow, WorkflowRunState, check};
-use hermod_sdk::PushRequest;
+use hermod_sdk::{PushRequest, testkit::server::wait_for_async};
 use hermod_wal::{Log, LogOptions};
 use serde_json::{Value, json};
 
@@ -31,17 +31,6 @@ fn bundle(file: &Path, decode: &Value) -> Value {
             "encode": {"format": "json_lines"}, "retry": {"interval": "1ms", "interval_max": "10ms"},
         }],
     })
-}
-
-async fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
-    while !condition() {
-        assert!(
-            tokio::time::Instant::now() < deadline,
-            "timed out: {description}"
-        );
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
 }
 
 /// Ingests a request body the way the node does.
@@ -78,7 +67,7 @@ async fn posted_rows_are_written_as_json_and_backlog_keeps_its_decode_settings()
         let plan =
             check(&bundle(&file, &decode), &CATALOG).map_err(|problems| problems.to_string());
         let workflow = engine.start(plan.unwrap().plan).await.unwrap();
-        wait_until("ingress is ready", || workflow.ingress().is_some()).await;
+        wait_for_async("ingress is ready", async || workflow.ingress().is_some()).await;
         workflow
     };
     let workflow = start(json!({"format": "csv"})).await;
@@ -90,7 +79,7 @@ async fn posted_rows_are_written_as_json_and_backlog_keeps_its_decode_settings()
     post(&workflow, br#"{"orders": [{"id": 5,  "total": 1.10}]}"#).await;
     fs::remove_file(directory.path().join("later")).unwrap();
     fs::create_dir(directory.path().join("later")).unwrap();
-    wait_until("all are written", || lines(&file).len() == 4).await;
+    wait_for_async("all are written", async || lines(&file).len() == 4).await;
     assert_eq!(
         lines(&file),
         [
@@ -100,7 +89,7 @@ async fn posted_rows_are_written_as_json_and_backlog_keeps_its_decode_settings()
             r#"{"id":5,"total":1.10}"#,
         ]
     );
-    wait_until("the workflow is running", || {
+    wait_for_async("the workflow is running", async || {
         workflow.status().state == WorkflowRunState::Running
     })
     .await;

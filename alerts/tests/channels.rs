@@ -5,7 +5,7 @@
 use hermod_alerts::{
     AlertNotification, NotificationChannel, NotificationSender, NotificationSettings,
 };
-use hermod_testkit::{MockHttpAction, MockHttpServer, SmtpTestServer};
+use hermod_testkit::{MockHttpAction, MockHttpServer, SmtpTestServer, wait_for_async};
 use serde_json::{Value, json};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -104,11 +104,7 @@ async fn i13_unresponsive_servers_time_out_without_blocking_other_channels() {
     }));
     let sender = NotificationSender::new().unwrap();
     let mut test = std::pin::pin!(sender.test(0, &settings));
-    let delivered = async {
-        while http.seen().is_empty() {
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        }
-    };
+    let delivered = wait_for_async("the webhook", async || !http.seen().is_empty());
     tokio::select! {
         results = &mut test => panic!("the webhook waited for the silent servers: {results:?}"),
         () = delivered => {}

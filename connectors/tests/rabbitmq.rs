@@ -32,7 +32,7 @@ use tokio::time::timeout;
 use client::AmqpTestClient;
 
 /// Maximum time to wait for any operation.
-const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
 const LIMIT: ReadLimit = ReadLimit {
     messages: 1000,

@@ -27,7 +27,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 /// Maximum time to wait for any operation.
-const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
 const LIMIT: ReadLimit = ReadLimit {
     messages: 1000,

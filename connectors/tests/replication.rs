@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use super::postgres::context;
 
 /// Maximum time to wait for changes.
-const TIMEOUT: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
 fn factory(kind: &str, config: &Value) -> Arc<dyn SinkFactory> {
     let sink = hermod_connectors::sink(kind).expect("the connector is registered");

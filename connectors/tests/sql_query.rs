@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 /// Maximum time to wait for any operation.
-const TIMEOUT: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
 const LIMIT: ReadLimit = ReadLimit {
     messages: 10_000,

@@ -3,17 +3,14 @@
 
 mod sink;
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
 use hermod_sdk::{
     ErrorKind, ErrorPolicy, FindingSeverity, SourceFactory,
     testkit::{SourceDriver, check_source},
 };
-use hermod_testkit::{MockHttpAction, MockHttpServer};
+use hermod_testkit::{MockHttpAction, MockHttpServer, WAIT_TIMEOUT};
 use serde_json::json;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -211,7 +208,7 @@ async fn reconnects_after_idle_timeout() {
     let (mut first, _) = listener.accept().await.unwrap();
     let head = "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\nretry: 5\n\n";
     first.write_all(head.as_bytes()).await.unwrap();
-    let reconnect = tokio::time::timeout(Duration::from_secs(20), listener.accept()).await;
+    let reconnect = tokio::time::timeout(WAIT_TIMEOUT, listener.accept()).await;
     assert!(reconnect.is_ok(), "the source did not reconnect");
 }
 

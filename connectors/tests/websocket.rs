@@ -12,7 +12,7 @@ use hermod_sdk::{
     Batch, BatchToken, DeliveryGuarantee, ErrorKind, ErrorPolicy, FindingSeverity, Message,
     RecordOutcome, Sink, SinkContext, SinkFactory, SinkOwnership, SinkRecord, SinkWriteResult,
 };
-use hermod_testkit::{MockHttpAction, MockHttpServer};
+use hermod_testkit::{MockHttpAction, MockHttpServer, free_port};
 use serde_json::{Value, json};
 use tokio::{
     net::{TcpListener, TcpStream},
@@ -49,7 +49,7 @@ struct MockWebSocketServer {
 
 impl MockWebSocketServer {
     async fn start(reply: ReplyFn) -> Self {
-        Self::start_at("127.0.0.1:0".parse().unwrap(), reply, Arc::default()).await
+        Self::start_at(([127, 0, 0, 1], free_port()).into(), reply, Arc::default()).await
     }
 
     async fn start_at(

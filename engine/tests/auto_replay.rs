@@ -84,7 +84,10 @@ async fn i4_dead_letters_precede_new_messages_and_block_their_key() {
         .unwrap();
     wait_until("all are written", || sink.count() == 6).await;
     assert_eq!(sink.ids(), ["b1", "b2", "a1", "a2", "a3", "c1"]);
-    assert_eq!(workflow.status().dead_letters, Some(0));
+    wait_until("all are closed", || {
+        workflow.status().dead_letters == Some(0)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -110,7 +113,10 @@ async fn i4_blocked_messages_follow_once_first_is_replayed_manually() {
     assert_eq!(sink.ids(), ["b1", "a1", "a2", "a3"]);
     source.add(rows(&["a4"]));
     wait_until("the key is unblocked", || sink.count() == 5).await;
-    assert_eq!(workflow.status().dead_letters, Some(0));
+    wait_until("all are closed", || {
+        workflow.status().dead_letters == Some(0)
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -310,12 +310,15 @@ async fn i3_deferred_confirmation_waits_for_flush_and_redelivers_after_failure()
         .start(scripted_plan(&source, &sink))
         .await
         .unwrap();
-    wait_until("the sink accepts them", || sink.count() == 5).await;
-    assert_eq!(source.acknowledged(), None);
     wait_until("its flush confirms them", || {
-        source.acknowledged() == Some(position_at(5))
+        // Read in this order, so that a flush in between cannot look like an early acknowledgment.
+        let acknowledged = source.acknowledged();
+        let is_flushed = sink.state.events.lock().unwrap().contains(&"flush");
+        assert!(is_flushed || acknowledged.is_none());
+        acknowledged == Some(position_at(5))
     })
     .await;
+    assert_eq!(sink.count(), 5);
 
     // The sink accepts two messages and fails the next write, which loses both.
     source.reads.lock().unwrap().push_back(source_batch(

@@ -90,6 +90,10 @@ async fn unreachable_sink_lags_alone_and_catches_up_in_order() {
         ingress.submit(chunk.to_vec()).await.unwrap();
     }
     wait_until("the healthy sink catches up", || fast.count() == 20_000).await;
+    wait_until("the other one fails", || {
+        workflow.status().sinks[1].trouble.is_some()
+    })
+    .await;
     let status = workflow.status();
     assert!(status.sinks[1].lagging, "{status:?}");
     let problem = status.sinks[1].trouble.as_ref().expect("a sink error");
@@ -330,6 +334,10 @@ async fn sink_unreachable_at_startup_blocks_no_other_sink() {
         .unwrap();
     wait_until("the healthy sink has everything", || {
         healthy.count() == 3000 && workflow.status().sinks[1].backlog == 0
+    })
+    .await;
+    wait_until("the other one fails", || {
+        workflow.status().sinks[0].trouble.is_some()
     })
     .await;
     let status = workflow.status();

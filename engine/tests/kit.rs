@@ -4,7 +4,7 @@ mod operator;
 mod sink;
 mod source;
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc};
 
 use hermod_engine::{
     AcknowledgmentLevel, BatchPlan, BufferPlan, DeliveryPlan, EdgeDocument, Engine, EngineOptions,
@@ -15,6 +15,7 @@ use hermod_sdk::{
     ConnectorError, Message, PushProtocol, PushRejection, PushRequest, PushSource, SourceOpener,
     Text,
 };
+use hermod_testkit::wait_for_async;
 use hermod_wal::{Log, LogOptions};
 use serde_json::{Value, json};
 
@@ -25,16 +26,9 @@ pub(crate) use source::{IndexPosition, MemorySource};
 pub(crate) type OpenFuture<'a, T> =
     std::pin::Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
 
-/// Waits until a condition is true. The deadline only guards against a hanging test.
+/// Shorthand for [`wait_for_async`] with a condition that does not await.
 pub(crate) async fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
-    while !condition() {
-        assert!(
-            tokio::time::Instant::now() < deadline,
-            "timed out: {description}"
-        );
-        tokio::time::sleep(Duration::from_millis(2)).await;
-    }
+    wait_for_async(description, async move || condition()).await;
 }
 
 struct StubPushSource;

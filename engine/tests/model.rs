@@ -26,12 +26,10 @@ use std::{
     thread,
 };
 
+use hermod_testkit::is_long_run;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
 use run::{ModelScenario, ShutdownMode};
-
-/// Number of seeds in a default run.
-const DEFAULT_RUNS: u64 = 200;
 
 fn env_number(name: &str) -> Option<u64> {
     let text = env::var(name).ok()?;
@@ -119,7 +117,7 @@ fn i3_engine_output_matches_model_on_every_path() {
     let first = single_seed
         .or(env_number("HERMOD_MODEL_FIRST"))
         .unwrap_or(0);
-    let runs = env_number("HERMOD_MODEL_RUNS").unwrap_or(DEFAULT_RUNS);
+    let runs = env_number("HERMOD_MODEL_RUNS").unwrap_or(if is_long_run() { 200 } else { 60 });
     let end = first + single_seed.map_or(runs, |_| 1);
     let (next, failures) = (AtomicU64::new(first), Mutex::new(Vec::new()));
     let threads = thread::available_parallelism().map_or(1, usize::from);

@@ -341,8 +341,8 @@ async fn operator_state_is_checkpointed_with_position_unless_too_large() {
         .await
         .unwrap();
     wait_until("the state is stored", || store.remembered().is_some()).await;
+    wait_until("the source is acknowledged", || source.acknowledged() == 3).await;
     assert_eq!(store.index(), Some(3));
-    assert_eq!(source.acknowledged(), 3);
 
     // Random text compresses poorly.
     let noise = |id: &str| {

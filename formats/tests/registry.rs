@@ -45,10 +45,17 @@ async fn encode(encoder: &dyn Encoder, document: &Value) -> Result<Vec<u8>, Tran
 const PERSON: &str =
     r#"{"type":"record","name":"Person","fields":[{"name":"name","type":"string"}]}"#;
 
+/// Returns the registry for tests that do not kill it. Each uses its own subjects.
+fn shared_registry() -> &'static SchemaRegistryTestServer {
+    static REGISTRY: std::sync::LazyLock<SchemaRegistryTestServer> =
+        std::sync::LazyLock::new(SchemaRegistryTestServer::start);
+    &REGISTRY
+}
+
 #[tokio::test]
 async fn encoded_message_carries_schema_id_and_round_trips() {
-    let registry = SchemaRegistryTestServer::start();
-    let reader = registry_decoder(&registry);
+    let registry = shared_registry();
+    let reader = registry_decoder(registry);
     let kinds = [
         ("avro", PERSON),
         (
@@ -67,7 +74,7 @@ async fn encoded_message_carries_schema_id_and_round_trips() {
         if kind == "protobuf" {
             settings["message"] = json!("Person");
         }
-        let writer = registry_encoder(&registry, &settings);
+        let writer = registry_encoder(registry, &settings);
         let data = encode(&*writer, &zoe).await.unwrap();
         let response = registry.ask("GET", &format!("/subjects/{subject}/versions/latest"), "");
         let response: Value = serde_json::from_str(&response).unwrap();
@@ -125,7 +132,7 @@ async fn cached_schemas_decode_during_registry_outage_and_others_wait() {
 
 #[tokio::test]
 async fn keys_round_trip_and_stale_schema_headers_are_dropped() {
-    let registry = SchemaRegistryTestServer::start();
+    let registry = shared_registry();
     let key_schema = r#"{"type":"record","name":"Key","fields":[{"name":"id","type":"long"}]}"#;
     let mut config = json!({"format": "registry", "url": registry.url(), "subject": "k-value", "type": "avro", "schema": "\"long\"", "key_schema": key_schema});
     config["auto_register"] = false.into();

@@ -77,6 +77,7 @@ fn i1_every_node_serves_across_a_cut_link_and_the_owner_can_still_be_lost() {
 }
 
 #[test]
+#[ignore = "long: a full cluster run that tests only the checker"]
 fn i4_cluster_checker_detects_that_a_file_buffer_takeover_restores_older_values() {
     let mut options = ClusterTestOptions::new(env!("CARGO_BIN_EXE_hermod"));
     let dir = tempfile::tempdir().expect("failed to create a temp directory");

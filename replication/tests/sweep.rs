@@ -201,5 +201,6 @@ fn run(seed: u64) {
 
 #[test]
 fn i1_i5_random_faults_lose_nothing_and_never_overlap_sessions() {
-    parallel::sweep(hermod_testkit::sweep_seeds(20), run);
+    let runs = if hermod_testkit::is_long_run() { 20 } else { 6 };
+    parallel::sweep(hermod_testkit::sweep_seeds(runs), run);
 }

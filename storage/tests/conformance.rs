@@ -12,11 +12,7 @@ mod time;
 mod transactions;
 mod watching;
 
-use std::{
-    pin::Pin,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{pin::Pin, sync::Arc};
 
 use async_trait::async_trait;
 use bytestring::ByteString;
@@ -202,16 +198,4 @@ pub(super) async fn ids(store: &dyn Store, range: &ObjectRange) -> Vec<ByteStrin
         .await
         .expect("list");
     objects.into_iter().map(|object| object.key.id).collect()
-}
-
-/// Polls the condition until it holds, panicking on timeout.
-pub(super) async fn wait_until<F: Future<Output = bool>>(
-    description: &str,
-    mut condition: impl FnMut() -> F,
-) {
-    let deadline = Instant::now() + Duration::from_secs(20);
-    while !condition().await {
-        assert!(Instant::now() < deadline, "timed out: {description}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
 }

@@ -18,24 +18,18 @@ use std::{
 };
 
 use hermod_storage::{RaftError, RaftOptions, RaftStore};
+use hermod_testkit::{WAIT_TIMEOUT, wait_for_async};
 use network::SimulatedNetwork;
 
-/// Polls the condition until it holds, panicking after a generous timeout.
-async fn wait_until(description: &str, condition: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(30);
-    while !condition() {
-        assert!(
-            Instant::now() < deadline,
-            "timed out waiting until {description}"
-        );
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+/// Shorthand for [`wait_for_async`] with a condition that does not await.
+async fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
+    wait_for_async(description, async move || condition()).await;
 }
 
 /// Opens a node, waiting while its directory is locked. The lock may still be held by a dropped
 /// node, or by a child process that another test has forked and that has not yet called `exec`.
 async fn open_unlocked(options: &RaftOptions) -> Result<Arc<RaftStore>, RaftError> {
-    let deadline = Instant::now() + Duration::from_secs(20);
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     loop {
         match RaftStore::open(options.clone()).await {
             Err(RaftError::Log(_)) if Instant::now() < deadline => {

@@ -15,8 +15,9 @@ use hermod_storage::{
     RemoteStore, RemoteStoreServer, Store, StoreErrorKind, StoreEvent, StoreTransaction,
     channel::{RpcChannel, RpcError, RpcHandler, RpcRequest, RpcTopic},
 };
+use hermod_testkit::wait_for_async;
 
-use crate::conformance::{self, FixtureFactory, StoreFixture, commit_ok, key, wait_until};
+use crate::conformance::{self, FixtureFactory, StoreFixture, commit_ok, key};
 
 /// An in-process channel that delivers calls immediately while the other node is up.
 struct InProcessChannel {
@@ -147,7 +148,7 @@ async fn serves_local_reads_and_rejects_writes_while_platform_is_down() {
     let events = watch.changed().await;
     let key = key("b");
     assert_eq!(events, [StoreEvent::Object { revision, key }]);
-    wait_until("the store is writable again", || async {
+    wait_for_async("the store is writable again", async || {
         store.health().writable
     })
     .await;

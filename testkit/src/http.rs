@@ -5,7 +5,6 @@ use std::{
     io,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     thread::JoinHandle,
-    time::Duration,
 };
 
 use tokio::{
@@ -15,7 +14,7 @@ use tokio::{
     task::JoinSet,
 };
 
-use crate::{free_port, wait_until};
+use crate::{free_port, wait_for};
 
 /// Maximum request size.
 const REQUEST_BYTES_MAX: usize = 64 << 20;
@@ -175,18 +174,9 @@ impl MockHttpServer {
     /// If another process has taken the port in the meantime.
     pub fn restart(&mut self) {
         self.kill();
-        let mut bound_listener = None;
-        wait_until(
-            Duration::from_secs(10),
-            || {
-                bound_listener = listen(self.port).ok();
-                bound_listener.is_some()
-            },
-            || format!("failed to bind port {}", self.port),
-        );
+        let listener = wait_for("the port to be released", || listen(self.port));
         let (stop, stopped) = oneshot::channel();
         let script = Arc::clone(&self.script);
-        let listener = bound_listener.expect("the listener was bound above");
         let thread = std::thread::spawn(move || serve_until(stopped, listener, &script));
         self.running = Some((stop, thread));
     }

@@ -13,6 +13,7 @@ use std::{
 use crate::{
     daemon::{ServerDaemon, ServerProgram, is_listening, run_setup_command},
     free_port,
+    jvm::JVM_OPTIONS_SMALL,
 };
 
 use client::KafkaJavaClient;
@@ -25,14 +26,6 @@ static PROGRAM: ServerProgram = ServerProgram {
     stop_signal: "KILL",
 };
 
-/// JVM options for low memory use and fast startup.
-const JVM_OPTIONS_SMALL: &[&str] = &[
-    "-Xms64m",
-    "-Xmx384m",
-    "-XX:+UseSerialGC",
-    "-XX:TieredStopAtLevel=1",
-    "-Dlog4j2.level=ERROR",
-];
 /// The JVM options that Kafka's own scripts use.
 ///
 /// Source: `kafka-server-start.sh` and `kafka-run-class.sh` of Apache Kafka 4.4.

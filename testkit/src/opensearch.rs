@@ -10,6 +10,7 @@ use std::{
 use crate::{
     daemon::{ServerDaemon, ServerProgram},
     free_port,
+    jvm::JVM_OPTIONS_SMALL,
     request::http_request,
 };
 
@@ -20,15 +21,6 @@ static PROGRAM: ServerProgram = ServerProgram {
     package: "default-jdk-headless maven",
     stop_signal: "KILL",
 };
-
-/// JVM options for low memory use and fast startup.
-const JVM_OPTIONS_SMALL: &[&str] = &[
-    "-Xms128m",
-    "-Xmx384m",
-    "-XX:+UseSerialGC",
-    "-XX:TieredStopAtLevel=1",
-    "-Xlog:disable",
-];
 
 /// Production-like JVM options, with full JIT optimization after warm-up.
 const JVM_OPTIONS_FAST: &[&str] = &["-Xms1g", "-Xmx1g", "-Xlog:disable"];

@@ -8,6 +8,7 @@ use std::{
 use crate::{
     daemon::{ServerDaemon, ServerProgram},
     free_port,
+    jvm::JVM_OPTIONS_SMALL,
     request::http_request,
 };
 
@@ -17,15 +18,6 @@ static PROGRAM: ServerProgram = ServerProgram {
     package: "default-jdk-headless maven",
     stop_signal: "KILL",
 };
-
-/// JVM options for low memory use and fast startup.
-const JVM_OPTIONS: &[&str] = &[
-    "-Xms64m",
-    "-Xmx384m",
-    "-XX:+UseSerialGC",
-    "-XX:TieredStopAtLevel=1",
-    "-Dquarkus.http.host=127.0.0.1",
-];
 
 /// Base path of the Confluent-compatible API.
 const CONFLUENT_API_PATH: &str = "/apis/ccompat/v7";
@@ -89,8 +81,10 @@ impl SchemaRegistryTestServer {
     }
 
     fn launch(&mut self) {
-        let mut arguments: Vec<String> = JVM_OPTIONS.iter().map(ToString::to_string).collect();
+        let mut arguments: Vec<String> =
+            JVM_OPTIONS_SMALL.iter().map(ToString::to_string).collect();
         arguments.extend([
+            "-Dquarkus.http.host=127.0.0.1".to_owned(),
             format!("-Dquarkus.http.port={}", self.port),
             "-jar".to_owned(),
             jar_path().display().to_string(),

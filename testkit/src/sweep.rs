@@ -23,6 +23,12 @@ impl SweepRng {
     }
 }
 
+/// Returns whether tests should run all their seeds and combinations. `make test-long` asks for that
+/// with `HERMOD_TEST_LONG=1`.
+pub fn is_long_run() -> bool {
+    env::var_os("HERMOD_TEST_LONG").is_some_and(|value| value == "1")
+}
+
 /// Returns the seeds to run: only `HERMOD_SWEEP_SEED` if set, otherwise `HERMOD_SWEEP_RUNS` seeds
 /// starting at `HERMOD_SWEEP_FIRST`. The default is `runs` seeds starting at 0.
 ///

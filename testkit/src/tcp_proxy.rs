@@ -46,6 +46,9 @@ impl SeverableTcpProxy {
                     let Ok(mut upstream) = TcpStream::connect(("127.0.0.1", server)).await else {
                         return;
                     };
+                    // Nagle's algorithm would add 40 ms to every message that is sent in parts.
+                    client.set_nodelay(true).ok();
+                    upstream.set_nodelay(true).ok();
                     tokio::select! {
                         _ = tokio::io::copy_bidirectional(&mut client, &mut upstream) => {}
                         _ = cut_receiver.changed() => {}

@@ -4,12 +4,11 @@ use std::{
     io::{BufRead as _, BufReader},
     path::Path,
     process::{Command, Stdio},
-    time::Duration,
 };
 
 use hermod_testkit::{
     KafkaTestBroker, KafkaTestRecord, MariaDbTestServer, MosquittoTestBroker, NatsTestServer,
-    OpenSearchTestServer, PostgresTestServer, RedisTestServer, wait_until,
+    OpenSearchTestServer, PostgresTestServer, RedisTestServer, wait_for,
 };
 
 #[test]
@@ -55,6 +54,7 @@ fn killed_nats_restarts_and_cleans_up() {
 }
 
 #[test]
+#[ignore = "long: starts OpenSearch twice"]
 fn killed_opensearch_recovers_acknowledged_data() {
     let mut server = OpenSearchTestServer::start_with(&[("node.name", "seven")]);
     server.ask("PUT", "/a/_doc/1", r#"{"n":7}"#);
@@ -83,6 +83,7 @@ fn killed_redis_recovers_acknowledged_data() {
 }
 
 #[test]
+#[ignore = "long: starts Kafka twice"]
 fn killed_kafka_recovers_acknowledged_records() {
     let mut kafka = KafkaTestBroker::start_for_crashes();
     kafka.create("t", 3, &[("cleanup.policy", "compact")]);
@@ -186,15 +187,14 @@ fn shared_servers_exit_even_when_test_process_is_killed() {
         let status = std::fs::read_to_string(path.join("status")).unwrap_or_default();
         !path.exists() || status.contains("State:\tZ")
     };
-    wait_until(
-        Duration::from_mins(1),
+    wait_for(
+        &format!("the removal of {server_dirs:?} and {servers:?}"),
         || {
             let data_dirs = server_dirs
                 .iter()
                 .all(|directory| !Path::new(directory).exists());
             data_dirs && servers.iter().all(|server| has_exited(server))
         },
-        || format!("left behind: {server_dirs:?}, {servers:?}"),
     );
 }
 

@@ -100,6 +100,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-schemas",
             "hermod-sdk",
             "hermod-storage",
+            "hermod-testkit",
             "hermod-verify",
         ],
     },
@@ -256,7 +257,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
     PackageRule {
         package: "hermod-wal",
         directory: "wal",
-        allowed_dependencies: &[],
+        allowed_dependencies: &["hermod-testkit"],
     },
     PackageRule {
         package: "hermod-proto",

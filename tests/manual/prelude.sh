@@ -7,7 +7,7 @@ ip link set lo up
 
 # Waits until a command succeeds.
 until_true() {
-    for _ in $(seq 300); do
+    for _ in $(seq 1200); do
         if "$@" >/dev/null 2>&1; then return; fi
         sleep 0.1
     done

@@ -26,8 +26,7 @@ PROPERTIES
 } >kafka.log 2>&1 &
 start_postgres
 kafka_listens() { : </dev/tcp/127.0.0.1/9092; }
-# A JVM can take more than one wait to start on a busy machine.
-until_true kafka_listens || until_true kafka_listens
+until_true kafka_listens
 
 # Succeeds once the sink has written $1 messages since Hermod last started.
 written() { curl -s --max-time 5 localhost:8080/metrics | grep "^hermod_engine_sink_writes_total.* $1\$"; }

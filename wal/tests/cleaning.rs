@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
+use hermod_testkit::wait_for;
 use hermod_wal::disk::SimDisk;
 use hermod_wal::{
     Log, LogOptions, LogReadError, ReadVisibility, Seq, StreamId, SyncPolicy, verify,
@@ -27,13 +27,12 @@ fn generate_traffic(log: &Log, segments: usize) {
 
 /// Waits until the log has at most `segments` segments. Cleaning runs in the background.
 fn wait_until_shrunk_to(log: &Log, segments: u64) {
-    for _ in 0..2000 {
-        if log.stats().segments <= segments {
-            return;
-        }
-        std::thread::sleep(Duration::from_millis(5));
-    }
-    panic!("{:?}", log.stats());
+    wait_for("the log to shrink", || {
+        let stats = log.stats();
+        (stats.segments <= segments)
+            .then_some(())
+            .ok_or_else(|| format!("{stats:?}"))
+    });
 }
 
 #[test]

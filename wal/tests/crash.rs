@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use crate::basics::{append, commit_batch, payloads, read_all, small_options};
+use hermod_testkit::wait_for;
 use hermod_wal::disk::{SimDisk, SimDiskSnapshot};
 use hermod_wal::{AppendTicket, Batch, Log, Seq, StreamId, verify};
 
@@ -37,9 +38,7 @@ fn batch_is_atomic_wherever_it_is_torn() {
     batch.trim(a, Seq(1));
     batch.set("position", b"3");
     let ticket = log.append(batch).unwrap();
-    while disk.counts().writes == writes {
-        std::thread::yield_now();
-    }
+    wait_for("the write", || disk.counts().writes != writes);
     let image = disk.copy();
     let segment = image.segments().pop().unwrap();
     let (start, end) = last_frame(&image.content(&segment));

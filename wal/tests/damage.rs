@@ -1,6 +1,7 @@
 //! I6: corruption is detected, reported and never served.
 
 use crate::basics::{ALL, append, commit_batch, read_all, small_options};
+use hermod_testkit::wait_for;
 use hermod_wal::disk::SimDisk;
 use hermod_wal::{
     Batch, DamagedSegmentPart, Log, LogDamage, LogOptions, LogReadError, ReadVisibility, Seq,
@@ -263,9 +264,9 @@ fn damaged_table_in_oldest_segment_loses_nothing_and_reports_no_loss() {
         }
     })
     .unwrap();
-    while log.stats().segments == segments {
-        std::thread::yield_now();
-    }
+    wait_for("a segment to be released", || {
+        log.stats().segments != segments
+    });
     log.close().unwrap();
     let disk = disk.copy();
     disk.change(&disk.segments()[0], |bytes| bytes[8192 + 30] ^= 4);

@@ -6,19 +6,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::basics::{ALL, append, commit_batch, payloads, read_all, small_options};
+use hermod_testkit::{WAIT_TIMEOUT, wait_for};
 use hermod_wal::disk::SimDisk;
 use hermod_wal::{AppendError, Batch, LogOptions, LogWaitError, ReadVisibility, Seq, SyncPolicy};
-
-fn wait_until(mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(20);
-    while !condition() {
-        assert!(Instant::now() < deadline, "timed out");
-        thread::yield_now();
-    }
-}
 
 #[derive(Default)]
 struct WakeCounter(AtomicUsize);
@@ -52,7 +45,7 @@ fn i1_ticket_is_never_ready_before_its_sync() {
     let mut ticket = pin!(ticket);
     let mut arrival = pin!(log.arrival(a, Seq(1)));
     // The record is written, and its sync is in flight.
-    wait_until(|| disk.counts().writes > writes);
+    wait_for("the write", || disk.counts().writes > writes);
     assert!(ticket.as_mut().poll(&mut context).is_pending());
     assert!(arrival.as_mut().poll(&mut context).is_pending());
     assert!(outcome_rx.try_recv().is_err());
@@ -68,14 +61,15 @@ fn i1_ticket_is_never_ready_before_its_sync() {
     let syncs = disk.counts().syncs;
     disk.hold_syncs(false);
     // The waiter is woken shortly after the ticket becomes ready, without any further polling.
-    wait_until(|| counter.0.load(Ordering::SeqCst) > 0);
-    wait_until(|| ticket.as_mut().poll(&mut context).is_ready());
+    wait_for("the wake-up", || counter.0.load(Ordering::SeqCst) > 0);
+    wait_for("the ticket", || {
+        ticket.as_mut().poll(&mut context).is_ready()
+    });
     assert!(disk.counts().syncs > syncs);
-    wait_until(|| matches!(arrival.as_mut().poll(&mut context), Poll::Ready(Ok(()))));
-    outcome_rx
-        .recv_timeout(Duration::from_secs(20))
-        .unwrap()
-        .unwrap();
+    wait_for("the arrival", || {
+        matches!(arrival.as_mut().poll(&mut context), Poll::Ready(Ok(())))
+    });
+    outcome_rx.recv_timeout(WAIT_TIMEOUT).unwrap().unwrap();
     assert_eq!(read_all(&log, a, Seq::ZERO).len(), 3);
 }
 
@@ -104,7 +98,7 @@ fn next_group_accumulates_while_sync_is_in_flight() {
     let (groups, writes) = (log.stats().groups, disk.counts().writes);
     disk.hold_syncs(true);
     let mut tickets = vec![start_append(&log, a, b"second")];
-    wait_until(|| disk.counts().writes > writes);
+    wait_for("the write", || disk.counts().writes > writes);
     tickets.extend((0..100).map(|_| start_append(&log, a, b"gathered")));
     disk.hold_syncs(false);
     for ticket in tickets {
@@ -211,7 +205,7 @@ fn interval_policy_syncs_after_acknowledging() {
     append(&log, a, &[b"0", b"1"]);
     assert_eq!(disk.counts().syncs, syncs);
     disk.hold_syncs(false);
-    wait_until(|| disk.counts().syncs > syncs);
+    wait_for("the sync", || disk.counts().syncs > syncs);
     commit_batch(&log, |batch| batch.append(a, b"2")).unwrap();
     log.close().unwrap();
     drop(log);

@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use crate::basics::{append, commit_batch, payloads, read_all, small_options};
+use hermod_testkit::{WAIT_TIMEOUT, wait_for};
 use hermod_wal::disk::{SimDisk, SimDiskFault, SimFaultPlan};
 use hermod_wal::{AppendError, Batch, Log, LogCloseError, LogOptions, LogWriteState, Seq};
 
@@ -91,9 +92,7 @@ fn i7_dependent_batches_fail_with_failed_batch_and_others_succeed() {
         log.append(batch).unwrap()
     };
     let group = send(&|batch| batch.append(a, b"lost"));
-    while disk.counts().writes == writes {
-        std::thread::yield_now();
-    }
+    wait_for("the write", || disk.counts().writes != writes);
     // All of these wait for the next group.
     let same_stream = send(&|batch| {
         batch.append(a, b"lost too");
@@ -135,9 +134,9 @@ fn i7_second_consecutive_failure_poisons_log() {
         commit_batch(&log, |batch| batch.append(a, b"1")).unwrap_err(),
         AppendError::Failed
     );
-    while !matches!(log.state(), LogWriteState::Poisoned { .. }) {
-        std::thread::yield_now();
-    }
+    wait_for("the log to be poisoned", || {
+        matches!(log.state(), LogWriteState::Poisoned { .. })
+    });
     assert_eq!(log.append(Batch::new()).unwrap_err(), AppendError::Poisoned);
     assert_eq!(log.stream("b").unwrap_err(), AppendError::Poisoned);
     assert_eq!(payloads(&read_all(&log, a, Seq::ZERO)), [b"0"]);
@@ -182,9 +181,7 @@ fn i7_unsynced_marker_in_a_failed_segment_is_not_damage_after_a_power_loss() {
         // A marker is a frame without operations.
         last_frame.map(|frame| content[frame + 24..frame + 28] == [0; 4])
     };
-    while ends_with_marker() != Some(true) {
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    wait_for("the idle marker", || ends_with_marker() == Some(true));
     disk.set_faults(sync_fault(1));
     commit_batch(&log, |batch| batch.append(a, b"x")).unwrap_err();
     append(&log, a, &[b"1"]);
@@ -218,10 +215,7 @@ fn i1_abandoned_new_segment_does_not_truncate_later_writes() {
             continue;
         }
         rejected += 1;
-        assert!(
-            log.wait_for_capacity()
-                .wait_timeout(Duration::from_secs(20))
-        );
+        assert!(log.wait_for_capacity().wait_timeout(WAIT_TIMEOUT));
         append(&log, a, &[b"small"]);
         let acknowledged = log.bounds(a).unwrap().durable;
         for seed in 0..10 {
@@ -260,10 +254,7 @@ fn i8_full_disk_rejects_appends_and_recovers_automatically() {
             .wait_timeout(Duration::from_millis(50))
     );
     disk.set_capacity(None);
-    assert!(
-        log.wait_for_capacity()
-            .wait_timeout(Duration::from_secs(20))
-    );
+    assert!(log.wait_for_capacity().wait_timeout(WAIT_TIMEOUT));
     append(&log, a, &[b"yes"]);
     assert_eq!(read_all(&log, a, Seq::ZERO).len() as u64, written + 1);
     drop(log);
@@ -304,10 +295,7 @@ fn i8_reserved_batches_succeed_when_full_and_trim_frees_space() {
         batch.reserved();
     })
     .unwrap();
-    assert!(
-        log.wait_for_capacity()
-            .wait_timeout(Duration::from_secs(20))
-    );
+    assert!(log.wait_for_capacity().wait_timeout(WAIT_TIMEOUT));
     append(&log, a, &[b"again"]);
     assert_eq!(log.state(), LogWriteState::Open);
     assert_eq!(read_all(&log, dead_letters, Seq::ZERO).len(), 10);
@@ -340,9 +328,7 @@ fn i8_small_quota_has_space_again_after_trim() {
                 batch.reserved();
             })
             .unwrap();
-            let has_space = log
-                .wait_for_capacity()
-                .wait_timeout(Duration::from_secs(20));
+            let has_space = log.wait_for_capacity().wait_timeout(WAIT_TIMEOUT);
             assert!(has_space, "{quota_mib} MiB, round {round}: space not freed");
             assert!(log.stats().disk_bytes <= quota, "{quota_mib} MiB");
         }
@@ -361,10 +347,7 @@ fn i8_out_of_space_within_segment_fails_group_without_poisoning_log() {
         ..SimFaultPlan::default()
     };
     assert_eq!(append_with_faults(&disk, &log, faults), AppendError::Full);
-    assert!(
-        log.wait_for_capacity()
-            .wait_timeout(Duration::from_secs(20))
-    );
+    assert!(log.wait_for_capacity().wait_timeout(WAIT_TIMEOUT));
     assert!(!matches!(log.state(), LogWriteState::Poisoned { .. }));
     append(&log, a, &[b"1"]);
     assert_eq!(payloads(&read_all(&log, a, Seq::ZERO)), [b"0", b"1"]);

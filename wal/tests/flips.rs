@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
+use hermod_testkit::wait_for;
 use hermod_wal::disk::{Disk, DiskFile, FileAccessMode, SimDisk};
 use hermod_wal::{
     Batch, BatchCompression, DamagedSegmentPart, Log, LogDamage, LogInspection, LogOptions,
@@ -87,9 +88,7 @@ fn fill(disk: &SimDisk) {
             pages => append_group(disk, &log, pages.saturating_sub(3), &mut rng),
         }
     }
-    while log.stats().segments > 2 {
-        thread::sleep(Duration::from_millis(1));
-    }
+    wait_for("segments to be released", || log.stats().segments <= 2);
     log.close().unwrap();
 }
 

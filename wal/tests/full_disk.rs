@@ -11,13 +11,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use hermod_testkit::wait_for;
 use hermod_wal::{AppendError, Log, LogOptions, LogWriteState, Seq, inspect, verify};
 use rustix::fs::{FallocateFlags, fallocate};
 use tempfile::TempDir;
 
 use crate::basics::{commit_batch, read_all, report_skipped};
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A file system backed by an image file, unmounted when the test ends.
 struct LoopMount {
@@ -108,17 +107,6 @@ fn write(log: &Log, acknowledged: &AtomicU64, stop: &AtomicBool) {
     }
 }
 
-fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = std::time::Instant::now() + TIMEOUT;
-    while !condition() {
-        assert!(
-            std::time::Instant::now() < deadline,
-            "timed out waiting until {description}"
-        );
-        thread::sleep(Duration::from_millis(5));
-    }
-}
-
 fn is_full(log: &Log) -> bool {
     matches!(log.state(), LogWriteState::Full { .. })
 }
@@ -166,9 +154,9 @@ fn assert_recovers_from_full_disk(fs_type: &str, bytes: u64) {
     let log = Log::open(LogOptions::new(&dir)).unwrap();
     while_writing(&log, &written, || {
         // Two spare files form the reserve, and one is for the next segment.
-        wait_until("there is a reserve", || inspect(&dir).unwrap().spares > 2);
+        wait_for("there is a reserve", || inspect(&dir).unwrap().spares > 2);
         fill(&ballast);
-        wait_until("the log is full", || is_full(&log));
+        wait_for("the log is full", || is_full(&log));
     });
     // Reserved batches still succeed.
     commit_batch(&log, |batch| {
@@ -184,10 +172,10 @@ fn assert_recovers_from_full_disk(fs_type: &str, bytes: u64) {
     assert_contents(&log, acknowledged());
     assert_eq!(log.register("cursor").unwrap(), "7");
     while_writing(&log, &written, || {
-        wait_until("the log is full again", || is_full(&log));
+        wait_for("the log is full again", || is_full(&log));
         let before = acknowledged();
         fs::remove_file(&ballast).unwrap();
-        wait_until("writes resume on their own", || {
+        wait_for("writes resume on their own", || {
             acknowledged() > before + 50
         });
     });

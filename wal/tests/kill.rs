@@ -93,6 +93,7 @@ pub(crate) fn run_kill_cycles(backend: LogIoBackend, kills: u64) {
             .spawn()
             .unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+        let (progress, first_progress) = std::sync::mpsc::channel();
         let reader = thread::spawn(move || {
             let mut durable = 0;
             for line in lines.map_while(Result::ok) {
@@ -100,10 +101,15 @@ pub(crate) fn run_kill_cycles(backend: LogIoBackend, kills: u64) {
                 // count.
                 if let Some(until) = line.rsplit("durable ").next().and_then(|n| n.parse().ok()) {
                     durable = durable.max(until);
+                    progress.send(()).ok();
                 }
             }
             durable
         });
+        // On a loaded machine, every kill would otherwise come before the first write.
+        if cycle % 2 == 0 {
+            first_progress.recv().unwrap();
+        }
         thread::sleep(Duration::from_micros(rng.random_range(20_000..120_000)));
         child.kill().unwrap();
         let status = child.wait().unwrap();

@@ -4,7 +4,7 @@
 //! No acknowledged write is lost, every batch is atomic, and nothing that was trimmed, rewound or
 //! removed reappears.
 //!
-//! `HERMOD_WAL_STATES=10000000` sets the number of disk states to try (default 100,000).
+//! `HERMOD_WAL_STATES=10000000` sets the number of disk states to try (default 20,000).
 //! `HERMOD_WAL_SEED=n` repeats the workload of one seed, because the log's threads do not always
 //! interleave the same way. `HERMOD_WAL_FIRST=n` starts at a seed other than 0, so that a long run
 //! can be split into parts.
@@ -18,12 +18,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Instant;
 
+use hermod_testkit::is_long_run;
 use hermod_wal::disk::SimDisk;
 
 use self::trial::{DiskAccess, PowerLossTrial};
 use crate::basics::report_skipped;
 
-const STATES: u64 = 100_000;
 /// Number of states between progress reports in a long run.
 const REPORT_INTERVAL: u64 = 1_000_000;
 
@@ -61,7 +61,8 @@ impl Drop for PanicReporter<'_> {
 fn i1_power_loss_at_any_step_keeps_acknowledged_data_and_resurrects_nothing() {
     let started = Instant::now();
     let fixed_seed = env_number("HERMOD_WAL_SEED");
-    let target_states = env_number("HERMOD_WAL_STATES").unwrap_or(STATES);
+    let target_states =
+        env_number("HERMOD_WAL_STATES").unwrap_or(if is_long_run() { 100_000 } else { 20_000 });
     let first = env_number("HERMOD_WAL_FIRST").unwrap_or(0);
     let (next, states, stop) = (
         AtomicU64::new(first),

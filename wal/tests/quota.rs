@@ -3,8 +3,9 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use hermod_testkit::wait_for;
 use hermod_wal::disk::{
     Disk, DiskCapacity, DiskDirEntry, DiskFile, DiskLockGuard, FileAccessMode, NativeDisk,
 };
@@ -124,11 +125,7 @@ fn write_past_a_stuck_group(disk: Arc<dyn Disk>) {
     assert!((8 << 20..16 << 20).contains(&used), "{used}");
     // Write twice the log's capacity while the stuck records remain.
     for _ in 0..256 {
-        let deadline = Instant::now() + Duration::from_mins(1);
-        while let Err(error) = write(&log, healthy, 250_000) {
-            assert!(Instant::now() < deadline, "{error}: {:?}", log.stats());
-            std::thread::sleep(POLL);
-        }
+        wait_for("room in the log", || write(&log, healthy, 250_000));
         clear(&log, healthy);
     }
 }

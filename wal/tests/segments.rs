@@ -3,8 +3,8 @@
 use std::fs;
 use std::io::ErrorKind;
 use std::thread;
-use std::time::{Duration, Instant};
 
+use hermod_testkit::{WAIT_TIMEOUT, wait_for};
 use hermod_wal::disk::{SimDisk, SimDiskFault, SimFaultPlan};
 use hermod_wal::{
     Batch, Log, LogOptions, LogReadError, LogReadLimit, ReadVisibility, Seq, inspect, verify,
@@ -13,14 +13,6 @@ use hermod_wal::{
 use crate::basics::{
     ALL, append, append_numbered, commit_batch, open, payloads, read_all, small_options,
 };
-
-fn wait_until(mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(20);
-    while !condition() {
-        assert!(Instant::now() < deadline, "timed out");
-        thread::yield_now();
-    }
-}
 
 #[test]
 fn trimmed_segments_are_recycled_and_files_stay_bounded() {
@@ -41,7 +33,7 @@ fn trimmed_segments_are_recycled_and_files_stay_bounded() {
         }
     }
     // 1.2 MB passed through 64 KiB segments, and the trimmed data has been reclaimed.
-    wait_until(|| log.stats().segments <= 3);
+    wait_for("segments to be released", || log.stats().segments <= 3);
     assert!(
         log.stats().disk_bytes <= 12 * (64 << 10),
         "{:?}",
@@ -71,7 +63,7 @@ fn i6_segment_whose_removal_fails_is_removed_before_later_ones() {
             ..SimFaultPlan::default()
         });
         commit_batch(&log, |batch| batch.trim(a, Seq(599))).unwrap();
-        wait_until(|| {
+        wait_for("the background cleanup", || {
             let copy = disk.copy();
             let report = copy.verify("/log").unwrap();
             assert!(report.healthy, "{after}: {:?}", report.damage);
@@ -107,7 +99,9 @@ fn partially_deleted_file_is_reused_or_deleted() {
     write(&log, a);
     commit_batch(&log, |batch| batch.trim(a, Seq(48))).unwrap();
     // Only two spare files are kept in addition to the two newest segments.
-    wait_until(|| log.stats().disk_bytes == 4 * SEGMENT);
+    wait_for("the disk usage to settle", || {
+        log.stats().disk_bytes == 4 * SEGMENT
+    });
     log.close().unwrap();
     drop(log);
     let remaining = spares();
@@ -144,7 +138,7 @@ fn externally_deleted_damaged_segment_does_not_block_reclaiming_others() {
     assert_eq!(log.stats().damage, 1);
     disk.delete(&oldest);
     commit_batch(&log, |batch| batch.trim(a, Seq(599))).unwrap();
-    wait_until(|| log.stats().segments <= 2);
+    wait_for("segments to be released", || log.stats().segments <= 2);
 }
 
 #[test]
@@ -163,7 +157,9 @@ fn reader_pins_its_segment_and_gets_trimmed_error_behind_trim_point() {
     let content = disk.content(&oldest);
     commit_batch(&log, |batch| batch.trim(a, Seq(190))).unwrap();
     // The other segments are reclaimed, but the pinned one stays unchanged.
-    wait_until(|| log.stats().segments >= 1 && disk.counts().steps > 0);
+    wait_for("the first segment", || {
+        log.stats().segments >= 1 && disk.counts().steps > 0
+    });
     for n in 200..400_u64 {
         append(&log, a, &[&n.to_le_bytes().repeat(125)]);
     }
@@ -179,7 +175,9 @@ fn reader_pins_its_segment_and_gets_trimmed_error_behind_trim_point() {
         190_u64.to_le_bytes().repeat(125)
     );
     drop(reader);
-    wait_until(|| !disk.segments().contains(&oldest));
+    wait_for("the oldest segment to be released", || {
+        !disk.segments().contains(&oldest)
+    });
 }
 
 #[test]
@@ -213,11 +211,7 @@ fn concurrent_reads_writes_and_trims_are_consistent() {
                         Ok(records) if records.is_empty() => {
                             let position = reader.position();
                             let beyond = Seq(position.0.saturating_sub(0));
-                            assert!(
-                                log.arrival(a, beyond)
-                                    .wait_timeout(Duration::from_secs(20))
-                                    .unwrap()
-                            );
+                            assert!(log.arrival(a, beyond).wait_timeout(WAIT_TIMEOUT).unwrap());
                         }
                         Ok(records) => {
                             for record in records {

@@ -2,6 +2,7 @@
 
 use crate::basics::small_options;
 use crate::basics::{append, read_all};
+use hermod_testkit::wait_for;
 use hermod_wal::disk::SimDisk;
 use hermod_wal::{Batch, LogOptions, Seq};
 
@@ -28,9 +29,7 @@ fn i1_page_lost_during_group_write_loses_no_acknowledged_records() {
     let mut batch = Batch::new();
     batch.append(a, b"in flight");
     let ticket = log.append(batch).unwrap();
-    while disk.counts().writes == writes {
-        std::thread::yield_now();
-    }
+    wait_for("the write", || disk.counts().writes != writes);
     let after = disk.content(&segment);
     let first = before.iter().zip(&after).position(|(old, new)| old != new);
     let page = first.unwrap() / PAGE * PAGE;

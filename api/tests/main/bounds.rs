@@ -99,7 +99,7 @@ async fn slow_request_head_times_out() {
 #[tokio::test]
 async fn idle_keep_alive_connection_outlives_head_timeout() {
     let mut options = options();
-    options.head_timeout = Duration::from_millis(100);
+    options.head_timeout = Duration::from_secs(1);
     let server = try_run(mock_node([]), options).await.unwrap();
     let mut idle = RawHttpClient::connect(server.address).await;
     assert_eq!(idle.request("GET", "/livez", "").await.status, 200);
@@ -120,7 +120,7 @@ async fn idle_keep_alive_connection_outlives_head_timeout() {
 #[tokio::test]
 async fn i9_idle_connections_are_closed_near_connection_limit() {
     let mut options = options();
-    options.head_timeout = Duration::from_millis(100);
+    options.head_timeout = Duration::from_secs(1);
     options.connections_max = 2;
     let server = try_run(mock_node([]), options).await.unwrap();
     let mut idle = RawHttpClient::connect(server.address).await;

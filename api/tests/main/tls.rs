@@ -4,6 +4,7 @@ use std::{fs, time::Duration};
 
 use hermod_api::{ListenerOptions, Server, ServerLimits, Tls, TlsFiles};
 use hermod_sdk::PushProtocol;
+use hermod_testkit::wait_for_async;
 use rustls::pki_types::CertificateDer;
 use tokio::{io::AsyncReadExt, net::TcpStream};
 use tokio_rustls::{TlsConnector, client::TlsStream};
@@ -152,9 +153,10 @@ async fn reloads_certificate_without_dropping_connections() {
     let stream = connect(&client, server.address).await.unwrap();
     assert_eq!(peer_certificate(&stream), first.der());
     files.write(&second);
-    while peer_certificate(&connect(&client, server.address).await.unwrap()) != second.der() {
-        tokio::task::yield_now().await;
-    }
+    wait_for_async("the new certificate", async || {
+        peer_certificate(&connect(&client, server.address).await.unwrap()) == second.der()
+    })
+    .await;
     let response = RawHttpClient::over(stream)
         .request("GET", "/livez", "")
         .await;

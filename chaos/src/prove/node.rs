@@ -1,11 +1,13 @@
 //! The node under test: a child process that runs in the test's directory.
 
 use std::{
+    collections::VecDeque,
     fs,
     io::{Read as _, Seek as _, SeekFrom},
-    net::{Ipv4Addr, TcpListener},
+    net::{Ipv4Addr, TcpListener, UdpSocket},
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
+    sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -21,12 +23,23 @@ const LOG_TAIL_BYTES: u64 = 4096;
 /// reconnects while the node is down could be assigned the node's port.
 const PORTS: std::ops::Range<u16> = 20_000..32_000;
 
-/// Returns a port that is currently free.
+/// Returns a free port that no other run picks.
+///
+/// The port is unbound whenever its server is down, so a UDP socket with the same number holds the
+/// claim. Only the newest claims are kept, because a long series of runs would exhaust descriptors.
 pub(crate) fn free_port() -> anyhow::Result<u16> {
+    const CLAIMS_MAX: usize = 64;
+    static CLAIMS: Mutex<VecDeque<UdpSocket>> = Mutex::new(VecDeque::new());
+
     let mut rng = rand::rng();
     for _ in 0..100 {
         let port = rng.random_range(PORTS);
-        if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
+        if let Ok(claim) = UdpSocket::bind((Ipv4Addr::LOCALHOST, port))
+            && TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
+        {
+            let mut claims = CLAIMS.lock().unwrap_or_else(PoisonError::into_inner);
+            claims.push_front(claim);
+            claims.truncate(CLAIMS_MAX);
             return Ok(port);
         }
     }

@@ -7,7 +7,7 @@ use hermod_sdk::{
     Message, OutputFormat, SinkFactory,
     testkit::{SinkDriver, TargetEffect, check_sink},
 };
-use hermod_testkit::OpenSearchTestServer;
+use hermod_testkit::{OpenSearchTestServer, is_long_run};
 use serde_json::{Value, json};
 use tokio::sync::MutexGuard;
 
@@ -57,6 +57,10 @@ impl SinkDriver for ElasticsearchSinkDriver {
     }
 
     async fn restart(&mut self) -> bool {
+        // A restart takes seconds, so a regular run tries it with only one operation.
+        if self.operation == "create" && !is_long_run() {
+            return false;
+        }
         self.server.restart();
         true
     }

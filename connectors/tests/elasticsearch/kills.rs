@@ -34,7 +34,7 @@ const MESSAGES: u64 = 6000;
 /// instead.
 const KEYS: u64 = 40;
 /// Maximum time to wait for progress.
-const TIMEOUT: Duration = Duration::from_mins(2);
+const TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
 type ServerGuard = MutexGuard<'static, OpenSearchTestServer>;
 
@@ -217,6 +217,7 @@ async fn sweep(seed: u64, server: ServerGuard) -> (ServerGuard, BTreeMap<&'stati
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: restarts OpenSearch repeatedly"]
 async fn every_document_reflects_its_last_change_after_any_interruption() {
     let mut interruptions: BTreeMap<_, u32> = BTreeMap::new();
     let seeds = sweep_seeds(RUNS);

@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use hermod_sdk::{ErrorKind, ErrorPolicy};
-use hermod_testkit::{MockHttpAction, MockHttpServer};
+use hermod_testkit::{MockHttpAction, MockHttpServer, wait_for_async};
 use serde_json::json;
 
 use super::{MockRecords, config, open, order, parameter, reply};
@@ -235,9 +235,7 @@ async fn polls_faster_than_acknowledgments_deliver_each_record_once() {
     let mut reader = open(&config(&server, &overrides), None).await;
     let mut payloads = reader.payloads(1).await;
     let polls = server.seen().len();
-    while server.seen().len() < polls + 5 {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    wait_for_async("five more polls", async || server.seen().len() >= polls + 5).await;
     records.add(order(2, 1));
     payloads.extend(reader.payloads(1).await);
     assert_eq!(
@@ -261,9 +259,7 @@ async fn etag_is_stored_only_with_last_record() {
     reader.read_with_limit(limit).await.unwrap();
     let partial = reader.position.clone();
     assert_eq!(reader.payloads(1).await, ["2"]);
-    while server.seen().len() < 3 {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    wait_for_async("three polls", async || server.seen().len() >= 3).await;
     assert_eq!(server.seen()[1].header("if-none-match"), Some("\"one\""));
     // A partially read response is requested again in full.
     let mut reopened = open(&config, partial).await;
@@ -272,9 +268,7 @@ async fn etag_is_stored_only_with_last_record() {
     drop((reader, reopened));
     let before = server.seen().len();
     let _reader = open(&config, complete).await;
-    while server.seen().len() < before + 1 {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    wait_for_async("the next poll", async || server.seen().len() > before).await;
     assert_eq!(
         server.seen()[before].header("if-none-match"),
         Some("\"one\"")

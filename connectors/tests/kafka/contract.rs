@@ -7,7 +7,7 @@ use hermod_sdk::{
     SinkFactory,
     testkit::{SinkDriver, TargetEffect, check_sink},
 };
-use hermod_testkit::KafkaTestBroker;
+use hermod_testkit::{KafkaTestBroker, is_long_run};
 use serde_json::json;
 use tokio::sync::MutexGuard;
 
@@ -46,6 +46,10 @@ impl SinkDriver for KafkaSinkDriver {
     }
 
     async fn restart(&mut self) -> bool {
+        // A restart takes seconds, so a regular run tries it in only one mode.
+        if !self.exactly_once && !is_long_run() {
+            return false;
+        }
         self.server.restart();
         true
     }

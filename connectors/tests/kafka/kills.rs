@@ -261,6 +261,7 @@ async fn sweep(cluster: &mut [KafkaTestBroker], seed: u64) -> BTreeMap<&'static 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts three Kafka brokers and restarts them repeatedly"]
 async fn every_record_arrives_exactly_once_despite_kills() {
     let mut cluster = KafkaTestBroker::start_three();
     let mut faults: BTreeMap<_, u32> = BTreeMap::new();

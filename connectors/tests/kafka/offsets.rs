@@ -5,7 +5,7 @@ use std::time::Duration;
 use hermod_sdk::{
     ErrorPolicy, Message, ReadLimit, ReadOutcome, RecordOutcome, SinkWriteResult, SourceContext,
 };
-use hermod_testkit::KafkaTestRecord;
+use hermod_testkit::{KafkaTestRecord, WAIT_TIMEOUT};
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -120,10 +120,10 @@ async fn reads_partitions_added_while_running_and_after_a_crash() {
     server.produce("k3-live", &[KafkaTestRecord::new("k", "v")]);
     let mut reader = open(server, "k3-live", json!({}), None).await;
     reader.read(1).await;
-    let patience = Duration::from_mins(1);
+
     grow(1);
     assert_eq!(
-        &*timeout(patience, reader.read(1)).await.unwrap()[0].id,
+        &*timeout(WAIT_TIMEOUT, reader.read(1)).await.unwrap()[0].id,
         "k3-live/1/0"
     );
     // Without `close`, the static member keeps its place and its assignment.
@@ -132,7 +132,7 @@ async fn reads_partitions_added_while_running_and_after_a_crash() {
     grow(2);
     let mut reader = open(server, "k3-live", json!({}), position).await;
     assert_eq!(
-        &*timeout(patience, reader.read(1)).await.unwrap()[0].id,
+        &*timeout(WAIT_TIMEOUT, reader.read(1)).await.unwrap()[0].id,
         "k3-live/2/0"
     );
     reader.source.close().await.unwrap();

@@ -19,7 +19,7 @@ pub(super) const LIMIT: ReadLimit = ReadLimit {
 };
 
 /// Maximum time to wait for any operation.
-pub(super) const TIMEOUT: Duration = Duration::from_mins(2);
+pub(super) const TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
 /// A database of one test, whose main collection is `orders`.
 #[derive(Clone)]

@@ -153,6 +153,7 @@ async fn i12_lost_oplog_is_a_gap_unless_a_new_snapshot_is_wanted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts a sharded cluster"]
 async fn i12_copy_follows_chunks_and_documents_between_shards() {
     let [router, _config, _shard] = MongodbTestServer::start_sharded();
     let (shop, mut mirror) = (Shop::new(), Mirror::default());
@@ -212,6 +213,7 @@ async fn i12_copy_follows_chunks_and_documents_between_shards() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: waits for two elections in a replica set"]
 async fn frozen_primary_is_left_without_waiting_for_a_timeout() {
     let members = MongodbTestServer::start_replica_set();
     let (primary, others): (Vec<_>, Vec<_>) =

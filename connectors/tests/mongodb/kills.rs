@@ -37,7 +37,7 @@ const MESSAGES: u64 = 800;
 /// instead.
 const KEYS: u64 = 20;
 /// Maximum time to wait for progress.
-const TIMEOUT: Duration = Duration::from_mins(2);
+const TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
 type ServerGuard = MutexGuard<'static, MongodbTestServer>;
 
@@ -219,6 +219,7 @@ async fn sweep(seed: u64, server: ServerGuard) -> (ServerGuard, BTreeMap<&'stati
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: restarts MongoDB repeatedly"]
 async fn each_document_reflects_last_change_despite_kills() {
     let mut faults: BTreeMap<_, u32> = BTreeMap::new();
     let seeds = sweep_seeds(RUNS);

@@ -18,13 +18,13 @@ use hermod_sdk::{
     Batch, ConnectorError, ErrorPolicy, Position, ReadLimit, RecordOutcome, Sink, SinkContext,
     SinkWriteResult,
 };
-use hermod_testkit::{MosquittoTestBroker, SeverableTcpProxy, SweepRng, sweep_seeds};
+use hermod_testkit::{MosquittoTestBroker, SeverableTcpProxy, SweepRng, is_long_run, sweep_seeds};
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 
 use super::{MqttTestReader, batch, payload, sink, sink_context, unique_name};
 
-/// Number of seeds in a regular test run.
+/// Number of seeds in a long run.
 const RUNS: u64 = 4;
 /// Number of messages per topic.
 const MESSAGES: usize = 300;
@@ -261,7 +261,7 @@ async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_arrive_in_order_despite_kills_and_exactly_once_with_qos_2() {
     let mut faults: BTreeMap<_, u32> = BTreeMap::new();
-    let seeds = sweep_seeds(RUNS);
+    let seeds = sweep_seeds(if is_long_run() { RUNS } else { 1 });
     for seed in seeds.clone() {
         println!("seed {seed}");
         for (fault, count) in sweep(seed).await {

@@ -11,13 +11,13 @@ use hermod_sdk::{
     Batch, ConnectorError, ErrorPolicy, Position, ReadLimit, RecordOutcome, Sink, SinkFactory,
     SinkWriteResult, SourceFactory,
 };
-use hermod_testkit::{NatsTestServer, SeverableTcpProxy, SweepRng, sweep_seeds};
+use hermod_testkit::{NatsTestServer, SeverableTcpProxy, SweepRng, is_long_run, sweep_seeds};
 use serde_json::json;
 use tokio::task::JoinSet;
 
 use super::{NatsTestClient, NatsTestReader, batch, sink, sink_context, source};
 
-/// Number of seeds in a regular test run.
+/// Number of seeds in a long run.
 const RUNS: u64 = 2;
 /// Number of messages per run.
 const MESSAGES: u64 = 4000;
@@ -212,7 +212,7 @@ async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_arrive_exactly_once_and_in_order_despite_kills() {
     let mut faults: BTreeMap<_, u32> = BTreeMap::new();
-    let seeds = sweep_seeds(RUNS);
+    let seeds = sweep_seeds(if is_long_run() { RUNS } else { 1 });
     for seed in seeds.clone() {
         println!("seed {seed}");
         for (fault, count) in sweep(seed).await {

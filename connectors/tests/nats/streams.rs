@@ -5,7 +5,7 @@ use async_nats::{
     jetstream::stream::{self, DiscardPolicy, RetentionPolicy},
 };
 use hermod_sdk::{Dataset, FindingSeverity, Message, MessageMetadata, RecordOutcome};
-use hermod_testkit::NatsTestServer;
+use hermod_testkit::{NatsTestServer, wait_for_async};
 use serde_json::json;
 
 use super::{NatsTestClient, NatsTestReader, batch, no_overrides, open_sink, reasons, write};
@@ -132,9 +132,10 @@ async fn work_queue_and_interest_streams_deliver_once_across_reopens() {
         // These streams delete acknowledged messages.
         reader.acknowledge().await;
         let mut stream = client.context.get_stream(&name).await.unwrap();
-        while stream.info().await.unwrap().state.messages > 0 {
-            tokio::task::yield_now().await;
-        }
+        wait_for_async("the stream to be empty", async || {
+            stream.info().await.unwrap().state.messages == 0
+        })
+        .await;
     }
 }
 

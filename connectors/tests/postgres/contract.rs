@@ -7,7 +7,7 @@ use hermod_sdk::{
     SinkFactory,
     testkit::{SinkDriver, TargetEffect, check_sink},
 };
-use hermod_testkit::PostgresTestServer;
+use hermod_testkit::{PostgresTestServer, is_long_run};
 use serde_json::{json, value::RawValue};
 
 use super::{config, factory};
@@ -88,6 +88,10 @@ impl SinkDriver for PostgresSinkDriver {
     }
 
     async fn restart(&mut self) -> bool {
+        // A restart takes seconds, so a regular run tries it with only one type.
+        if self.data_type != "jsonb" && !is_long_run() {
+            return false;
+        }
         self.server.restart();
         true
     }

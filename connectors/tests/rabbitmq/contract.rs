@@ -7,7 +7,7 @@ use hermod_sdk::{
     SinkFactory, SourceFactory,
     testkit::{SinkDriver, SourceDriver, TargetEffect, check_sink, check_source},
 };
-use hermod_testkit::RabbitMqTestBroker;
+use hermod_testkit::{RabbitMqTestBroker, is_long_run};
 use lapin::message::Delivery;
 use serde_json::json;
 use tokio::sync::RwLockWriteGuard;
@@ -138,8 +138,9 @@ async fn sink_rabbitmq() {
 
 #[tokio::test]
 async fn source_rabbitmq_queue() {
-    for kind in ["classic", "quorum"] {
-        check_source(&mut RabbitmqDriver::new(kind, false).await).await;
+    check_source(&mut RabbitmqDriver::new("quorum", false).await).await;
+    if is_long_run() {
+        check_source(&mut RabbitmqDriver::new("classic", false).await).await;
     }
 }
 

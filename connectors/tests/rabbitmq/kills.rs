@@ -28,7 +28,7 @@ const MESSAGES: u64 = 1500;
 /// Number of server restarts and disconnects per run.
 const FAULTS: u64 = 10;
 /// Maximum time to wait for progress.
-const TIMEOUT: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
 /// Panics unless the engine would retry after this error.
 fn assert_retryable(seed: u64, error: &ConnectorError) {
@@ -214,6 +214,7 @@ async fn sweep(server: &RabbitMqTestBroker, seed: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: restarts the shared broker repeatedly"]
 async fn messages_are_read_in_order_despite_kills() {
     let server = RabbitMqTestBroker::shared().write().await;
     for seed in sweep_seeds(RUNS) {

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use hermod_testkit::{RedisTestServer, wait_until};
+use hermod_testkit::{RedisTestServer, wait_for};
 use serde_json::json;
 
-use super::{RedisTestReader, TIMEOUT, config, unique_key, xadd};
+use super::{RedisTestReader, config, unique_key, xadd};
 
 /// Returns the number of pending entries in group `g`.
 fn pending(server: &RedisTestServer, stream: &str) -> u32 {
@@ -118,7 +118,7 @@ async fn acknowledges_during_blocking_read() {
     // The read for the next entry blocks on the server for several seconds.
     let acknowledged = tokio::time::timeout(Duration::from_secs(2), reader.acknowledge()).await;
     acknowledged.expect("the acknowledgment does not wait for the next entry");
-    wait_until(TIMEOUT, || pending(server, &stream) == 0, String::new);
+    wait_for("the acknowledgment", || pending(server, &stream) == 0);
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use hermod_sdk::{Batch, ConnectorError, ErrorPolicy, Message, Sink, SinkWriteResult};
-use hermod_testkit::{RedisTestDeployment, RedisTestServer, SweepRng, sweep_seeds};
+use hermod_testkit::{RedisTestDeployment, RedisTestServer, SweepRng, is_long_run, sweep_seeds};
 use serde_json::{Value, json};
 use tokio::{
     task::spawn_blocking,
@@ -16,12 +16,12 @@ use tokio::{
 
 use super::{RedisTestReader, batch, payload, sink_factory};
 
-/// Number of seeds in a regular test run.
+/// Number of seeds in a long run.
 const RUNS: u64 = 2;
 /// Number of messages per run.
 const MESSAGES: u64 = 6000;
 /// Maximum time to wait for progress.
-const TIMEOUT: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
 async fn random_sleep(rng: &mut SweepRng, micros: u64) {
     sleep(Duration::from_micros(rng.roll(micros))).await;
@@ -223,7 +223,7 @@ async fn sweep(server: RedisTestServer, seed: u64) -> RedisTestServer {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_message_is_stored_once_and_read_despite_kills() {
     let mut server = RedisTestServer::start_durable();
-    for seed in sweep_seeds(RUNS) {
+    for seed in sweep_seeds(if is_long_run() { RUNS } else { 1 }) {
         println!("seed {seed}");
         server = sweep(server, seed).await;
     }

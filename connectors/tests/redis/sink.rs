@@ -143,12 +143,12 @@ async fn idempotency_keys_use_configured_namespace_and_ttl() {
 #[tokio::test]
 async fn deduplication_expires_after_ttl() {
     let (server, stream) = (RedisTestServer::shared(), unique_key("ttl"));
-    let overrides = json!({"idempotency_ttl_ms": 1000});
+    let overrides = json!({"idempotency_ttl_ms": 3000});
     let mut sink = open_sink(&config(server, &stream, &overrides)).await;
     write(&mut *sink, &text_batch(&["1"])).await;
     write(&mut *sink, &text_batch(&["1"])).await;
     assert_eq!(server.cli(&["XLEN", &stream]), "1");
-    tokio::time::sleep(Duration::from_millis(1100)).await;
+    tokio::time::sleep(Duration::from_millis(3100)).await;
     write(&mut *sink, &text_batch(&["1"])).await;
     assert_eq!(server.cli(&["XLEN", &stream]), "2");
 }

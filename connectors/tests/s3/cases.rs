@@ -156,7 +156,7 @@ async fn failed_upload_leaves_no_object() {
     let bucket = create_bucket();
     let proxy = Arc::new(SeverableTcpProxy::to(S3TestServer::shared().port()).await);
     let url = format!("http://127.0.0.1:{}", proxy.port());
-    let mut sink = open(&config(&url, &bucket, &json!({"timeout_ms": 200}))).await;
+    let mut sink = open(&config(&url, &bucket, &json!({"timeout_ms": 2000}))).await;
     // A three-part upload over a connection that keeps breaking.
     let text = "x".repeat(10_000);
     let message = |n: u64| Message::new(n.to_string(), format!("{n} {text}"));

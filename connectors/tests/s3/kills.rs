@@ -12,7 +12,7 @@ use std::{
 };
 
 use hermod_sdk::{ConnectorError, ErrorPolicy, Position, ReadLimit, Sink};
-use hermod_testkit::{S3TestServer, SeverableTcpProxy, SweepRng, sweep_seeds};
+use hermod_testkit::{S3TestServer, SeverableTcpProxy, SweepRng, is_long_run, sweep_seeds};
 use serde_json::{Value, json};
 use tokio::{
     task::spawn_blocking,
@@ -21,7 +21,7 @@ use tokio::{
 
 use super::{S3TestReader, config, lines_on, numbered_batch, open_at_epoch, payload};
 
-/// Number of seeds in a regular test run.
+/// Number of seeds in a long run.
 const RUNS: u64 = 2;
 /// Number of messages per run.
 const MESSAGES: u64 = 3000;
@@ -170,7 +170,7 @@ async fn read(sweep: &mut S3Sweep) -> Vec<u64> {
 async fn all_messages_are_stored_and_read_once_despite_faults() {
     let server = Arc::new(Mutex::new(S3TestServer::start()));
     let port = server.lock().unwrap().port();
-    for seed in sweep_seeds(RUNS) {
+    for seed in sweep_seeds(if is_long_run() { RUNS } else { 1 }) {
         let (bucket, mut rng) = (format!("seed-{seed}"), SweepRng::of(seed));
         server.lock().unwrap().make(&bucket);
         let proxy = SeverableTcpProxy::to(port).await;

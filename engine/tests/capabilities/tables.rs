@@ -252,6 +252,7 @@ async fn i12_applied_truncate_supersedes_only_the_dead_letters_of_its_table() {
         let plan = scripted_plan(&source, &sink);
         let second = engine(Some(&log)).start(plan).await.unwrap();
         wait_until("the snapshot is written", || sink.ids() == ["event", "2"]).await;
+        wait_until("the write is settled", || second.status().buffered == 0).await;
         let queue = second.dead_letters().unwrap();
         assert_eq!(queue.count(), open, "{keeps_history} {is_applied}");
         let last = queue.get(queue.bounds().1 - 1).unwrap();

@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// Wall-clock limit for a run. Only a hung run reaches it.
-const RUN_TIMEOUT: Duration = Duration::from_secs(30);
+const RUN_TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
 /// A deadline that is never reached.
 const NO_DEADLINE: Duration = Duration::from_hours(10_000);

@@ -39,7 +39,7 @@ use serde_json::{Value, json};
 use crate::{
     documents::webhook_to_file,
     http::{SseStream, TestHttpClient},
-    platform::{PASSWORD, call, create_token, post},
+    platform::{PASSWORD, call, create_token, post, when_store_is_available},
     process::{HERMOD_BINARY, NodeProcess, command_for, run, run_json, text, wait_for},
 };
 
@@ -75,6 +75,7 @@ impl MockHttpService {
     }
 
     fn serve(&self, stream: &TcpStream) -> std::io::Result<()> {
+        stream.set_nodelay(true)?;
         let mut reader = BufReader::new(stream);
         loop {
             let (mut line, mut length) = (String::new(), 0);
@@ -186,6 +187,10 @@ impl NodeProcessCluster {
             members[0],
             members[1],
         ];
+        // Nodes hold an election after 350 ms without a heartbeat, so they must not queue behind the
+        // servers of other tests. They inherit this thread's priority, which only root can raise.
+        rustix::process::setpriority_process(None, -5).ok();
+
         let directory = self.node_dir(index);
         NodeProcess::start_with_command(
             command_for(&self.binaries[index], &directory),
@@ -217,19 +222,15 @@ impl NodeProcessCluster {
 
     fn post(&self, path: &str, body: &Value) {
         let (_, node) = self.running_nodes().next().unwrap();
-        let response = call(node.address, &self.token, "POST", path, body);
+        let response =
+            when_store_is_available(|| call(node.address, &self.token, "POST", path, body));
         assert!(response.status < 300, "{path}: {}", text(&response.body));
     }
 
     /// Sends a POST request to the node at the given index and returns the response body.
     fn post_to(&self, index: usize, path: &str, body: &Value) -> Value {
-        let response = call(
-            self.running_node(index).address,
-            &self.token,
-            "POST",
-            path,
-            body,
-        );
+        let address = self.running_node(index).address;
+        let response = when_store_is_available(|| call(address, &self.token, "POST", path, body));
         assert!(response.status < 300, "{path}: {}", text(&response.body));
         response.json()
     }
@@ -240,17 +241,22 @@ impl NodeProcessCluster {
             self.running_node(index).address,
             format!("/api/workflows/{workflow}"),
         );
-        let mut document = self.get(self.running_node(index), &path);
+        let mut document = wait_for("the workflow", || {
+            Some(self.get(self.running_node(index), &path)).filter(Value::is_object)
+        });
         document[key] = value;
         let headers = format!(
             "authorization: Bearer {}\r\ncontent-type: application/json\r\nif-match: {}\r\n",
             self.token,
             document["etag"].as_str().unwrap()
         );
-        let mut client = TestHttpClient::connect(address).unwrap();
         let body = document.to_string();
-        let response = client.request("PUT", &path, &headers, body.as_bytes());
-        let response = response.unwrap();
+        let response = when_store_is_available(|| {
+            TestHttpClient::connect(address)
+                .unwrap()
+                .request("PUT", &path, &headers, body.as_bytes())
+                .unwrap()
+        });
         assert_eq!(response.status, 200, "{}", text(&response.body));
     }
 

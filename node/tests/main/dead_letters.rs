@@ -57,13 +57,13 @@ fn i3_rejected_messages_can_be_listed_shown_and_discarded_on_running_node() {
         (lines(&directory.join("out.ndjson")) == ["good"]).then_some(())
     });
 
-    let metrics = get(node.address, "/metrics");
-    let metrics = text(&metrics.body);
     for name in [
         "hermod_engine_message_errors_total{source_id=\"hook\",stage=\"sink\",workflow_id=\"orders\"} 3",
         "hermod_engine_dead_letter_total{sink_id=\"file\",workflow_id=\"orders\"} 3",
     ] {
-        assert!(metrics.contains(name), "{name} in {metrics}");
+        wait_for(name, || {
+            text(&get(node.address, "/metrics").body).contains(name)
+        });
     }
 
     let table = run(directory, &["dlq", "list"]);
@@ -332,6 +332,22 @@ fn i3_mapping_preserves_number_precision_and_rejects_duplicate_keys() {
         dead_letter["reason"].as_str().unwrap().contains("`/a/k`"),
         "{dead_letter}"
     );
+}
+
+#[test]
+fn count_matches_the_list_while_dead_letters_arrive() {
+    let directory = directory_with(&webhook_to_file());
+    let node = NodeProcess::run(directory.path(), "w.json");
+
+    std::thread::scope(|scope| {
+        scope.spawn(|| post_rejected(&node, 500));
+        wait_for("all dead letters", || {
+            let list = run_json(directory.path(), &[LIST, &["--limit", "1000"]].concat());
+            assert_eq!(list["open"], list["letters"].as_array().unwrap().len());
+            list["open"] == 500
+        });
+    });
+    node.stop();
 }
 
 #[test]

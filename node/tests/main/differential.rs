@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_testkit::sweep_seeds;
+use hermod_testkit::{is_long_run, sweep_seeds};
 use serde_json::{Value, json};
 
 use self::{
@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// Timeout for the copies to settle. It is not a performance bound.
-const SETTLE_TIMEOUT: Duration = Duration::from_mins(1);
+const SETTLE_TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
 /// Number of seeds that share a node's data directory.
 const SEEDS_PER_NODE: usize = 25;
@@ -275,7 +275,7 @@ impl SeedRun<'_> {
 fn sweep(source_dialect: Dialect, target_dialect: Dialect) {
     let mut source = TestDatabaseServer::start(source_dialect);
     let mut target = TestDatabaseServer::start(target_dialect);
-    let seeds: Vec<u64> = sweep_seeds(2).collect();
+    let seeds: Vec<u64> = sweep_seeds(if is_long_run() { 2 } else { 1 }).collect();
     let (pair, mut failed) = (
         format!("{source_dialect:?} to {target_dialect:?}"),
         Vec::new(),
@@ -316,6 +316,7 @@ fn i12_mysql_to_postgres_is_equal_or_marked() {
 }
 
 #[test]
+#[ignore = "long: the other pairs cover this source and this sink"]
 fn i12_mysql_to_mysql_is_equal_or_marked() {
     sweep(Dialect::Mysql, Dialect::Mysql);
 }

@@ -157,7 +157,9 @@ fn i11_cdc_reports_row_security_before_creating_a_slot_and_logs_its_progress() {
     }
     server.psql("DELETE FROM t");
     wait_for_stderr(&node, "a delete has no row to write as CSV");
-    assert_eq!(lines(&directory.path().join("out.csv")), ["id", "1"]);
+    wait_for("the row", || {
+        lines(&directory.path().join("out.csv")) == ["id", "1"]
+    });
 
     // A file cannot apply a TRUNCATE, so the workflow fails without any timeout.
     server.psql("TRUNCATE t");

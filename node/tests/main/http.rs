@@ -39,8 +39,11 @@ impl TestHttpResponse {
 
 impl TestHttpClient {
     pub(crate) fn connect(address: SocketAddr) -> io::Result<Self> {
+        let stream = TcpStream::connect(address)?;
+        // Nagle's algorithm would hold each body back for 40 ms.
+        stream.set_nodelay(true)?;
         Ok(Self {
-            stream: BufReader::new(TcpStream::connect(address)?),
+            stream: BufReader::new(stream),
         })
     }
 

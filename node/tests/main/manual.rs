@@ -53,7 +53,7 @@ fn run_page(page: &Path, blocks: &[String]) -> Option<String> {
     // The shell is PID 1 of its namespace, so it reaps orphaned processes.
     let mut command = Command::new("timeout");
     command.args([
-        "120",
+        "300",
         "unshare",
         "--map-root-user",
         "--net",

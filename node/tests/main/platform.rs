@@ -119,14 +119,28 @@ pub(crate) fn call(
         .unwrap()
 }
 
+/// Sends a request once the metadata store has a leader, and returns the response.
+///
+/// An election can start at any time on a loaded machine, so checking for a leader beforehand
+/// proves nothing. `HMD-0127` means that the request had no effect; any other response is final.
+pub(crate) fn when_store_is_available(
+    mut send: impl FnMut() -> TestHttpResponse,
+) -> TestHttpResponse {
+    wait_for("the metadata store to have a leader", || {
+        Some(send()).filter(|response| response.status != 503 || response.code() != "HMD-0127")
+    })
+}
+
 /// Logs in and creates an API token.
 pub(crate) fn create_token(address: SocketAddr, user: &str, role: &str) -> String {
-    let mut client = TestHttpClient::connect(address).unwrap();
     let body = json!({"username": user, "password": PASSWORD}).to_string();
     let headers = "content-type: application/json\r\n";
-    let login = client
-        .request("POST", "/api/login", headers, body.as_bytes())
-        .unwrap();
+    let login = when_store_is_available(|| {
+        TestHttpClient::connect(address)
+            .unwrap()
+            .request("POST", "/api/login", headers, body.as_bytes())
+            .unwrap()
+    });
     assert_eq!(login.status, 200, "{}", text(&login.body));
     let cookie = login
         .header("set-cookie")
@@ -138,10 +152,12 @@ pub(crate) fn create_token(address: SocketAddr, user: &str, role: &str) -> Strin
     let headers =
         format!("cookie: {cookie}\r\nx-csrf-token: {csrf}\r\ncontent-type: application/json\r\n");
     let body = json!({"name": "test", "role": role}).to_string();
-    let mut client = TestHttpClient::connect(address).unwrap();
-    let created = client
-        .request("POST", "/api/tokens", &headers, body.as_bytes())
-        .unwrap();
+    let created = when_store_is_available(|| {
+        TestHttpClient::connect(address)
+            .unwrap()
+            .request("POST", "/api/tokens", &headers, body.as_bytes())
+            .unwrap()
+    });
     assert_eq!(created.status, 201, "{}", text(&created.body));
     created.json()["token"].as_str().unwrap().to_owned()
 }

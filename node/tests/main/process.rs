@@ -5,29 +5,11 @@ use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Output, Stdio},
-    time::{Duration, Instant},
 };
 
+pub(crate) use hermod_testkit::wait_for;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-
-/// Timeout for any wait in a test. No test uses it as a performance bound.
-const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
-
-/// Polls `probe` until it returns `Some`.
-pub(crate) fn wait_for<T>(description: &str, mut probe: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + WAIT_TIMEOUT;
-    loop {
-        if let Some(value) = probe() {
-            return value;
-        }
-        assert!(
-            Instant::now() < deadline,
-            "gave up waiting for {description}"
-        );
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
 
 /// Path of the built binary.
 pub(crate) const HERMOD_BINARY: &str = env!("CARGO_BIN_EXE_hermod");

@@ -5,5 +5,5 @@
 pub use crate::compat::testkit_server::*;
 pub use hermod_testkit::{
     FrozenPostgresClient, MockHttpAction, MockHttpServer, PostgresTestServer, RecordedHttpRequest,
-    free_port, wait_until,
+    free_port, wait_for, wait_for_async, wait_until,
 };

@@ -1,10 +1,10 @@
 //! Leases (I5).
 
 use hermod_storage::{LeaseOwner, OperationOutcome, OperationRejection, ReadConsistency};
+use hermod_testkit::wait_for_async;
 
 use super::{
-    A, B, LONG_MS, StoreFixture, acquire, acquire_ok, is_held, is_stale, release, renew,
-    submit_one, wait_until,
+    A, B, LONG_MS, StoreFixture, acquire, acquire_ok, is_held, is_stale, release, renew, submit_one,
 };
 
 const SHORT_MS: u64 = 1_000;
@@ -123,7 +123,7 @@ pub(super) async fn i5_renewal_requires_matching_owner_and_epoch(fixture: &mut d
 pub(super) async fn expired_lease_is_renewable_until_taken_over(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let grant = acquire_ok(&*store, "l", &A, SHORT_MS).await;
-    wait_until("the lease expires", || async {
+    wait_for_async("the lease expires", async || {
         store.now_ms() > grant.until_ms
     })
     .await;

@@ -1,11 +1,10 @@
 //! Watch notifications.
 
-use std::time::Duration;
-
 use hermod_storage::{
     ObjectPrecondition, StoreEvent, StoreOperation, StoreTransaction, StoreWatch,
     limits::{CHANGES_MAX, FEED_EVENTS},
 };
+use hermod_testkit::WAIT_TIMEOUT;
 
 use super::{
     A, B, LONG_MS, StoreFixture, acquire, acquire_ok, commit_ok, is_held, key, release, renew,
@@ -16,7 +15,7 @@ use super::{
 async fn wait_for_events(watch: &mut StoreWatch, count: usize) -> Vec<StoreEvent> {
     let mut events = Vec::new();
     while events.len() < count {
-        let batch = tokio::time::timeout(Duration::from_secs(20), watch.changed()).await;
+        let batch = tokio::time::timeout(WAIT_TIMEOUT, watch.changed()).await;
         events.extend(batch.expect("no event received"));
     }
     events

@@ -6,6 +6,7 @@ use hermod_storage::{
     LeaseOwner, ObjectPrecondition, OperationOutcome, ReadConsistency, Store, StoreErrorKind,
     StoreOperation, StoreRole, channel::RpcTopic,
 };
+use hermod_testkit::WAIT_TIMEOUT;
 
 use tokio_util::task::TaskTracker;
 
@@ -237,7 +238,7 @@ async fn panic_in_apply_stops_only_that_node() {
         .put(key("poison"), ObjectPrecondition::Any, "x")
         .record(hermod_storage::AuditEntryDraft::default());
     let responses = cluster.nodes[0].submit(vec![StoreOperation::Commit(transaction)]);
-    let failed = tokio::time::timeout(Duration::from_secs(20), cluster.nodes[1].failed());
+    let failed = tokio::time::timeout(WAIT_TIMEOUT, cluster.nodes[1].failed());
     let (responses, failed) = tokio::join!(responses, failed);
     failed.expect("the store reports that it stopped");
     if let Err(error) = responses {

@@ -1,6 +1,6 @@
 //! Three nodes communicating over the real channel: mutual TLS on loopback.
 
-use std::{net::TcpListener, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -11,6 +11,7 @@ use hermod_storage::{
         RpcListenerCounters, RpcRequest, RpcRouter, RpcTopic,
     },
 };
+use hermod_testkit::{free_port, wait_for_async};
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -80,26 +81,17 @@ async fn bind(
     identity: &NodeTlsIdentity,
     handler: Arc<dyn RpcHandler>,
 ) -> RpcListener {
-    let mut bound = Err(String::new());
-    for _ in 0..500 {
-        let listener = RpcListener::bind(address, identity, Arc::clone(&handler)).await;
-        bound = listener.map_err(|error| error.to_string());
-        if bound.is_ok() {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    bound.unwrap()
+    wait_for_async("the port to be released", async || {
+        RpcListener::bind(address, identity, Arc::clone(&handler)).await
+    })
+    .await
 }
 
-/// Returns options for three nodes that bootstrap together on recently freed ports.
+/// Returns options for three nodes that bootstrap together.
 fn settings(dir: &TempDir) -> Vec<RaftOptions> {
-    let sockets = NAMES.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
-    let address = |socket: &TcpListener| socket.local_addr().unwrap().to_string();
     let founders: Vec<_> = NAMES
         .iter()
-        .zip(&sockets)
-        .map(|(name, socket)| ((*name).to_owned(), address(socket)))
+        .map(|name| ((*name).to_owned(), format!("127.0.0.1:{}", free_port())))
         .collect();
     let options_for = |(name, address): &(String, String)| RaftOptions {
         address: Some(address.clone()),

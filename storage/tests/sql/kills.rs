@@ -13,11 +13,10 @@ use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ObjectRange, OperationOutcome, ReadConsistency,
     SqlStore, SqlStoreDialect, Store, StoreErrorKind, StoreOperation, StoreTransaction,
 };
-use hermod_testkit::{MariaDbTestServer, PostgresTestServer};
+use hermod_testkit::{MariaDbTestServer, PostgresTestServer, wait_for_async};
 use tokio::task::JoinSet;
 
 use super::open;
-use crate::conformance::wait_until;
 
 /// A database server that can be killed and restarted.
 trait KillableServer {
@@ -101,11 +100,11 @@ async fn survives_kills<S: KillableServer>() {
     for round in 1..5 {
         tokio::time::sleep(Duration::from_millis(300 + 130 * round)).await;
         server.die();
-        let is_blocked = || async { stores.iter().all(|store| !store.health().writable) };
-        wait_until("the nodes notice", is_blocked).await;
+        let is_blocked = async || stores.iter().all(|store| !store.health().writable);
+        wait_for_async("the nodes notice", is_blocked).await;
         server.rise();
-        let is_writable = || async { stores.iter().all(|store| store.health().writable) };
-        wait_until("the nodes recover", is_writable).await;
+        let is_writable = async || stores.iter().all(|store| store.health().writable);
+        wait_for_async("the nodes recover", is_writable).await;
     }
     stop.store(true, Ordering::SeqCst);
     let mut counts = [0; 3];
@@ -133,7 +132,7 @@ async fn survives_kills<S: KillableServer>() {
         .await
         .unwrap();
     for store in &stores {
-        wait_until("the node has caught up", || async {
+        wait_for_async("the node has caught up", async || {
             store.list(&range, ReadConsistency::Local).await.unwrap() == expected
         })
         .await;
@@ -154,6 +153,7 @@ async fn i1_acknowledged_writes_survive_mariadb_kills() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long: outlasts the commit timeout"]
 async fn i1_long_stalled_commit_is_applied_once() {
     let server = PostgresTestServer::start();
     let store = open(SqlStoreDialect::Postgres, &server.url()).await;

@@ -1,12 +1,7 @@
 //! Replicated Redis deployments: a primary that sentinels monitor, and a cluster.
 
-use std::{
-    thread::sleep,
-    time::{Duration, Instant},
-};
-
 use super::RedisTestServer;
-use crate::free_port;
+use crate::{free_port, wait_for};
 
 /// Replicas start at once, and a restarted server still has its data.
 const DATA_SETTINGS: [(&str, &str); 3] = [
@@ -14,14 +9,6 @@ const DATA_SETTINGS: [(&str, &str); 3] = [
     ("repl-diskless-sync-delay", "0"),
     ("save", ""),
 ];
-
-fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_mins(2);
-    while !condition() {
-        assert!(Instant::now() < deadline, "timed out waiting until {what}");
-        sleep(Duration::from_millis(50));
-    }
-}
 
 /// Redis servers that fail over automatically, with failure detection shortened to a second.
 pub struct RedisTestDeployment {
@@ -116,7 +103,7 @@ impl RedisTestDeployment {
     pub fn fail_over(&mut self, key: &str) {
         let old = self.primary_of(key).expect("the key has no primary");
         self.nodes[old].kill();
-        wait_until("a replica is promoted", || self.primary_of(key).is_some());
+        wait_for("a replica is promoted", || self.primary_of(key).is_some());
         let new = self
             .primary_of(key)
             .map(|index| self.nodes[index].port().to_string());
@@ -138,7 +125,7 @@ impl RedisTestDeployment {
                 .map(|reply| reply.matches(text).count())
                 .sum::<usize>()
         };
-        wait_until("the deployment is healthy", || {
+        wait_for("the deployment is healthy", || {
             let online = count(&self.nodes, &["INFO", "replication"], "state=online");
             if is_cluster {
                 let nodes = |text| count(&self.nodes, &["CLUSTER", "NODES"], text);

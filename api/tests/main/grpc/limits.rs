@@ -83,7 +83,7 @@ async fn body_timeout_stores_nothing() {
 #[tokio::test]
 async fn closes_idle_connection() {
     let mut options = options();
-    options.head_timeout = Duration::from_millis(50);
+    options.head_timeout = Duration::from_secs(1);
     let intake = MockIntake::gated();
     let server = try_run(node_with_source(&intake), options).await.unwrap();
     let (channel, connection) = connect(server.grpc.unwrap()).await;

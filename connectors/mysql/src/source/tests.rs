@@ -30,7 +30,7 @@ use hermod_sdk::{
     ConnectorError, Message, Position, ReadLimit, ReadOutcome, Source, SourceContext, SourceEntry,
     SourceFactory, SourceOpener, TableEvent,
 };
-use hermod_testkit::SourceCanary;
+use hermod_testkit::{SourceCanary, WAIT_TIMEOUT};
 use serde_json::{Value, json};
 
 use super::{connector::MysqlCdcSource, position::MysqlCdcPosition};
@@ -151,7 +151,7 @@ impl CdcReader {
         &mut self,
         limit: ReadLimit,
     ) -> Result<Vec<Message>, ConnectorError> {
-        let read = tokio::time::timeout(Duration::from_secs(30), self.source.read(limit));
+        let read = tokio::time::timeout(WAIT_TIMEOUT, self.source.read(limit));
         match read.await.expect("read timed out")? {
             ReadOutcome::Batch(batch) => {
                 self.position = Some(batch.position);

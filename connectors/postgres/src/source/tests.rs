@@ -40,7 +40,7 @@ use tokio::time::timeout;
 use super::{PostgresCdcConfig, PostgresCdcPosition, PostgresCdcSource, PostgresSnapshot};
 
 /// Maximum time to wait for an expected event.
-const TIMEOUT: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 const LIMIT: ReadLimit = ReadLimit {
     messages: 1000,
     bytes: 16 << 20,

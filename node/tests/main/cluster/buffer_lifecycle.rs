@@ -191,8 +191,10 @@ fn removing_a_running_owner_hands_its_workflow_over_first() {
     let former = scenario.cluster.nodes[owner].take().unwrap();
     scenario.send(other, "0005".to_owned());
     scenario.assert_delivered_in_order();
+    wait_for("the handover in the log", || {
+        former.stderr().contains("handing a buffer group over")
+    });
     let log = former.stderr();
-    assert!(log.contains("handing a buffer group over"), "{log}");
     assert!(!log.contains(LOST_LEADERSHIP), "{log}");
 }
 

@@ -273,10 +273,7 @@ fn i3_recovery_refuses_a_survivor_that_does_not_know_a_workflow() {
     let service = MockHttpService::default();
     service.unavailable.store(true, Ordering::SeqCst);
     let bundle = replicated_workflow(&http_sink(&service));
-    wait_for("the store to have a leader", || {
-        let node = cluster.running_node(0);
-        (get(node.address, "/readyz").status == 200).then_some(())
-    });
+
     cluster.post("/api/workflows/import", &bundle);
     cluster.post("/api/workflows/orders/start", &json!({}));
     send(cluster.running_node(0).address, 0..5);

@@ -126,6 +126,7 @@ fn i1_messages_replicated_to_nats_survive_owner_disk_loss() {
 }
 
 #[test]
+#[ignore = "long: starts three Kafka brokers and three nodes"]
 fn i1_messages_replicated_to_kafka_survive_owner_disk_loss() {
     let mut servers = KafkaTestBroker::start_three();
     let brokers = servers.each_ref().map(KafkaTestBroker::address).join(",");

@@ -74,6 +74,7 @@ impl ClusterScenario {
 }
 
 #[test]
+#[ignore = "long: waits for leases to expire"]
 fn aggregation_resumes_on_new_owner_with_remote_buffer() {
     let server = NatsTestServer::start();
     let events = json!({"url": server.url(), "subject": "hermod.buffer"});

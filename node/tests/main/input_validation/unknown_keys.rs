@@ -187,7 +187,9 @@ fn stored_workflow_with_unknown_key_runs_with_warning_but_cannot_be_saved() {
     wait_for("a status warning", || {
         text(&get("/status").body).contains(warning).then_some(())
     });
-    assert!(platform.node.stderr().contains(warning));
+    wait_for("a logged warning", || {
+        platform.node.stderr().contains(warning)
+    });
     let findings = get("/validate").json();
     assert_eq!(findings["valid"], true, "{findings}");
     assert!(findings.to_string().contains(warning), "{findings}");

@@ -36,9 +36,7 @@ fn restored_node_has_all_messages_acknowledged_before_backup() {
                 accepted.store(next, SeqCst);
             }
         });
-        while accepted.load(SeqCst) < 50 {
-            std::thread::yield_now();
-        }
+        wait_for("50 accepted messages", || accepted.load(SeqCst) >= 50);
         let before = accepted.load(SeqCst);
         succeed(directory, &["backup", "copy"]);
         done.store(true, SeqCst);

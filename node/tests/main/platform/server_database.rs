@@ -36,6 +36,7 @@ fn workflow_fails_over_after_kill_and_resumes_after_postgres_outage() {
 
 #[cfg(feature = "mongodb")]
 #[test]
+#[ignore = "long: waits for two leases to expire and for an election"]
 fn workflow_fails_over_after_kill_and_resumes_after_mongodb_outage() {
     let mut server = hermod_testkit::MongodbTestServer::start();
     let address = format!("mongodb://{}/hermod", server.address());

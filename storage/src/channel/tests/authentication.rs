@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use hermod_testkit::wait_for_async;
 use rustls::{
     ClientConfig, RootCertStore, SignatureScheme, client::ResolvesClientCert, sign::CertifiedKey,
     version::TLS12,
@@ -12,7 +13,7 @@ use tokio::{
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-use super::node::{ChannelTestNode, SECRET, call, eventually, foreign_identity, identity};
+use super::node::{ChannelTestNode, SECRET, call, foreign_identity, identity};
 use crate::channel::{
     IdentityError, NodeTlsIdentity, RpcChannel as _, RpcConnectionPool, RpcError, RpcListener,
     RpcTopic,
@@ -56,7 +57,10 @@ async fn assert_rejected_with(certificate: Arc<dyn ResolvesClientCert>) {
     let read = stream.read_to_end(&mut response).await;
     assert!(sent.is_err() || read.is_err(), "an alert is an error");
     assert_eq!(response, b"", "no HTTP/2 bytes are sent");
-    eventually(|| node.counters.refused_connections() == 1).await;
+    wait_for_async("the refusal", async || {
+        node.counters.refused_connections() == 1
+    })
+    .await;
     assert_eq!(node.counters.connections(), 0);
     node.stop().await;
 }
@@ -98,7 +102,10 @@ async fn sends_nothing_to_node_with_different_secret() {
         panic!("{response:?}");
     };
     assert!(reason.contains("certificate"), "{reason}");
-    eventually(|| node.counters.refused_connections() == 1).await;
+    wait_for_async("the refusal", async || {
+        node.counters.refused_connections() == 1
+    })
+    .await;
     assert_eq!(node.counters.connections(), 0);
     assert_eq!(node.counters.calls(), 0);
     node.stop().await;
@@ -118,7 +125,10 @@ async fn rejects_non_tls_traffic_before_parsing() {
             // The only permitted response is a TLS alert.
             assert!(response.is_empty() || response[0] == 0x15, "{response:?}");
         }
-        eventually(|| node.counters.refused_connections() == number).await;
+        wait_for_async("the refusal", async || {
+            node.counters.refused_connections() == number
+        })
+        .await;
     }
     assert_eq!(node.counters.connections(), 0);
     node.echo(&RpcConnectionPool::new(&identity()), "on")
@@ -138,7 +148,10 @@ async fn rejects_tls_1_2() {
         .with_no_client_auth();
     let error = tls_handshake(&node, config).await.unwrap_err();
     assert!(error.to_string().contains("ProtocolVersion"), "{error}");
-    eventually(|| node.counters.refused_connections() == 1).await;
+    wait_for_async("the refusal", async || {
+        node.counters.refused_connections() == 1
+    })
+    .await;
     node.stop().await;
 }
 
@@ -161,7 +174,10 @@ async fn i9_idle_unauthenticated_connections_are_limited_and_closed() {
         stream.read_to_end(&mut received).await.unwrap();
     }
     assert_eq!(received, b"");
-    eventually(|| node.counters.refused_connections() == 65).await;
+    wait_for_async("the refusal", async || {
+        node.counters.refused_connections() == 65
+    })
+    .await;
     node.echo(&RpcConnectionPool::new(&identity()), "and there is room")
         .await
         .unwrap();

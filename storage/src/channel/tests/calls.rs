@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use hermod_testkit::wait_for_async;
 use tokio::task::JoinSet;
 
 use super::node::{CALL_TIMEOUT, ChannelTestNode, call, identity};
@@ -154,7 +155,10 @@ async fn mass_cancellation_keeps_connection_open() {
 }
 
 async fn wait_for_any_pending_call(node: &ChannelTestNode) {
-    super::node::eventually(|| node.waiting.load(std::sync::atomic::Ordering::SeqCst) > 0).await;
+    wait_for_async("a pending call", async || {
+        node.waiting.load(std::sync::atomic::Ordering::SeqCst) > 0
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use hermod_testkit::free_port;
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
@@ -20,9 +21,7 @@ fn heartbeat() -> crate::channel::RpcRequest {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn address_without_listener_is_unreachable() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    drop(listener);
+    let address = format!("127.0.0.1:{}", free_port());
     let connections = RpcConnectionPool::new(&identity());
     for address in [&*address, "no such host:1", "127.0.0.1"] {
         let response = connections.call(address, heartbeat(), CALL_TIMEOUT).await;

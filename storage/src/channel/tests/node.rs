@@ -10,10 +10,8 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use tokio::{
-    task::JoinSet,
-    time::{Instant, sleep},
-};
+use hermod_testkit::{free_port, wait_for_async};
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::channel::{
@@ -101,7 +99,7 @@ pub(super) struct ChannelTestNode {
 
 impl ChannelTestNode {
     pub(super) async fn start() -> Self {
-        Self::start_at("127.0.0.1:0").await
+        Self::start_at(&format!("127.0.0.1:{}", free_port())).await
     }
 
     pub(super) async fn start_at(address: &str) -> Self {
@@ -143,7 +141,10 @@ impl ChannelTestNode {
     }
 
     pub(super) async fn wait_for_pending_calls(&self, calls: usize) {
-        eventually(|| self.waiting.load(Ordering::SeqCst) == calls).await;
+        wait_for_async("the pending calls", async || {
+            self.waiting.load(Ordering::SeqCst) == calls
+        })
+        .await;
     }
 
     pub(super) async fn echo(
@@ -153,14 +154,5 @@ impl ChannelTestNode {
     ) -> Result<Bytes, RpcError> {
         let call = call(RpcTopic::RaftAppend, body.to_owned());
         pool.call(&self.address, call, CALL_TIMEOUT).await
-    }
-}
-
-/// Polls until the condition is true.
-pub(super) async fn eventually(mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + CALL_TIMEOUT;
-    while !condition() {
-        assert!(Instant::now() < deadline, "condition never met");
-        sleep(Duration::from_millis(5)).await;
     }
 }

@@ -1,3 +1,4 @@
+use hermod_testkit::wait_for;
 use openraft::{
     CommittedLeaderId, EntryPayload, RaftLogReader,
     storage::{RaftLogStorage, RaftLogStorageExt},
@@ -54,17 +55,10 @@ fn reopen(dir: &TempDir, log: RaftLogStore) -> RaftLogStore {
 /// Opens a log, retrying while it is locked. A child process forked by another test holds all of
 /// this process's locks until it calls `exec`.
 pub(crate) fn open(dir: &Path) -> Result<RaftLogStore, RaftError> {
-    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(10);
-    loop {
-        match RaftLogStore::open(dir) {
-            Err(RaftError::Log(hermod_wal::LogOpenError::Locked { .. }))
-                if std::time::Instant::now() < deadline =>
-            {
-                std::thread::yield_now();
-            }
-            other => return other,
-        }
-    }
+    wait_for("the log to be unlocked", || match RaftLogStore::open(dir) {
+        Err(RaftError::Log(hermod_wal::LogOpenError::Locked { .. })) => None,
+        other => Some(other),
+    })
 }
 
 #[tokio::test]

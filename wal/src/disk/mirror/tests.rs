@@ -1,6 +1,8 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use hermod_testkit::wait_for;
+
 use super::*;
 use crate::{Batch, Log, LogOptions, LogReadLimit, ReadVisibility, Seq};
 
@@ -166,15 +168,7 @@ fn disk_usage(dir: &Path) -> u64 {
 /// Waits until unneeded segments have been deleted, which happens in the background.
 fn wait_for_segment_cleanup(dir: &Path) {
     let live = || segment_files(dir).count();
-    let deadline = std::time::Instant::now() + std::time::Duration::from_mins(1);
-    while live() > 10 {
-        assert!(
-            std::time::Instant::now() < deadline,
-            "{} segments remain",
-            live()
-        );
-        std::thread::sleep(std::time::Duration::from_millis(5));
-    }
+    wait_for("segments to be released", || live() <= 10);
 }
 
 #[test]

@@ -30,7 +30,7 @@ use writer::WorkloadWriter;
 /// Number of seeds in a regular test run.
 const RUNS: u64 = 1;
 /// Maximum time to wait for progress.
-const TIMEOUT: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = hermod_testkit::WAIT_TIMEOUT;
 
 /// How a reader is interrupted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

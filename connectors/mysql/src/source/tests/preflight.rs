@@ -1,6 +1,7 @@
 //! Preflight checks, discovery, and errors at startup.
 
 use hermod_sdk::{ErrorKind, ErrorPolicy, FindingSeverity};
+use hermod_testkit::{wait_for, wait_for_async};
 use serde_json::json;
 
 use super::{CdcReader, SourceServer, create_database, factory, payload};
@@ -110,12 +111,7 @@ async fn reports_each_table_that_account_cannot_see() {
     assert!(findings[0].text.contains("`shop`.`closed`"), "{findings:?}");
     // Starting the source anyway reports the same problems as a warning.
     let reader = CdcReader::open(&factory, None).await;
-    let warning = loop {
-        if let Some(warning) = reader.source.report().warning {
-            break warning;
-        }
-        tokio::task::yield_now().await;
-    };
+    let warning = wait_for_async("the warning", async || reader.source.report().warning).await;
     for table in ["`shop`.`closed`", "`shop`.`absent`", "`other`.*"] {
         assert!(warning.contains(table), "{warning}");
     }
@@ -194,7 +190,9 @@ async fn reset_binlog_is_a_gap_despite_identical_file_names() {
     reader.close().await;
     // A binlog file is identified by its creation time, which has a resolution of one second.
     let started = server.sql("SELECT UNIX_TIMESTAMP()");
-    while server.sql("SELECT UNIX_TIMESTAMP()") == started {}
+    wait_for("the next second", || {
+        server.sql("SELECT UNIX_TIMESTAMP()") != started
+    });
     server.reset_binlog();
     server.sql("CREATE TABLE u (id int PRIMARY KEY)");
     server.sql(&"INSERT INTO t SELECT max(id) + 1 FROM t; ".repeat(9));

@@ -1,9 +1,9 @@
 //! I12: rows are read again on request, after a rollback, and after a gap in the binlog.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use hermod_sdk::{ConnectorError, ErrorKind, Message, Operation, SourceCommand};
-use hermod_testkit::wait_until;
+use hermod_testkit::wait_for;
 use serde_json::{Value, json};
 
 use super::{
@@ -83,11 +83,7 @@ async fn i12_repair_keeps_live_rows_in_case_insensitive_target() {
         .unwrap();
     let waiting = "SELECT count(*) FROM information_schema.PROCESSLIST \
                    WHERE USER = 'capture' AND INFO LIKE '%''GONE''%'";
-    wait_until(
-        Duration::from_mins(1),
-        || server.sql(waiting) == "1",
-        String::new,
-    );
+    wait_for("the statement to wait", || server.sql(waiting) == "1");
     for sql in [
         format!("UPDATE {table} SET v = 1 WHERE k = 'changed'"),
         format!("INSERT INTO {table} VALUES ('created', 2)"),

@@ -6,11 +6,10 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
 };
 
 use hermod_sdk::{ErrorKind, Message, Operation, SourceCommand};
-use hermod_testkit::wait_until;
+use hermod_testkit::wait_for;
 use serde_json::json;
 use tokio::task::JoinSet;
 
@@ -18,8 +17,6 @@ use super::{
     CdcReader, LIMIT, MySql, SourceServer, TestServer, application_session, create_database,
     factory, numbers, payload,
 };
-
-const TIMEOUT: Duration = Duration::from_mins(1);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn i11_snapshot_does_not_wait_for_open_transaction_on_mysql_8_4_and_mariadb() {
@@ -70,10 +67,12 @@ async fn canary_detects_row_locks_and_table_locks_on_mysql_8_4() {
                 .iter()
                 .any(|text| text.contains(violation))
         };
-        wait_until(TIMEOUT, is_detected, || statement.clone());
+        wait_for(&statement, is_detected);
     }
     culprit.run("UNLOCK TABLES").await.unwrap();
-    wait_until(TIMEOUT, || canary.take_violations().is_empty(), String::new);
+    wait_for("the violations to end", || {
+        canary.take_violations().is_empty()
+    });
 }
 
 /// Starts a snapshot while a transaction is in the binlog but still waiting for a semi-synchronous
@@ -94,15 +93,13 @@ async fn snapshot_during_pending_commit(
     let mut commits = JoinSet::new();
     commits.spawn(async move { writer.query(&update).await.unwrap() });
     let waiting_query = "SELECT count(*) FROM information_schema.PROCESSLIST WHERE STATE LIKE 'Waiting for semi-sync ACK%'";
-    wait_until(TIMEOUT, || server.run(waiting_query) == "1", String::new);
+    wait_for("the commit to wait", || server.run(waiting_query) == "1");
     assert_eq!(server.run(&format!("SELECT v FROM {db}.t")), "0");
 
     let threshold = super::global_status(server, poll_counter) + 8;
     let mut reader = CdcReader::open(&factory(server, &db, &json!({})), None).await;
     let has_waited = || super::global_status(server, poll_counter) > threshold;
-    wait_until(TIMEOUT, has_waited, || {
-        "the snapshot does not wait".to_owned()
-    });
+    wait_for("the snapshot to wait", has_waited);
     server.run(&format!("SET GLOBAL {semi_sync_variable} = OFF"));
     commits.join_all().await;
     let row = &reader.read(1).await[0];
@@ -282,7 +279,7 @@ async fn mysql_8_4_reports_missing_xa_privilege_and_waits_for_prepared_rows() {
     let poll_count = || super::global_status(&server, "Com_xa_recover");
     let before = poll_count();
     let mut reader = CdcReader::open(&source, None).await;
-    wait_until(TIMEOUT, || poll_count() > before + 2, String::new);
+    wait_for("three more polls", || poll_count() > before + 2);
     server.run("XA COMMIT 'x'");
     assert_eq!(payload(&reader.read(1).await[0]), r#"{"id":1,"v":7}"#);
     reader.close().await;

@@ -6,10 +6,10 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::{Duration, Instant},
 };
 
 use hermod_sdk::{Message, Operation, ReadLimit};
+use hermod_testkit::wait_for;
 use serde_json::{Value, json};
 
 use super::{
@@ -290,12 +290,8 @@ async fn locked_table_is_snapshotted_after_unlock() {
                    WHERE STATE = 'Waiting for table metadata lock' AND INFO LIKE 'SELECT%'";
         server.run(sql) != "0"
     };
-    let deadline = Instant::now() + Duration::from_mins(1);
-    for expected in [true, false] {
-        while is_waiting() != expected {
-            assert!(Instant::now() < deadline, "the table was never queried");
-        }
-    }
+    wait_for("the query to wait for the lock", is_waiting);
+    wait_for("the query to give up", || !is_waiting());
     locker.run("UNLOCK TABLES").await.unwrap();
     assert_eq!(payload(&reader.read(1).await[0]), r#"{"id":1}"#);
     reader.close().await;

@@ -1,16 +1,16 @@
 //! Changes that the replication stream reports ambiguously or not at all.
 
 use hermod_sdk::{Source as _, SourceConnector as _};
-use hermod_testkit::wait_until;
+use hermod_testkit::wait_for;
 
 use super::{
-    CdcFixture, PostgresCdcSource, TIMEOUT, UpsertReplica, assert_matches_table, converge, key,
-    read, replica_identity::reopen, shared,
+    CdcFixture, PostgresCdcSource, UpsertReplica, assert_matches_table, converge, key, read,
+    replica_identity::reopen, shared,
 };
 
 fn wait_for_warning(source: &PostgresCdcSource, expected_text: &str) {
     let warning = || source.report().warning.unwrap_or_default();
-    wait_until(TIMEOUT, || warning().contains(expected_text), warning);
+    wait_for(expected_text, || warning().contains(expected_text));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -129,11 +129,7 @@ async fn i11_publication_is_guarded_while_slot_creation_waits_for_transaction() 
     let mut opening = tokio::task::JoinSet::new();
     opening.spawn(PostgresCdcSource::open(config, None, cx));
     let wait_for = |sql: &str, expected: &str| {
-        wait_until(
-            TIMEOUT,
-            || server.psql(sql) == expected,
-            || server.psql(sql),
-        );
+        wait_for(sql, || server.psql(sql) == expected);
     };
     wait_for("SELECT count(*) FROM pg_replication_slots", "1");
     fixture.run("CREATE TABLE bare PARTITION OF t DEFAULT");
@@ -166,7 +162,7 @@ async fn i11_warns_when_table_cannot_be_removed_from_publication() {
     wait_for_warning(&source, "cannot check the tables");
     server.psql("ROLLBACK PREPARED 'lock'");
     let published = || server.psql("SELECT count(*) FROM pg_publication_rel");
-    wait_until(TIMEOUT, || published() == "1", published);
+    wait_for("the table to be published", || published() == "1");
     source.close().await.unwrap();
     fixture.canary.take_violations();
     fixture.run("DELETE FROM t");

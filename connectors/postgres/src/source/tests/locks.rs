@@ -2,7 +2,7 @@
 //! sources.
 
 use hermod_sdk::{ErrorKind, Secret};
-use hermod_testkit::wait_until;
+use hermod_testkit::wait_for;
 
 use super::*;
 
@@ -45,11 +45,9 @@ async fn i11_publication_setup_holds_no_lock_while_waiting_for_another() {
     drop(lock_holder);
     let frozen_count_query =
         "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'frozen'";
-    wait_until(
-        TIMEOUT,
-        || fixture.run(frozen_count_query) == "0",
-        String::new,
-    );
+    wait_for("the frozen session to end", || {
+        fixture.run(frozen_count_query) == "0"
+    });
     fixture.open_without_snapshot().await.close().await.unwrap();
 }
 

@@ -2,7 +2,7 @@
 //! oracle for which tables would.
 
 use hermod_sdk::{ErrorKind, FindingSeverity};
-use hermod_testkit::{DatabaseServer as _, wait_until};
+use hermod_testkit::{DatabaseServer as _, wait_for};
 
 use super::*;
 
@@ -271,11 +271,9 @@ async fn i11_new_partition_without_replica_identity_unpublishes_table_while_idle
     fixture.run("INSERT INTO u VALUES (1)");
     let (_, position) = read(&mut source, 1).await;
     fixture.run("CREATE TABLE c PARTITION OF t FOR VALUES FROM (200) TO (300)");
-    wait_until(
-        TIMEOUT,
-        || published_tables(&fixture) == "u",
-        || published_tables(&fixture),
-    );
+    wait_for("only `u` to be published", || {
+        published_tables(&fixture) == "u"
+    });
     fixture.canary.take_violations();
     fixture.run("DELETE FROM t");
 

@@ -1,5 +1,7 @@
 //! Incremental snapshots of tables under concurrent writes.
 
+use hermod_testkit::wait_for_async;
+
 use super::*;
 
 /// Applies messages up to and including the insert of key `last`.
@@ -218,14 +220,7 @@ async fn failed_resnapshot_read_is_reported_as_warning() {
     source
         .request_snapshot([(table_oid(&fixture), false)].into())
         .unwrap();
-    let deadline = std::time::Instant::now() + TIMEOUT;
-    let warning = loop {
-        if let Some(warning) = source.report().warning {
-            break warning;
-        }
-        assert!(std::time::Instant::now() < deadline);
-        tokio::task::yield_now().await;
-    };
+    let warning = wait_for_async("the warning", async || source.report().warning).await;
     assert!(
         warning.contains("permission denied for table t"),
         "{warning}"

@@ -1,22 +1,12 @@
 //! A slot that another session holds or advances.
 
 use hermod_sdk::ErrorKind;
+use hermod_testkit::wait_for_async;
 use tokio::time::sleep;
 
 use super::*;
 
 const TABLE: &str = "CREATE TABLE t (id int PRIMARY KEY)";
-
-async fn wait_until(condition: impl Fn() -> bool) {
-    let poll = async {
-        while !condition() {
-            sleep(Duration::from_millis(100)).await;
-        }
-    };
-    timeout(TIMEOUT, poll)
-        .await
-        .expect("timed out waiting for the condition");
-}
 
 fn active_pid(fixture: &CdcFixture<'_>) -> String {
     let name = &fixture.name;
@@ -113,7 +103,7 @@ async fn i2_lingering_session_is_reported_and_loses_nothing() {
     let (mut holder, position) = hold_slot(&mut fixture).await;
     let mut source = fixture.open(Some(position.clone())).await.unwrap();
     fixture.run("INSERT INTO t VALUES (2)");
-    wait_until(|| source.report().warning.is_some()).await;
+    wait_for_async("the warning", async || source.report().warning.is_some()).await;
     assert_names_holder(&source.report().warning.unwrap(), &fixture);
     // Confirming the stored position itself is not a gap.
     holder.acknowledge(&position).await.unwrap();

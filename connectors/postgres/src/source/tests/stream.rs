@@ -1,6 +1,7 @@
 //! Streaming of changes.
 
 use hermod_sdk::TableEvent;
+use hermod_testkit::wait_for;
 
 use super::*;
 
@@ -126,9 +127,9 @@ async fn overlapping_transactions_arrive_in_commit_order() {
             "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND query LIKE '% {},%'",
             fixture.name
         );
-        while fixture.server.psql(&sleeping_query) == "0" {
-            std::thread::yield_now();
-        }
+        wait_for("the first transaction to sleep", || {
+            fixture.server.psql(&sleeping_query) != "0"
+        });
         fixture.run("INSERT INTO t VALUES (2)");
         first.join().unwrap();
     });
@@ -337,9 +338,9 @@ async fn toast_value_follows_key_change_while_commit_waits_for_standby() {
         scope.spawn(|| fixture.run("DELETE FROM t WHERE id = 2; UPDATE t SET id = 2 WHERE id = 1"));
         let waiting_query = "SELECT (SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep') * \
             (SELECT count(*) FROM pg_stat_activity WHERE application_name = 'hermod' AND query LIKE '%txid_current_snapshot() now%')";
-        while server.psql(waiting_query) == "0" {
-            std::thread::yield_now();
-        }
+        wait_for("the commit and the source to wait", || {
+            server.psql(waiting_query) != "0"
+        });
         set_standby_names("");
         let rows = read(&mut source, 3);
         tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(rows)).0

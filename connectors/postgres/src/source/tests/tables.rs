@@ -1,6 +1,6 @@
 //! I12: tables that disappear, return or change their names.
 
-use hermod_testkit::wait_until;
+use hermod_testkit::wait_for;
 
 use super::{replica_identity::reopen, *};
 
@@ -30,7 +30,7 @@ async fn i12_dropped_table_stays_diverged_and_a_misspelled_one_is_rejected() {
     let mut fixture = CdcFixture::new(shared(), &["t", "u"], TABLES);
     let (mut source, _, position) = open_replica(&fixture).await;
     fixture.run("DROP TABLE u");
-    wait_until(TIMEOUT, || divergence(&source, "u").is_some(), String::new);
+    wait_for("the divergence", || divergence(&source, "u").is_some());
     source.close().await.unwrap();
     let mut source = fixture.open(Some(position.clone())).await.unwrap();
     assert!(divergence(&source, "u").unwrap().contains("dropped"));
