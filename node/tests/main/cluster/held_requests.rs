@@ -125,7 +125,7 @@ fn send_until(
             if response.header("connection") == Some("close") {
                 break;
             }
-            thread::sleep(Duration::from_millis(10));
+            thread::sleep(Duration::from_millis(50));
         }
         if stop.load(Ordering::SeqCst) {
             break;
