@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use hermod_engine::{OperatorStatus, StartError, Workflow, WorkflowOutcome};
+use hermod_engine::{OperatorStatus, StartError, Workflow, WorkflowOutcome, WorkflowPlan};
 use hermod_sdk::{
     ConnectorError, Message, Position, PositionError, ReadLimit, ReadOutcome, Source, SourceBatch,
     SourceCapabilities, SourceContext, SourceFactory,
@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use tokio::sync::{Mutex, mpsc};
 
 use crate::kit::{
-    IndexPosition, MemorySink, MemorySource, OpenFuture, edge, engine, open_log, operator_plan,
-    wait_until,
+    IndexPosition, MemorySink, MemorySource, OpenFuture, edge, engine, node, open_log,
+    operator_plan, wait_until,
 };
 
 /// Noon UTC on 2025-01-01, in Unix milliseconds.
@@ -156,6 +156,81 @@ async fn silent_partition_holds_the_watermark() {
         assert_eq!(status(&workflow).late_events, 0);
         workflow.drain(Duration::from_secs(10)).await;
     }
+}
+
+/// Inserts a step before the sink.
+fn append_step(plan: &mut WorkflowPlan, kind: &str, config: Value) {
+    for edge in &mut plan.graph.edges {
+        if edge.target_id == "to-out" {
+            edge.target_id = kind.into();
+        }
+    }
+    plan.graph.nodes.push(node(kind, kind, "", config));
+    plan.graph.edges.push(edge(kind, "to-out", ""));
+}
+
+async fn wait_for_watermark(workflow: &Workflow, since_noon_ms: i64) {
+    wait_until("the last operator has the watermark", || {
+        status(workflow).watermark_ms == Some(NOON + since_noon_ms)
+    })
+    .await;
+    assert_eq!(status(workflow).late_events, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rows_that_a_join_holds_are_not_late_downstream() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let sink = MemorySink::new();
+    let sources = [
+        MemorySource::new((0..=20).map(event)),
+        MemorySource::new([event(20)]),
+    ];
+    let config = json!({
+        "left": "s0", "right": "s1", "on": ["k"], "to": "right", "time": "at", "within": "5m",
+        "wait": "1m", "idle": "0s", "kind": "left"
+    });
+    let mut plan = operator_plan(&sources, "join", &config, &sink);
+    append_step(&mut plan, "aggregate", count_by_minute());
+    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+
+    wait_for_watermark(&workflow, 14 * 60_000).await;
+
+    drop(sources.map(MemorySource::finite));
+    assert_eq!(workflow.ended().await, WorkflowOutcome::Completed);
+    assert_eq!(sink.count(), 21);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sources_and_partitions_hold_the_watermark_through_relays() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let (first, first_source) = PartitionedSource::channel();
+    let (second, second_source) = PartitionedSource::channel();
+    let mut plan = operator_plan(
+        &[first_source, second_source],
+        "deduplicate",
+        &json!({}),
+        &MemorySink::new(),
+    );
+    append_step(&mut plan, "count", json!({"to": "n"}));
+    append_step(&mut plan, "aggregate", count_by_minute());
+    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+
+    first.send(("a", (20..30).map(event).collect())).unwrap();
+    first.send(("b", (10..20).map(event).collect())).unwrap();
+    wait_until("the aggregate has the messages", || {
+        workflow.delivered()[3] == 20
+    })
+    .await;
+    assert_eq!(status(&workflow).watermark_ms, None);
+
+    second.send(("a", (0..10).map(event).collect())).unwrap();
+    wait_for_watermark(&workflow, 9 * 60_000).await;
+
+    drop(second);
+    wait_for_watermark(&workflow, 19 * 60_000).await;
+    workflow.drain(Duration::from_secs(10)).await;
 }
 
 type PartitionBatch = (&'static str, Vec<Message>);

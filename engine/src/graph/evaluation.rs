@@ -10,7 +10,8 @@ use hermod_sdk::{Message, MessageMetadata, Operation, Text, TransformError, Tran
 
 use self::walk::GraphWalk;
 use super::{
-    CompiledGraph, SinkSet, lookups::LookupResults, schema_gate::SchemaVerdict, step::StepAction,
+    CompiledGraph, SinkSet, lookups::LookupResults, operator::branch_name,
+    schema_gate::SchemaVerdict, step::StepAction,
 };
 use crate::primitives::panics;
 
@@ -328,7 +329,7 @@ impl CompiledGraph {
         if let StepAction::Source(_) = step.action {
             return Some((index, None));
         }
-        Some((index, Some(step.branches.find(&resume_point.branch)?)))
+        Some((index, Some(step.branches.find(branch_name(resume_point))?)))
     }
 
     /// Evaluates one message from its source for the sinks in `only`. Steps that lead to none of

@@ -26,6 +26,18 @@ impl DecimalMark {
         }
     }
 
+    /// Records the decimal separator of a message's numbers, or that it is unknown.
+    pub(super) fn record(mark: Option<Self>, message: &mut Message) {
+        if let Some(mark) = mark {
+            message.metadata.set(
+                MessageMetadata::DECIMAL_COMMA,
+                (mark == Self::Comma).to_string(),
+            );
+        } else {
+            message.metadata.remove(MessageMetadata::DECIMAL_COMMA);
+        }
+    }
+
     /// Returns the name used in workflow definitions.
     pub(super) fn name(self) -> &'static str {
         match self {

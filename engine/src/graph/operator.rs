@@ -21,7 +21,7 @@ use crate::storage::envelope::{self, RowSchemaEncoding};
 pub(crate) use codec::{StateDecoder, StateEncoder};
 pub(crate) use context::{LATE, OperatorContext, OperatorTiming};
 pub(crate) use decimal::ExactDecimal;
-pub(crate) use input::{OperatorInput, label_side};
+pub(crate) use input::{OperatorInput, OutputProgress, branch_name, label_side};
 pub(crate) use simulator::OperatorSimulator;
 pub(crate) use store::{OperatorStateStore, StateDelta};
 pub(crate) use watermark::EventTimeClock;
@@ -54,6 +54,12 @@ pub(crate) trait StatefulOperator: Send + Sync {
     /// Returns the operator's clock, if it works in event time.
     fn clock(&self) -> Option<&EventTimeClock> {
         None
+    }
+
+    /// Returns whether the operator is a *relay*: it emits each message at once or never, so that
+    /// every input keeps its order.
+    fn is_relay(&self) -> bool {
+        false
     }
 
     /// Advances the watermark to just before an upcoming message, which may close windows.

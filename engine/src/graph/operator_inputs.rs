@@ -2,7 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::{CompiledGraph, operator::OperatorInput, step::StepAction};
+use super::{
+    CompiledGraph,
+    operator::{OperatorInput, StatefulOperator},
+    step::StepAction,
+};
 
 impl CompiledGraph {
     /// Returns one input for each origin of an operator's messages and, with `has_sides`, for each
@@ -15,27 +19,48 @@ impl CompiledGraph {
             }
         }
 
+        let is_sender = |step: usize| {
+            matches!(
+                self.steps[step].action,
+                StepAction::Source(_) | StepAction::Stateful(_) | StepAction::Approve(_)
+            )
+        };
+        let is_relay = |step| {
+            self.operator_logic(step)
+                .is_some_and(StatefulOperator::is_relay)
+        };
+
         let mut routes = BTreeSet::new();
         for &side in &predecessors[operator] {
-            let origins = nearest_upstream(&predecessors, side, |step| {
-                matches!(
-                    self.steps[step].action,
-                    StepAction::Source(_) | StepAction::Stateful(_) | StepAction::Approve(_)
-                )
-            });
-            routes.extend(
-                origins
-                    .into_iter()
-                    .map(|origin| (has_sides.then_some(side), origin)),
-            );
+            for sender in nearest_upstream(&predecessors, side, is_sender) {
+                let origins = nearest_upstream(&predecessors, sender, |step| {
+                    is_sender(step) && !is_relay(step)
+                });
+                for origin in origins {
+                    routes.insert((has_sides.then_some(side), sender, origin));
+                }
+            }
         }
+
+        let is_relayed_onward = is_relay(operator)
+            && (0..self.steps.len())
+                .filter(|&step| {
+                    self.operator_logic(step)
+                        .is_some_and(|logic| logic.clock().is_some())
+                })
+                .any(|later| {
+                    !nearest_upstream(&predecessors, later, |step| step == operator).is_empty()
+                });
 
         let id = |step: usize| self.step_infos[step].id.clone();
         routes
             .into_iter()
-            .map(|(side, origin)| OperatorInput {
+            .map(|(side, sender, origin)| OperatorInput {
                 side: side.map(id),
                 origin: id(origin),
+                upstream: self.operator_logic(sender).map(|_| id(sender)),
+                upstream_progress: None,
+                is_relayed_onward,
                 is_default_origin: origin == self.sources[0],
                 sources: nearest_upstream(&predecessors, origin, |step| self.is_source(step))
                     .into_iter()
@@ -46,6 +71,13 @@ impl CompiledGraph {
                 paused_at_ms: i64::MIN,
             })
             .collect()
+    }
+
+    fn operator_logic(&self, step: usize) -> Option<&dyn StatefulOperator> {
+        match &self.steps[step].action {
+            StepAction::Stateful(stateful) => Some(&*stateful.operator),
+            _ => None,
+        }
     }
 }
 

@@ -35,6 +35,11 @@ const FORMATS: [&str; 9] = [
     "%a %b %e %H:%M:%S %z %Y",
 ];
 
+/// The zone names that have an offset in RFC 2822. Its parser reads any other name as UTC.
+const RFC_2822_ZONES: [&str; 12] = [
+    "UT", "UTC", "GMT", "Z", "EST", "EDT", "CST", "CDT", "MST", "MDT", "PST", "PDT",
+];
+
 /// Reads the timestamp at a path in a message's payload.
 ///
 /// # Errors
@@ -53,22 +58,43 @@ pub(crate) fn timestamp_at(
         .ok_or_else(|| TransformError::new(format!("`{path}` is missing")))?;
 
     read_timestamp(value, zone).ok_or_else(|| {
-        TransformError::new(format!(
-            "`{path}` is not a timestamp; use a `convert` step with a `format` to read it"
-        ))
+        let advice =
+            timestamp_ambiguity(value).unwrap_or("use a `convert` step with a `format` to read it");
+        TransformError::new(format!("`{path}` is not a timestamp; {advice}"))
     })
+}
+
+/// Explains why a value was not read as a timestamp, if it has several meanings.
+pub(super) fn timestamp_ambiguity(value: &Value) -> Option<&'static str> {
+    match value {
+        Value::Number(number) => parse_compact(number.as_str(), &TimeZone::UTC)
+            .map(|_| "it may be a date or Unix milliseconds, so `convert` needs a `format`"),
+        Value::String(text) => {
+            let (local, name) = text.trim().rsplit_once(' ')?;
+            let is_abbreviation = name.bytes().all(|byte| byte.is_ascii_alphabetic())
+                && parse_text(&format!("{local} GMT"), &TimeZone::UTC).is_some();
+            is_abbreviation
+                .then_some("time zone abbreviations are ambiguous, so use an offset such as +0200")
+        }
+        _ => None,
+    }
 }
 
 /// Reads a timestamp. One without an offset is a local time in `zone`.
 pub(crate) fn read_timestamp(value: &Value, zone: &TimeZone) -> Option<Timestamp> {
     match value {
-        Value::Number(number) => parse_unix(number.as_str()),
+        Value::Number(number) => match parse_compact(number.as_str(), zone) {
+            // Twelve digits are also the Unix milliseconds of 1976, as in a date of birth.
+            Some(_) if number.as_str().len() == 12 => None,
+            date => date.or_else(|| parse_unix(number.as_str())),
+        },
         Value::String(text) => parse_text(text.trim(), zone),
         // MongoDB's Extended JSON.
         Value::Object(fields) => {
             let date = fields.get("$date")?;
             match date.get("$numberLong") {
                 Some(ms) => Timestamp::from_millisecond(ms.as_str()?.parse().ok()?).ok(),
+                None if date.is_number() => Timestamp::from_millisecond(date.as_i64()?).ok(),
                 None => read_timestamp(date, zone),
             }
         }
@@ -77,15 +103,52 @@ pub(crate) fn read_timestamp(value: &Value, zone: &TimeZone) -> Option<Timestamp
 }
 
 fn parse_text(text: &str, zone: &TimeZone) -> Option<Timestamp> {
+    parse_24_hour(text, zone).or_else(|| parse_24_hour(&to_24_hour(text)?, zone))
+}
+
+/// Rewrites the `3:04 PM` in a timestamp as `15:04`.
+fn to_24_hour(text: &str) -> Option<String> {
+    let (head, tail) = text.split_once(':')?;
+    let (date, hour) = head.rsplit_once([' ', 'T'])?;
+    let hour = hour
+        .parse::<u8>()
+        .ok()
+        .filter(|hour| (1..=12).contains(hour))?;
+    let (minutes, suffix) = tail.split_at(tail.find(char::is_alphabetic)?);
+    let (meridiem, zone) = suffix.split_at(suffix.find(' ').unwrap_or(suffix.len()));
+
+    let hour = match meridiem {
+        "AM" | "am" | "a.m." => hour % 12,
+        "PM" | "pm" | "p.m." => hour % 12 + 12,
+        _ => return None,
+    };
+    Some(format!("{date} {hour:02}:{}{zone}", minutes.trim_end()))
+}
+
+fn parse_24_hour(text: &str, zone: &TimeZone) -> Option<Timestamp> {
     parse_compact(text, zone)
         .or_else(|| parse_unix(text))
         .or_else(|| parse_iso(text, zone))
-        .or_else(|| rfc2822::DateTimeParser::new().parse_timestamp(text).ok())
+        .or_else(|| parse_rfc_2822(text))
         .or_else(|| parse_formatted(text, zone))
         .or_else(|| parse_with_separate_zone(text))
 }
 
-/// Parses `20260105` and `20260105100000`. As Unix timestamps, they would be in 1970 and 2612.
+fn parse_rfc_2822(text: &str) -> Option<Timestamp> {
+    let before_comment = text.split('(').next()?;
+    let zone = before_comment.split_whitespace().next_back()?;
+    let has_offset = zone.starts_with(['+', '-'])
+        || RFC_2822_ZONES
+            .iter()
+            .any(|name| name.eq_ignore_ascii_case(zone));
+    if !has_offset {
+        return None;
+    }
+    rfc2822::DateTimeParser::new().parse_timestamp(text).ok()
+}
+
+/// Parses `20260105`, optionally followed by the time in minutes, seconds or milliseconds. As Unix
+/// timestamps, these would be in 1970, 1976 or 2612.
 fn parse_compact(text: &str, zone: &TimeZone) -> Option<Timestamp> {
     let has_century = text.starts_with("19") || text.starts_with("20");
     if !has_century || !text.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -93,7 +156,11 @@ fn parse_compact(text: &str, zone: &TimeZone) -> Option<Timestamp> {
     }
     match text.len() {
         8 => parse_iso(text, zone),
-        14 => parse_iso(&format!("{}T{}", &text[..8], &text[8..]), zone),
+        12 | 14 => parse_iso(&format!("{}T{}", &text[..8], &text[8..]), zone),
+        17 => parse_iso(
+            &format!("{}T{}.{}", &text[..8], &text[8..14], &text[14..]),
+            zone,
+        ),
         _ => None,
     }
 }
@@ -182,6 +249,10 @@ mod tests {
             "2026-01-05T19:00:00[Asia/Tokyo]", "20260105T100000Z", "20260105110000",
             "Mon, 05 Jan 2026 10:00:00 GMT", "05/Jan/2026:10:00:00 +0000", "2026/01/05 11:00:00",
             "05.01.2026 11:00", "Mon Jan  5 11:00:00 2026", "Mon Jan 05 10:00:00 +0000 2026",
+            "202601051100", "20260105110000000", 20_260_105_110_000_u64, "2026-01-05 11:00 AM",
+            "2026-01-05 7:00:00pm Asia/Tokyo", "2026-01-05 12:00:00 PM +0200",
+            "2026-01-05 12:00:00 AM -1000", "Mon, 05 Jan 2026 05:00:00 EST",
+            "Mon, 05 Jan 2026 11:00:00 +0100 (CET)",
             {"$date": "2026-01-05T10:00:00Z"}, {"$date": {"$numberLong": "1767607200000"}}
         ]);
         for value in spellings.as_array().unwrap() {
@@ -198,7 +269,20 @@ mod tests {
                 "{day}"
             );
         }
+        assert_eq!(read(&json!(20_260_105)).unwrap(), "2026-01-04T23:00:00Z");
         assert_eq!(read(&json!(-0.25)).unwrap(), "1969-12-31T23:59:59.75Z");
+    }
+
+    #[test]
+    fn i12_names_the_ambiguity() {
+        for (value, cause) in [
+            (json!("Mon, 06 Jul 2026 10:00:00 CEST"), "abbreviation"),
+            (json!("2026-07-06 10:00 IST"), "abbreviation"),
+            (json!(199_411_200_000_u64), "Unix milliseconds"),
+        ] {
+            assert_eq!(read(&value), None, "{value}");
+            assert!(timestamp_ambiguity(&value).unwrap().contains(cause));
+        }
     }
 
     #[test]
@@ -208,6 +292,7 @@ mod tests {
             "01/02/03",
             "1.2.3",
             "2026-01-05 10:00 CST",
+            "2026-01-05 13:00 AM",
             "1e30",
             "",
         ] {

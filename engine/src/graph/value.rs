@@ -33,7 +33,8 @@ impl NumberError {
 /// Returns the JSON text that stands for a value in a key, or `None` if that is the value's own.
 ///
 /// Equal numbers are the same key. Text is the same key as a number or a boolean only in its
-/// canonical spelling, because `007` is more likely an identifier than the number 7.
+/// canonical spelling, because `007` is more likely an identifier than the number 7. The order of an
+/// object's fields does not matter.
 pub(super) fn canonical_key(value: &Value) -> Option<String> {
     match value {
         Value::Number(number) if number.is_u64() => None,
@@ -44,7 +45,27 @@ pub(super) fn canonical_key(value: &Value) -> Option<String> {
         Value::String(text) => Decimal::parse(text)?
             .canonical()
             .filter(|canonical| canonical == text),
+        Value::Array(_) | Value::Object(_) => {
+            let spelling = value.to_string();
+            let mut sorted = value.clone();
+            sorted.sort_all_objects();
+            let canonical = sorted.to_string();
+            (canonical != spelling).then_some(canonical)
+        }
         _ => None,
+    }
+}
+
+/// Returns whether a value contains text such as `1.000`, whose number depends on the decimal separator.
+pub(super) fn depends_on_decimal_mark(value: &Value) -> bool {
+    match value {
+        Value::String(text) => matches!(
+            NumericText::parse(&text.replace('.', ","), None),
+            Some(NumericText::Ambiguous(_))
+        ),
+        Value::Array(items) => items.iter().any(depends_on_decimal_mark),
+        Value::Object(fields) => fields.values().any(depends_on_decimal_mark),
+        _ => false,
     }
 }
 
@@ -110,6 +131,14 @@ mod tests {
             let value = parse_json(json.as_bytes()).unwrap();
             assert_eq!(canonical_key(&value).as_deref().unwrap_or(json), key);
         }
+    }
+
+    #[test]
+    fn field_order_does_not_matter_in_a_key() {
+        let key = |json: &str| canonical_key(&parse_json(json.as_bytes()).unwrap());
+        let sorted = r#"{"a":[{"x":1,"y":2}],"b":2}"#;
+        assert_eq!(key(r#"{"b":2,"a":[{"y":2,"x":1}]}"#).unwrap(), sorted);
+        assert_eq!(key(sorted), None);
     }
 
     #[test]

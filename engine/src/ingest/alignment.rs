@@ -12,7 +12,7 @@ use std::{
 use hermod_sdk::{Position, Text};
 use tokio::sync::watch;
 
-use crate::primitives::clock;
+use crate::{graph::operator::OutputProgress, primitives::clock};
 
 /// What the sources and operators of one run know about each other. Sources are named by their step.
 #[derive(Default)]
@@ -42,8 +42,17 @@ pub(crate) struct AlignmentRequest {
     pub(crate) awaited: Vec<Text>,
 }
 
+/// An operator's progress, which holds for a reader that has reached `seq` in the buffer.
+#[derive(Clone)]
+pub(crate) struct OutputReport {
+    pub(crate) seq: u64,
+    pub(crate) progress: OutputProgress,
+}
+
 #[derive(Default)]
 struct AlignmentState {
+    /// The latest report of each operator, by its step.
+    outputs: BTreeMap<Text, OutputReport>,
     sources: BTreeMap<Text, SourceActivity>,
     /// The latest request of each operator.
     requests: BTreeMap<usize, AlignmentRequest>,
@@ -76,6 +85,14 @@ impl SourceAlignment {
             activity.paused_at_ms = Some(clock::now_ms());
         }
         activity
+    }
+
+    pub(crate) fn report_output(&self, step: &Text, report: OutputReport) {
+        self.lock().outputs.insert(step.clone(), report);
+    }
+
+    pub(crate) fn output_of(&self, step: &Text) -> Option<OutputReport> {
+        self.lock().outputs.get(step).cloned()
     }
 
     /// Replaces an operator's request.

@@ -20,7 +20,7 @@ use crate::{
         EventTimeClock, OperatorContext, OperatorStateStore, OperatorTiming, StateDecoder,
         StateDelta, StateEncoder, StatefulStep,
     },
-    ingest::alignment::SourceAlignment,
+    ingest::alignment::{OutputReport, SourceAlignment},
     observe::{
         metrics::EngineMetrics,
         operators::{OperatorStatus, OperatorStatuses},
@@ -38,7 +38,7 @@ use crate::{
         wire::WireError,
     },
 };
-use inputs::{InputTracker, alignment_request};
+use inputs::{InputTracker, alignment_request, output_progress};
 
 /// Key of the state entry that stores the operator's progress.
 const PROGRESS_KEY: u8 = 0;
@@ -479,7 +479,7 @@ impl OperatorRunnerInner {
             .refresh(&setup.alignment, self.cursor(), || setup.buffer.bounds().1);
     }
 
-    /// Publishes the operator's request for backpressure, and its status.
+    /// Publishes the operator's request for backpressure, its progress and its status.
     fn publish(&self, state: &mut OperatorRuntimeState, timing: OperatorTiming) {
         let setup = &self.setup;
         if let Some(clock) = setup.operator.logic.clock() {
@@ -489,6 +489,14 @@ impl OperatorRunnerInner {
             });
             setup.alignment.request(setup.index, request);
         }
+
+        let progress = self.with_context(state, timing, |cx| {
+            output_progress(setup.operator.logic.clock(), cx)
+        });
+        let (_, seq) = setup.buffer.bounds();
+        setup
+            .alignment
+            .report_output(&setup.operator.step_id, OutputReport { seq, progress });
 
         let watermark = EventTimeClock::watermark(&state.store);
         let status = OperatorStatus {

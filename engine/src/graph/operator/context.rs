@@ -24,7 +24,7 @@ pub(crate) struct OperatorTiming {
 impl OperatorTiming {
     /// Returns the wall-clock time up to which the operator has seen its input. An input whose
     /// messages wait in a backlog does not become idle by this clock.
-    pub(super) fn input_time_ms(&self) -> i64 {
+    pub(crate) fn input_time_ms(&self) -> i64 {
         match self.idle_ms {
             Some(_) => self.now_ms,
             None => self.ingested_at,
@@ -123,6 +123,15 @@ impl OperatorContext<'_> {
 
     /// Emits a message on a branch.
     pub(crate) fn emit(&mut self, branch: &str, mut message: Message) {
+        let branch = self
+            .inputs
+            .iter()
+            .find(|input| input.is_relayed_onward && input.carries(&message))
+            .map_or_else(
+                || Text::from(branch),
+                |input| input.relayed_branch(branch, &message),
+            );
+
         // Clear the position: it was already accounted for when the operator consumed the input.
         message.position = None;
         message.set_resume_point(Some(StepOutput::new(self.step_id.clone(), branch)));

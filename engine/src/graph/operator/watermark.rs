@@ -4,6 +4,8 @@
 //! one that has sent nothing yet, so channels can be read in any order. An idle channel is ignored,
 //! and once all input is idle the wall clock takes over, so that the last window also closes.
 //!
+//! After another operator, the watermark also stays behind what that operator may still emit.
+//!
 //! Whether a message is late is judged against the earlier messages of its own channel. The verdict
 //! then depends neither on how channels are interleaved nor on where batches end.
 
@@ -148,16 +150,30 @@ impl EventTimeClock {
             partitions.is_empty() || (unpartitioned != ChannelProgress::SILENT && self.idle_ms > 0);
 
         let readable_since_ms = cx.timing.opened_at.max(input.paused_at_ms);
-        partitions
+        let upstream = input.upstream_progress.as_ref();
+        let input_time_ms = upstream
+            .map_or(i64::MAX, |progress| progress.input_time_ms)
+            .min(cx.timing.input_time_ms());
+        let slowest_ms = partitions
             .iter()
             .map(|partition| ChannelProgress::load(&channel_key(input, partition), cx))
             .chain(counts.then_some(unpartitioned))
             .filter(|channel| {
                 let silent_since_ms = channel.seen_at_ms.max(readable_since_ms);
-                self.idle_ms == 0 || cx.timing.input_time_ms() - silent_since_ms < self.idle_ms
+                self.idle_ms == 0 || input_time_ms - silent_since_ms < self.idle_ms
             })
             .map(|channel| channel.newest_ms)
-            .min()
+            .min();
+
+        // An upstream operator with open windows is silent, but not idle.
+        match upstream.and_then(|progress| progress.watermark_ms) {
+            Some(limit_ms) => Some(
+                slowest_ms
+                    .unwrap_or(input_time_ms - self.idle_ms)
+                    .min(limit_ms),
+            ),
+            None => slowest_ms,
+        }
     }
 
     /// Advances the watermark and returns it.
@@ -190,6 +206,7 @@ fn channel_key(input: &OperatorInput, partition: &str) -> Vec<u8> {
     StateEncoder::key(CHANNEL)
         .text(input.side.as_deref().unwrap_or_default().as_bytes())
         .text(input.origin.as_bytes())
+        .text(input.relay().unwrap_or_default().as_bytes())
         .text(partition.as_bytes())
         .into_bytes()
 }

@@ -19,6 +19,7 @@ use super::{
 use crate::graph::{
     branch::OutputBranches,
     images,
+    numeral::DecimalMark,
     operator::{
         EventTimeClock, LATE, OperatorContext, OperatorStateStore, StateDecoder, StatefulOperator,
     },
@@ -55,33 +56,14 @@ impl TypedOperator for AggregateOperator {
     );
 
     fn translate(config: &mut Map<String, Value>) {
-        // Go Hermod supports one aggregation and one grouping field.
-        let Some(function) = config.shift_remove("type") else {
-            return;
-        };
-        let mut aggregation = Map::new();
-        aggregation.insert("function".to_owned(), function);
-        if let Some(field) = config.shift_remove("field") {
-            aggregation.insert("field".to_owned(), field);
+        translate_go_keys(config);
+
+        let aggregations = config.get_mut("compute").and_then(Value::as_array_mut);
+        for aggregation in aggregations.into_iter().flatten() {
+            if aggregation["function"] == "avg" {
+                aggregation["function"] = "average".into();
+            }
         }
-        let to = config.shift_remove("targetField");
-        aggregation.insert("to".to_owned(), to.unwrap_or_else(|| "value".into()));
-        config.insert("compute".to_owned(), json!([aggregation]));
-        if let Some(by) = config.shift_remove("groupBy") {
-            let by = if by.is_string() { json!([by]) } else { by };
-            config.insert("by".to_owned(), by);
-        }
-        let kind = config.shift_remove("windowType");
-        let size = config.shift_remove("window");
-        let is_session = kind.is_some_and(|kind| kind == "session");
-        if let Some(size) = size {
-            let key = if is_session { "gap" } else { "size" };
-            config.insert(key.to_owned(), size);
-        }
-        if let Some(step) = config.shift_remove("slide") {
-            config.insert("step".to_owned(), step);
-        }
-        config.shift_remove("persistent");
     }
 
     fn from_config(config: AggregateConfig) -> Self {
@@ -165,6 +147,7 @@ impl AggregateOperator {
         };
         sessions::mark_emitted(window, cx);
 
+        let mark = contents.decimal_mark();
         let group = contents.spelling.clone();
         let mut root = Value::Object(Map::new());
         group.write(&mut root);
@@ -176,6 +159,7 @@ impl AggregateOperator {
 
         let id = format!("{}/{}/{}", cx.id_prefix(), group.id(), window.start);
         let mut message = Message::new(id, Payload::from(root));
+        DecimalMark::record(mark, &mut message);
         message.operation = Operation::Event;
         message.event_time_ms = Some(window.end);
         message.ingest_time_ms = cx.now_ms();
@@ -184,6 +168,36 @@ impl AggregateOperator {
         }
         cx.emit("", message);
     }
+}
+
+/// Translates the keys of Go Hermod, which supports one aggregation and one grouping field.
+fn translate_go_keys(config: &mut Map<String, Value>) {
+    let Some(function) = config.shift_remove("type") else {
+        return;
+    };
+    let mut aggregation = Map::new();
+    aggregation.insert("function".to_owned(), function);
+    if let Some(field) = config.shift_remove("field") {
+        aggregation.insert("field".to_owned(), field);
+    }
+    let to = config.shift_remove("targetField");
+    aggregation.insert("to".to_owned(), to.unwrap_or_else(|| "value".into()));
+    config.insert("compute".to_owned(), json!([aggregation]));
+    if let Some(by) = config.shift_remove("groupBy") {
+        let by = if by.is_string() { json!([by]) } else { by };
+        config.insert("by".to_owned(), by);
+    }
+    let kind = config.shift_remove("windowType");
+    let size = config.shift_remove("window");
+    let is_session = kind.is_some_and(|kind| kind == "session");
+    if let Some(size) = size {
+        let key = if is_session { "gap" } else { "size" };
+        config.insert(key.to_owned(), size);
+    }
+    if let Some(step) = config.shift_remove("slide") {
+        config.insert("step".to_owned(), step);
+    }
+    config.shift_remove("persistent");
 }
 
 fn format_time(ms: i64) -> Option<String> {

@@ -15,6 +15,7 @@ use crate::graph::{
     lineage::{FieldEffect, SchemaProbe, TraceFields, mark},
     numeral::DecimalMark,
     read_timestamp,
+    timestamp::timestamp_ambiguity,
     value::read_number,
 };
 
@@ -143,7 +144,7 @@ impl Transform for ConvertStep {
         let decimal_mark = DecimalMark::from_message(&message);
         images::for_each_mut(&mut message, |image, _| {
             for (path, field) in &self.fields {
-                let mut failed_type = None;
+                let mut failure = None;
                 field.change(image, &mut |value| {
                     if value.is_null() {
                         return;
@@ -153,16 +154,12 @@ impl Transform for ConvertStep {
                         (None, ConversionFailurePolicy::Null) => *value = Value::Null,
                         (None, ConversionFailurePolicy::Keep) => {}
                         (None, ConversionFailurePolicy::Fail) => {
-                            failed_type.get_or_insert_with(|| describe_type(value));
+                            failure.get_or_insert_with(|| self.failure(path, value));
                         }
                     }
                 });
-                if let Some(actual_type) = failed_type {
-                    let target_type = serde_json::to_value(self.to).unwrap_or_default();
-                    let target_type = target_type.as_str().unwrap_or_default().to_owned();
-                    return Err(TransformError::new(format!(
-                        "`{path}` is {actual_type} that cannot be converted to {target_type}"
-                    )));
+                if let Some(error) = failure {
+                    return Err(error);
                 }
             }
             Ok(())
@@ -184,6 +181,21 @@ fn describe_type(value: &Value) -> &'static str {
 }
 
 impl ConvertStep {
+    fn failure(&self, path: &str, value: &Value) -> TransformError {
+        let target = json!(self.to);
+        let reason = format!(
+            "`{path}` is {} that cannot be converted to {}",
+            describe_type(value),
+            target.as_str().unwrap_or_default()
+        );
+
+        let detects_time = self.to == ConversionTarget::Time && self.format.is_none();
+        match timestamp_ambiguity(value) {
+            Some(cause) if detects_time => TransformError::new(format!("{reason}; {cause}")),
+            _ => TransformError::new(reason),
+        }
+    }
+
     fn convert(&self, value: &Value, decimal_mark: Option<DecimalMark>) -> Option<Value> {
         match self.to {
             ConversionTarget::Text => Some(match value {

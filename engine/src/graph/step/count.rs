@@ -102,6 +102,10 @@ impl CountOperator {
 }
 
 impl StatefulOperator for CountOperator {
+    fn is_relay(&self) -> bool {
+        true
+    }
+
     fn process(
         &self,
         mut message: Message,

@@ -78,6 +78,10 @@ impl TypedOperator for DeduplicateOperator {
 }
 
 impl StatefulOperator for DeduplicateOperator {
+    fn is_relay(&self) -> bool {
+        true
+    }
+
     fn process(
         &self,
         message: Message,

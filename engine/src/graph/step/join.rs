@@ -20,10 +20,12 @@ use crate::graph::{
     branch::OutputBranches,
     images,
     lineage::DerivedSchemas,
+    numeral::DecimalMark,
     operator::{
         EventTimeClock, LATE, OperatorContext, OperatorStateStore, StateDecoder, StateEncoder,
         StatefulOperator, decode_message, encode_message,
     },
+    value::depends_on_decimal_mark,
 };
 use config::{JoinConfig, JoinKind};
 
@@ -181,7 +183,17 @@ impl JoinOperator {
         message.operation = Operation::Event;
         message.ingest_time_ms = left.ingest_time_ms.max(right.ingest_time_ms);
         let root = images::parse_mut(&mut message.payload, "payload")?;
+
+        // A message has one decimal separator, so it takes that of the side that needs it.
+        let right_mark = DecimalMark::from_message(right);
+        let takes_right_mark = right_mark != DecimalMark::from_message(left)
+            && depends_on_decimal_mark(&value)
+            && !depends_on_decimal_mark(root);
         self.to.set(root, value).map_err(|error| to_error(&error))?;
+        if takes_right_mark {
+            DecimalMark::record(right_mark, &mut message);
+        }
+
         self.schemas.retype(&self.to, &mut message);
         Ok(message)
     }

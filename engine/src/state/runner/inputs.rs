@@ -1,12 +1,12 @@
 //! Tracks the sources of an event-time operator, and decides which of them get backpressure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use hermod_sdk::Text;
 
 use crate::{
-    graph::operator::{EventTimeClock, OperatorContext, OperatorInput},
-    ingest::alignment::{AlignmentRequest, SourceAlignment},
+    graph::operator::{EventTimeClock, OperatorContext, OperatorInput, OutputProgress},
+    ingest::alignment::{AlignmentRequest, OutputReport, SourceAlignment},
 };
 
 /// State size from which sources are paused. Pausing also delays a source's other sinks, which is
@@ -17,11 +17,39 @@ const ALIGNMENT_BYTES_MIN: usize = 32 << 20;
 /// a source would have filled the buffer by the time that the operator finds it to be ahead.
 const BACKLOG_MAX: u64 = 32_768;
 
+/// Maximum number of reports kept of one upstream operator (I9).
+const REPORTS_MAX: usize = 4096;
+
+/// The reports of an upstream operator. They must not overtake its messages in the buffer.
+#[derive(Default)]
+struct ReportQueue(VecDeque<OutputReport>);
+
+impl ReportQueue {
+    fn push(&mut self, report: OutputReport) {
+        if self.0.len() == REPORTS_MAX || self.0.back().is_some_and(|last| last.seq == report.seq) {
+            self.0.pop_back();
+        }
+        self.0.push_back(report);
+    }
+
+    /// Returns the progress that holds once all messages before `next` are processed.
+    fn advance_to(&mut self, next: u64) -> OutputProgress {
+        while self.0.get(1).is_some_and(|report| report.seq <= next) {
+            self.0.pop_front();
+        }
+        self.0
+            .front()
+            .filter(|report| report.seq <= next)
+            .map_or(OutputProgress::UNKNOWN, |report| report.progress.clone())
+    }
+}
+
 /// The inputs of an open operator.
 pub(super) struct InputTracker {
     pub(super) inputs: Vec<OperatorInput>,
     /// For each source that has ended, a sequence number after its last message.
     ends: BTreeMap<Text, u64>,
+    reports: BTreeMap<Text, ReportQueue>,
 }
 
 impl InputTracker {
@@ -29,6 +57,7 @@ impl InputTracker {
         Self {
             inputs,
             ends: BTreeMap::new(),
+            reports: BTreeMap::new(),
         }
     }
 
@@ -49,6 +78,17 @@ impl InputTracker {
 
             let origin = alignment.activity(&input.origin);
             input.partitions = origin.partitions.map(Vec::from_iter);
+            if let Some(step) = &input.upstream {
+                let reports = self.reports.entry(step.clone()).or_default();
+                if let Some(report) = alignment.output_of(step) {
+                    reports.push(report);
+                }
+                let progress = reports.advance_to(next);
+                input.is_finished = progress.finished.contains(&input.origin);
+                input.upstream_progress = Some(progress);
+                continue;
+            }
+
             if origin.has_ended {
                 self.ends
                     .entry(input.origin.clone())
@@ -58,6 +98,44 @@ impl InputTracker {
             }
             input.is_finished = self.ends.get(&input.origin).is_some_and(|end| next >= *end);
         }
+    }
+}
+
+/// Returns the progress of an operator that has emitted everything that is due.
+pub(super) fn output_progress(
+    clock: Option<&EventTimeClock>,
+    cx: &OperatorContext<'_>,
+) -> OutputProgress {
+    let upstream = cx
+        .inputs
+        .iter()
+        .filter_map(|input| input.upstream_progress.as_ref());
+    let watermark_ms = match clock {
+        Some(clock) => Some(EventTimeClock::watermark(cx.store).saturating_sub(clock.span_ms())),
+        None => upstream
+            .clone()
+            .filter_map(|progress| progress.watermark_ms)
+            .min(),
+    };
+    let input_time_ms = upstream
+        .map(|progress| progress.input_time_ms)
+        .fold(cx.timing.input_time_ms(), i64::min);
+    let finished = cx
+        .inputs
+        .iter()
+        .map(|input| &input.origin)
+        .filter(|origin| {
+            cx.inputs
+                .iter()
+                .all(|input| input.is_finished || input.origin != **origin)
+        })
+        .cloned()
+        .collect();
+
+    OutputProgress {
+        watermark_ms,
+        input_time_ms,
+        finished,
     }
 }
 

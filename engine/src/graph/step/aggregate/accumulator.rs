@@ -11,7 +11,7 @@ use super::super::group::digest;
 use crate::graph::{
     numeral::DecimalMark,
     operator::{ExactDecimal, StateDecoder, StateEncoder},
-    value::{NumberError, is_blank, read_number, read_summand},
+    value::{NumberError, depends_on_decimal_mark, is_blank, read_number, read_summand},
 };
 
 /// An aggregation function.
@@ -28,7 +28,6 @@ pub(super) enum AggregateFunction {
     /// The largest number, or the lexicographically last string.
     Max,
     /// The sum divided by the count.
-    #[serde(alias = "avg")]
     Average,
     /// The value from the message with the earliest event time.
     First,
@@ -108,6 +107,14 @@ impl AggregateAccumulator {
             .byte(tag)
             .time(selected.time_ms)
             .text(selected.value.to_string().as_bytes())
+    }
+
+    /// Returns the decimal separator that is needed to read the result.
+    pub(super) fn decimal_mark(&self) -> Option<DecimalMark> {
+        let selected = self.selected.as_ref()?;
+        selected
+            .mark
+            .filter(|_| depends_on_decimal_mark(&selected.value))
     }
 
     /// Merges in the accumulator of messages that arrived later.

@@ -2,7 +2,10 @@ use hermod_sdk::Message;
 use serde_json::{Value, json};
 
 use super::super::testing::{OperatorFixture, message};
-use crate::graph::operator::{OperatorSimulator, StateEncoder};
+use crate::graph::{
+    numeral::DecimalMark,
+    operator::{OperatorSimulator, StateEncoder},
+};
 
 /// 12:00:00 UTC on 2026-01-01, in Unix milliseconds.
 const NOON: i64 = 1_767_268_800_000;
@@ -261,4 +264,24 @@ fn continues_the_windows_of_earlier_versions() {
             "only the watermark and the channel remain"
         );
     }
+}
+
+#[test]
+fn i12_results_keep_their_decimal_comma() {
+    let config = json!({"size": "1m", "compute": [
+        {"function": "max", "field": "v", "to": "max"},
+        {"function": "avg", "field": "v", "to": "mean"}
+    ]});
+    let fixture = OperatorFixture::new("aggregate", &config, &[]);
+    let mut simulator = fixture.start(0);
+    let mut row = message("a", r#"{"v":"1.000"}"#);
+    row.metadata.set("decimal_comma", "true");
+    simulator.process(row).unwrap();
+
+    let mut result = simulator.finish().remove(0);
+    assert_eq!(DecimalMark::from_message(&result), Some(DecimalMark::Comma));
+    assert_eq!(
+        result.payload.value().unwrap()["mean"].as_f64(),
+        Some(1000.0)
+    );
 }

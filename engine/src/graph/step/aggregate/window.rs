@@ -48,6 +48,15 @@ pub(super) struct WindowContents {
     accumulators: Vec<AggregateAccumulator>,
 }
 
+impl WindowContents {
+    /// Returns the decimal separator that is needed to read the results.
+    pub(super) fn decimal_mark(&self) -> Option<DecimalMark> {
+        self.accumulators
+            .iter()
+            .find_map(AggregateAccumulator::decimal_mark)
+    }
+}
+
 /// The aggregations of a step.
 pub(super) struct Aggregations(Vec<Aggregation>);
 

@@ -139,3 +139,24 @@ fn matches_the_rows_of_earlier_versions() {
         ["old/payments-7"]
     );
 }
+
+#[test]
+fn i12_pair_has_the_decimal_mark_of_the_side_that_needs_it() {
+    let comma = Some(DecimalMark::Comma);
+    for (left, right, expected) in [
+        (("1.5", None), ("1.000", comma), comma),
+        (("1.500", None), ("1,5", comma), None),
+        (("1,5", comma), ("1.500", None), None),
+    ] {
+        let fixture = OperatorFixture::new("join", &config("inner"), &[]);
+        let mut simulator = fixture.start(NOON);
+        let mut out = Vec::new();
+        for (side, (amount, mark)) in [("orders", left), ("payments", right)] {
+            let mut message = row(side, 1, 0);
+            message.payload.value_mut().unwrap()["amount"] = amount.into();
+            DecimalMark::record(mark, &mut message);
+            out.extend(simulator.process(message).unwrap());
+        }
+        assert_eq!(DecimalMark::from_message(&out[0]), expected);
+    }
+}
