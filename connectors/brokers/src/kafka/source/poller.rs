@@ -150,8 +150,15 @@ impl KafkaPollTask {
     /// Starts a rebalance if the assignment may be out of date. The client library watches neither
     /// topics nor partitions, and a static member that restarts gets its former assignment back.
     async fn follow_subscription(&mut self) -> Result<(), ConnectorError> {
-        let (kafka, partitions) = (self.member.kafka(), self.member.partitions());
+        let kafka = self.member.kafka();
+        let partitions = self.member.partitions();
         let mut is_stale = self.subscription.refresh(kafka, partitions).await?;
+        if is_stale {
+            // The library assigns partitions from metadata that it caches for five minutes, and
+            // has no other way to drop that cache.
+            kafka.rebootstrap().await;
+        }
+
         if let Some(started) = self.joining_since
             && self.consumer.group_metadata().await.is_some()
         {
