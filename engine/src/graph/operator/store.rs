@@ -21,7 +21,8 @@ use crate::storage::{
     wire::{WireError, WireFieldReader, put_bytes},
 };
 
-const FORMAT: u8 = 1;
+/// Format 2 has the records of format 1, but keys and values that its readers would misread.
+const FORMAT: u8 = 2;
 
 // State stores messages as envelopes. A new envelope format needs a new state format too, so that
 // older versions reject the state instead of losing it.
@@ -599,7 +600,7 @@ mod tests {
 
     #[test]
     fn rejects_newer_format() {
-        let error = OperatorStateStore::new(0).apply(&Bytes::from_static(&[2]), 0);
-        assert!(matches!(error, Err(WireError::Newer { found: 2, .. })));
+        let error = OperatorStateStore::new(0).apply(&Bytes::from_static(&[3]), 0);
+        assert!(matches!(error, Err(WireError::Newer { found: 3, .. })));
     }
 }
