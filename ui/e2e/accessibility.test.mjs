@@ -1,5 +1,4 @@
-// Checks every page, dialog and menu in both themes and widths: no axe violations, no horizontal overflow and
-// no raw backticks.
+// Checks pages, dialogs and menus: no axe violations, no horizontal overflow and no raw backticks.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import {
@@ -22,7 +21,7 @@ before(async () => {
   browser = await launchBrowser();
   page = await newPage(browser, node);
   await completeSetup(page, node);
-  await seed(page, node);
+  await seed(page, node, { rateMax: 1 });
   const { name } = await apiRequest(page, "GET", "/api/version");
   pages = listPages({ deadLetter: `${name}/0` });
 });
@@ -53,19 +52,18 @@ test("every route is covered", async () => {
   assert.deepEqual(missing, []);
 });
 
-// Two tabs run concurrently, because a page mostly waits on its own thread.
-test("every page, dialog and menu passes the accessibility checks", { concurrency: 2 }, async (context) => {
-  const storageState = await page.context().storageState();
-  const queue = [...pages];
-  const checkQueued = async (page) => {
-    for (let entry = queue.shift(); entry; entry = queue.shift()) {
-      const name = [entry.path, entry.within].filter(Boolean).join(" ");
-      await context.test(name, () => check(page, entry));
-    }
-  };
-  const other = await newPage(browser, node, { storageState });
-  await Promise.all([checkQueued(page), checkQueued(other)]);
-  await other.context().close();
+/** All entries in `make test-long`, and otherwise the first one of each route. */
+function selectedPages() {
+  if (process.env.HERMOD_TEST_LONG) return pages;
+  const firstEntries = routes().map((route) => pages.find(({ path }) => matchesRoute(route, path)));
+  return pages.filter((entry) => firstEntries.includes(entry));
+}
+
+test("pages, dialogs and menus pass the accessibility checks", async (context) => {
+  for (const entry of selectedPages()) {
+    const name = [entry.path, entry.within].filter(Boolean).join(" ");
+    await context.test(name, () => check(page, entry));
+  }
 });
 
 test("D19: no list page sends a request per row", async (context) => {
