@@ -81,9 +81,11 @@ fn data_directory_of_every_release_opens_intact() {
             let directory = directory.path();
             let node = start_node(directory, store);
             let context = format!("{} {store}", release.display());
-            // I10: an upgraded installation keeps its existing access and logs a warning about it.
-            assert!(
+            // I10: an installation from before access policies keeps its access, with a warning.
+            let predates_policies = release.ends_with("8c10f7e") || release.ends_with("f3fb254");
+            assert_eq!(
                 node.stderr().contains("no access policy is set"),
+                predates_policies,
                 "{context}"
             );
 

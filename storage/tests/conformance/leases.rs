@@ -1,7 +1,7 @@
 //! Leases (I5).
 
 use hermod_storage::{LeaseOwner, OperationOutcome, OperationRejection, ReadConsistency};
-use hermod_testkit::wait_for_async;
+use hermod_testkit::wait_for;
 
 use super::{
     A, B, LONG_MS, StoreFixture, acquire, acquire_ok, is_held, is_stale, release, renew, submit_one,
@@ -123,10 +123,10 @@ pub(super) async fn i5_renewal_requires_matching_owner_and_epoch(fixture: &mut d
 pub(super) async fn expired_lease_is_renewable_until_taken_over(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let grant = acquire_ok(&*store, "l", &A, SHORT_MS).await;
-    wait_for_async("the lease expires", async || {
-        store.now_ms() > grant.until_ms
-    })
-    .await;
+    // A case must be `Send`, which the compiler cannot prove for an async closure.
+    let clock = fixture.store();
+    let expiry = move || wait_for("the lease expires", || clock.now_ms() > grant.until_ms);
+    tokio::task::spawn_blocking(expiry).await.unwrap();
     let response = submit_one(&*store, renew("l", &A, grant.epoch, LONG_MS)).await;
     assert!(
         matches!(response, OperationOutcome::Renewed { until_ms } if until_ms > grant.until_ms)
