@@ -303,7 +303,7 @@ impl SourceConnector for RedisStreamSource {
         kind: "redis",
         title: "Redis Streams",
         summary: "Reads Redis streams, either directly or as a member of a consumer group.",
-        stability: ConnectorStability::Stable,
+        stability: ConnectorStability::Experimental,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,
