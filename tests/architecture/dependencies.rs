@@ -250,14 +250,14 @@ const PACKAGE_RULES: &[PackageRule] = &[
         allowed_dependencies: &["hermod-testkit"],
     },
     PackageRule {
-        package: "hermod-testkit",
-        directory: "testkit",
-        allowed_dependencies: &[],
-    },
-    PackageRule {
         package: "hermod-wal",
         directory: "wal",
         allowed_dependencies: &["hermod-testkit"],
+    },
+    PackageRule {
+        package: "hermod-testkit",
+        directory: "testkit",
+        allowed_dependencies: &[],
     },
     PackageRule {
         package: "hermod-proto",

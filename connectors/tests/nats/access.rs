@@ -5,7 +5,7 @@ use std::fs;
 use async_nats::jetstream::stream;
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use hermod_sdk::{ErrorKind, ErrorPolicy, Message, RecordOutcome};
-use hermod_testkit::NatsTestServer;
+use hermod_testkit::{NatsTestServer, wait_for_async};
 use nkeys::KeyPair;
 use serde_json::{Value, json};
 
@@ -214,7 +214,11 @@ fn rejects_invalid_config_before_connecting() {
 #[tokio::test]
 async fn connection_limit_is_an_outage_and_is_named() {
     let server = NatsTestServer::start_with("max_connections: 1");
-    let _only_client = NatsTestClient::connect(&server).await;
+    // The server may still count the connection that checked whether it had started.
+    let _only_client = wait_for_async("the only connection", async || {
+        async_nats::connect(server.url()).await.ok()
+    })
+    .await;
     let (kind, report) = probe(&server, json!({})).await.unwrap_err();
     assert_eq!(kind, ErrorKind::Unavailable, "{report}");
     assert!(report.contains("`max_connections`"), "{report}");
