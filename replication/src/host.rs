@@ -1,6 +1,7 @@
 //! All replicas on one node, and the directory that holds them.
 
 mod backup;
+pub(crate) mod forgotten;
 mod quarantine;
 mod rebuild;
 

@@ -70,4 +70,5 @@ pub use type_config::{GroupId, GroupMember};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::group::resolution::{ConflictingReplica, conflicting_replicas};
+    pub use crate::host::forgotten::ForgottenReplica;
 }

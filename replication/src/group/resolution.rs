@@ -13,6 +13,7 @@ use super::BufferGroup;
 use crate::{
     error::ReplicationError,
     files::{BackupPin, ReplicaFiles},
+    raft_log::GroupRaftLog,
     replica::Replica,
     shared_wal::log_options,
     survey::{self, ReplicaReport},
@@ -64,38 +65,12 @@ impl ConflictingReplica {
     /// applied, because it may have been acknowledged (I1).
     pub async fn copy_to(&self, dir: &Path) -> io::Result<Log> {
         let source = Arc::clone(&self.replica.files);
-        let _pin = BackupPin::new(Arc::clone(&source));
-        let target = dir.to_owned();
-        let copy = blocking(move || {
-            source.copy_to(&target)?;
-            ReplicaFiles::open(Arc::new(NativeDisk), target).map(Arc::new)
-        })
-        .await?;
-
-        let mut log = self.replica.log.clone();
-        let end = next_index(log.last_log_id().await?);
-        let mut next = copy.state().next_index();
-        while next < end {
-            let entries = log
-                .limited_get_log_entries(next, end)
-                .await
-                .map_err(io::Error::other)?;
-            if entries.first().map(|entry| entry.log_id.index) != Some(next) {
-                return Err(io::Error::other(
-                    "the replica changed while it was being copied",
-                ));
-            }
-            next += entries.len() as u64;
-            let copy = Arc::clone(&copy);
-            blocking(move || copy.apply(entries)).await?;
-        }
-
-        let options = log_options(dir, self.replica.segment_bytes);
-        blocking(move || {
-            copy.write_checkpoint(&copy.state())?;
-            copy.delete_obsolete()?;
-            Log::open(options).map_err(io::Error::other)
-        })
+        copy_as_log(
+            source,
+            self.replica.log.clone(),
+            self.replica.segment_bytes,
+            dir,
+        )
         .await
     }
 
@@ -121,6 +96,47 @@ impl ConflictingReplica {
         }
         Ok(())
     }
+}
+
+/// Copies a replica's files to `dir`, applies the rest of its Raft log, and opens the result.
+pub(crate) async fn copy_as_log(
+    source: Arc<ReplicaFiles>,
+    mut log: GroupRaftLog,
+    segment_bytes: u32,
+    dir: &Path,
+) -> io::Result<Log> {
+    let _pin = BackupPin::new(Arc::clone(&source));
+    let target = dir.to_owned();
+    let copy = blocking(move || {
+        source.copy_to(&target)?;
+        ReplicaFiles::open(Arc::new(NativeDisk), target).map(Arc::new)
+    })
+    .await?;
+
+    let end = next_index(log.last_log_id().await?);
+    let mut next = copy.state().next_index();
+    while next < end {
+        let entries = log
+            .limited_get_log_entries(next, end)
+            .await
+            .map_err(io::Error::other)?;
+        if entries.first().map(|entry| entry.log_id.index) != Some(next) {
+            return Err(io::Error::other(
+                "the replica changed while it was being copied",
+            ));
+        }
+        next += entries.len() as u64;
+        let copy = Arc::clone(&copy);
+        blocking(move || copy.apply(entries)).await?;
+    }
+
+    let options = log_options(dir, segment_bytes);
+    blocking(move || {
+        copy.write_checkpoint(&copy.state())?;
+        copy.delete_obsolete()?;
+        Log::open(options).map_err(io::Error::other)
+    })
+    .await
 }
 
 /// Deletes a stopped replica's entries and segments, if they still conflict with the leader's.

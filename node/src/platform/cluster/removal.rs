@@ -6,10 +6,10 @@ use hermod_api::platform::{BufferGroupStatus, PlatformError, PlatformErrorKind};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    buffer_groups, peers,
+    buffer_groups, disk_reports, peers,
     rpc::{NodeRuntimeRequest, call_peer},
 };
-use crate::platform::context::PlatformContext;
+use crate::platform::{base::error::from_registry_error, context::PlatformContext};
 
 /// How long to wait for the groups to finish an earlier change of their replicas.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(4);
@@ -23,8 +23,10 @@ const VACATE_TIMEOUT: Duration = Duration::from_secs(4);
 /// neither stop their workflows cleanly nor learn that it should.
 ///
 /// # Errors
-/// Fails if a group depends on the node's replica.
+/// Fails if a group depends on the node's replica, or if the node is still draining a backlog.
 pub(crate) async fn prepare(context: &PlatformContext, node: &str) -> Result<(), PlatformError> {
+    check_orphaned_backlogs(context, node).await?;
+
     let deadline = Instant::now() + SETTLE_TIMEOUT;
     while let Some(group) = dependent_group(context, node).await? {
         if Instant::now() >= deadline {
@@ -40,6 +42,32 @@ pub(crate) async fn prepare(context: &PlatformContext, node: &str) -> Result<(),
     }
     let vacated = timeout(VACATE_TIMEOUT, vacate(context, node)).await;
     vacated.unwrap_or_default();
+    Ok(())
+}
+
+/// A removed node delivers nothing. One that is down can still be removed, so that it can be replaced.
+async fn check_orphaned_backlogs(
+    context: &PlatformContext,
+    node: &str,
+) -> Result<(), PlatformError> {
+    let backlogs = disk_reports::orphaned_backlogs(context)
+        .await
+        .map_err(|error| from_registry_error(&error))?;
+
+    if let Some(backlog) = backlogs.iter().find(|backlog| backlog.node_name == node)
+        && context
+            .metadata
+            .links
+            .unreachable_for(backlog.node_id)
+            .is_none()
+    {
+        let message = format!(
+            "node `{node}` has the only copy of an orphaned backlog of workflow `{}`; wait until \
+             `hermod backlog list` there no longer shows it",
+            backlog.workflow
+        );
+        return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
+    }
     Ok(())
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use hermod_api::platform::{BufferGroupStatus, ClusterStatus, PlatformError};
 use hermod_storage::internal::{clock_skews, rebuilding_members};
 
-use super::{buffer_groups, members};
+use super::{buffer_groups, disk_reports, members};
 use crate::platform::{
     base::node_id::hex,
     cluster_buffer::{group_of, placement},
@@ -34,6 +34,7 @@ pub(crate) async fn gather(
     status.clock_skew_ms = skews;
     status.conflicts = context.cluster_buffer.conflicts().await;
     limit_by_rebuilding(&mut status, spare_voters, &rebuilding);
+    limit_by_orphaned_backlogs(&mut status, context).await;
 
     for workflow in context.paths.durable_workflows() {
         if is_unreplicated(context, &workflow, &groups).await {
@@ -76,6 +77,27 @@ fn limit_by_rebuilding(status: &mut ClusterStatus, mut spare_voters: u32, rebuil
                 spare_voters,
                 format!("the metadata on `{}` is catching up", member.name),
             );
+        }
+    }
+}
+
+/// Messages that were rescued from a conflict are on one disk until they are delivered, although
+/// their workflow has the cluster buffer.
+async fn limit_by_orphaned_backlogs(status: &mut ClusterStatus, context: &PlatformContext) {
+    // A local read fails only if the store has stopped, which stops the node.
+    for backlog in disk_reports::orphaned_backlogs(context)
+        .await
+        .unwrap_or_default()
+    {
+        if matches!(
+            placement::is_placed(context.registry(), &backlog.workflow).await,
+            Ok(true)
+        ) {
+            let reason = format!(
+                "an orphaned backlog of `{}` is only on `{}`",
+                backlog.workflow, backlog.node_name
+            );
+            status.limit(0, reason);
         }
     }
 }

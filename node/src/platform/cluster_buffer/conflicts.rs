@@ -3,10 +3,13 @@
 //! The records are in the metadata store, so a conflict outlasts restarts, elections and the absence
 //! of the node that has the data. It ends when an administrator resolves it, or removes that node.
 
-use std::time::Duration;
+use std::{io, time::Duration};
 
 use hermod_api::platform::{BufferGroupState, BufferGroupStatus, ReplicaConflict};
-use hermod_replication::{BufferGroup, internal::conflicting_replicas};
+use hermod_replication::{
+    BufferGroup,
+    internal::{ForgottenReplica, conflicting_replicas},
+};
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, RaftStore, StoreTransaction,
     internal::{conflicting_members, kept_copies},
@@ -75,6 +78,23 @@ impl ClusterBuffer {
                 group.state = BufferGroupState::Conflict;
             }
         }
+    }
+
+    /// Lists this node's replicas of groups whose records the metadata store has lost.
+    pub(crate) async fn forgotten_replicas(&self) -> io::Result<Vec<ForgottenReplica>> {
+        if !self.has_worker {
+            return Ok(Vec::new());
+        }
+        let host = self
+            .open_host()
+            .await
+            .ok_or_else(|| io::Error::other("this node cannot open its replicas"))?;
+
+        let groups = records::groups(&self.registry)
+            .await
+            .map_err(io::Error::other)?;
+        let known: Vec<_> = groups.values().map(|record| record.id).collect();
+        ForgottenReplica::list(host, &known)
     }
 
     /// Removes a conflict's record, which lets its group continue.

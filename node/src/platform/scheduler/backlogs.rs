@@ -6,12 +6,10 @@ use hermod_api::platform::{PlatformError, PlatformErrorKind, StreamBacklog};
 use hermod_storage::{AuditEntryDraft, ObjectKind, ObjectPrecondition, StoreTransaction};
 use serde_json::json;
 
-use super::{
-    handover, remote_buffers,
-    worker::{ReportedDisk, lost_marker_key},
-};
+use super::{handover, remote_buffers, worker::lost_marker_key};
 use crate::platform::{
     base::{error::from_registry_error, node_id::hex},
+    cluster::disk_reports::ReportedDisk,
     context::PlatformContext,
 };
 

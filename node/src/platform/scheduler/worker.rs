@@ -54,7 +54,6 @@ use state::{
 
 pub(crate) use super::handover::lost_marker_key;
 pub(crate) use claim::WorkerIdClaim;
-pub(crate) use report::ReportedDisk;
 
 /// Interval between reconciliations when no change is signaled.
 const RECONCILE_INTERVAL: Duration = Duration::from_millis(500);

@@ -1,12 +1,15 @@
 //! A node whose disk was set back elects a leader that lacks acknowledged messages.
 
-use std::{fs, process::Command, sync::atomic::Ordering};
+use std::{collections::BTreeSet, fs, process::Command, sync::atomic::Ordering};
 
 use rustix::process::Signal;
 use serde_json::json;
 
-use super::{ClusterScenario, NAMES, NodeProcessCluster};
-use crate::process::{run, text, wait_for};
+use super::{ClusterScenario, MockHttpService, NAMES, NodeProcessCluster};
+use crate::{
+    documents::webhook_to_file,
+    process::{run, text, wait_for},
+};
 
 impl NodeProcessCluster {
     fn snapshot_disk(&self, index: usize) {
@@ -24,6 +27,22 @@ impl NodeProcessCluster {
         let dir = self.node_dir(index);
         fs::remove_dir_all(dir.join("data")).unwrap();
         fs::rename(dir.join("snapshot"), dir.join("data")).unwrap();
+    }
+
+    /// Until they are delivered, rescued messages are on one disk.
+    fn assert_backlog_is_protected(&self, holder: usize, other: usize) {
+        let dir = self.node_dir(other);
+        wait_for("the status to name the backlog", || {
+            text(&run(&dir, &["cluster", "status"]).stdout)
+                .contains("an orphaned backlog of `orders`")
+                .then_some(())
+        });
+
+        let refused = run(&dir, &["cluster", "remove", NAMES[holder]]);
+        assert!(
+            text(&refused.stderr).contains("the only copy"),
+            "{refused:?}"
+        );
     }
 
     /// Starts two nodes that need each other for a quorum.
@@ -108,10 +127,65 @@ fn i6_messages_that_a_restored_disk_cost_the_group_are_reported_and_delivered() 
         command(behind, &["status"]).status.success().then_some(())
     });
 
+    scenario.cluster.assert_backlog_is_protected(intact, behind);
+
     scenario.service.unavailable.store(false, Ordering::SeqCst);
     scenario.send_range(20..23);
     scenario.wait_for_dead_letters(2);
     scenario.expected.retain(|body| body.as_str() >= "0002");
     scenario.wait_for_delivery();
     scenario.cluster.wait_for_fault_tolerance(1);
+}
+
+#[test]
+fn i6_messages_of_a_group_founded_after_the_snapshot_are_delivered() {
+    let [intact, restored, behind] = [0, 1, 2];
+    let mut scenario = ClusterScenario {
+        cluster: NodeProcessCluster::start(),
+        service: MockHttpService::default(),
+        expected: BTreeSet::new(),
+    };
+    scenario.cluster.wait_for_fault_tolerance(1);
+    scenario.cluster.snapshot_disk(restored);
+    scenario.cluster.nodes[behind].take().unwrap().kill();
+    scenario.cluster.wait_for_fault_tolerance(0);
+
+    let mut bundle = webhook_to_file();
+    let url = format!("http://127.0.0.1:{}/", scenario.service.start());
+    bundle["sinks"][0] = json!({"id": "file", "type": "http", "config": {"url": url}});
+    let deploy = |cluster: &NodeProcessCluster| {
+        cluster.post_to(restored, "/api/workflows/import", &bundle);
+        cluster.post_to(restored, "/api/workflows/orders/start", &json!({}));
+        cluster.wait_for_owner();
+    };
+    deploy(&scenario.cluster);
+    scenario.service.unavailable.store(true, Ordering::SeqCst);
+    scenario.send_range(0..10);
+
+    for index in [restored, intact] {
+        scenario.cluster.nodes[index].take().unwrap().kill();
+    }
+    scenario.cluster.restore_disk(restored);
+    scenario.cluster.start_pair(restored, behind);
+    scenario.service.unavailable.store(false, Ordering::SeqCst);
+    deploy(&scenario.cluster);
+
+    scenario.cluster.nodes[intact] = Some(scenario.cluster.start_node(intact));
+    wait_for("the conflict", || {
+        let status = scenario
+            .cluster
+            .get(scenario.cluster.running_node(intact), "/api/cluster");
+        status["conflicts"][0].is_object().then_some(())
+    });
+    let resolved = run(
+        &scenario.cluster.node_dir(intact),
+        &["cluster", "resolve", "metadata", "--discard"],
+    );
+    assert!(
+        text(&resolved.stdout).contains("recovered 10 messages"),
+        "{resolved:?}"
+    );
+
+    scenario.send_range(10..13);
+    scenario.wait_for_delivery();
 }

@@ -9,7 +9,7 @@ use hermod_storage::{
 };
 use serde_json::json;
 
-use super::report::ReportedDisk;
+use crate::platform::cluster::disk_reports::ReportedDisk;
 use crate::platform::{context::PlatformContext, scheduler::handover};
 
 /// Removes other nodes' claims to `stream`, which is now in use on this node.

@@ -17,7 +17,6 @@ use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, OperationRejection, Revision,
     StoreOperation, StoreTransaction,
 };
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::{sync::Notify, time::Instant};
 use tokio_util::sync::CancellationToken;
@@ -27,7 +26,10 @@ use super::{
     positions::{PendingCheckpoints, StoreReplica},
 };
 use crate::platform::{
-    cluster::heartbeat,
+    cluster::{
+        disk_reports::{ReportedBacklog, ReportedDisk},
+        heartbeat,
+    },
     context::{PlatformContext, workflow_lease_name},
     scheduler::{checkpoint::checkpoint_key, status, unassigned::UnassignedReason},
 };
@@ -49,28 +51,6 @@ const TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Maximum number of operations per batch. The rest go in the next one.
 const OPERATIONS_MAX: usize = 500;
-
-/// A backlog on a node's disk, as recorded in the store.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ReportedBacklog {
-    pub(crate) workflow: String,
-    pub(crate) stream: String,
-    pub(crate) epoch: u64,
-    pub(crate) cursor: u64,
-    pub(crate) end: u64,
-    /// Whether it was orphaned by a newer owner, as far as its node knows.
-    #[serde(rename = "set_aside")]
-    pub(crate) is_orphaned: bool,
-}
-
-/// The backlogs that a node last reported.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ReportedDisk {
-    /// The node's name.
-    pub(crate) name: String,
-    pub(crate) reported_ms: u64,
-    pub(crate) streams: Vec<ReportedBacklog>,
-}
 
 /// The status of a workflow that should run on this node but does not, or no longer does.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,15 +1,17 @@
 //! Resolves conflicts between this node's replicas and their groups.
 
-use std::{fmt::Display, fs};
+use std::{fmt::Display, fs, io, path::PathBuf};
 
 use async_trait::async_trait;
 use hermod_api::ErrorCode;
 use hermod_engine::{
     MigrationError,
-    internal::{RecordDigest, SurvivingLog, salvage},
+    internal::{RecordDigest, SalvageReport, SurvivingLog, salvage},
 };
 use hermod_replication::internal::ConflictingReplica;
 use hermod_storage::internal::{dismiss_kept_copy, kept_copies};
+use hermod_wal::Log;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{PlatformControlHandler, store_error};
@@ -28,6 +30,14 @@ use crate::{
         context::PlatformContext,
     },
 };
+
+/// The response to `hermod cluster resolve`.
+#[derive(Default, Serialize)]
+struct ConflictResolution {
+    salvaged: Option<SalvageReport>,
+    /// The copies that remain on disk.
+    kept: Vec<String>,
+}
 
 impl PlatformControlHandler {
     /// Gives up this node's replica of a group, after rescuing its messages if `deliver` is set.
@@ -59,18 +69,19 @@ impl PlatformControlHandler {
         Ok(response)
     }
 
-    /// Accepts the loss of metadata changes. The copy that has them is not deleted.
+    /// Accepts the loss of metadata changes, but not of messages. The metadata's copy is not deleted.
     pub(super) async fn dismiss_metadata(
         &self,
         audit_log: &LocalAuditLog<'_>,
     ) -> Result<Value, CommandError> {
+        let _guard = self.context.cluster_buffer.resolution_lock.lock().await;
         let record = self.begin_resolution(audit_log, None, false).await?;
 
-        let mut kept = Vec::new();
+        let mut resolution = self.salvage_forgotten_replicas().await?;
         for path in kept_copies(self.raft()?) {
             let dismissed =
                 dismiss_kept_copy(&path).map_err(|error| file_failure(&path, &error))?;
-            kept.push(dismissed.display().to_string());
+            resolution.kept.push(dismissed.display().to_string());
         }
 
         self.context
@@ -78,7 +89,7 @@ impl PlatformControlHandler {
             .clear_conflict(record)
             .await
             .map_err(store_error)?;
-        Ok(json!({"kept": kept}))
+        Ok(json!(resolution))
     }
 
     /// Checks that the conflict exists, and writes the audit entry.
@@ -131,10 +142,46 @@ impl PlatformControlHandler {
             group,
         };
 
-        let path = shell::unused_path(&self.directory.join(cluster_buffer::DIRECTORY), "conflict");
-        let report = match replica.copy_to(&path).await {
+        let path = self.path_for_copy();
+        let copy = replica.copy_to(&path).await;
+        let mut resolution = ConflictResolution::default();
+        self.salvage_copy(copy, path, &leader, &mut resolution)
+            .await?;
+        Ok(json!(resolution))
+    }
+
+    /// Rescues the messages of the buffer groups that were founded in the lost metadata.
+    async fn salvage_forgotten_replicas(&self) -> Result<ConflictResolution, CommandError> {
+        let buffer = &self.context.cluster_buffer;
+        let mut resolution = ConflictResolution::default();
+
+        for replica in buffer.forgotten_replicas().await.map_err(failed)? {
+            let path = self.path_for_copy();
+            let copy = replica.copy_to(&path).await;
+            self.salvage_copy(copy, path, &EmptyLog, &mut resolution)
+                .await?;
+
+            let original = replica.set_aside().map_err(failed)?;
+            resolution.kept.push(original.display().to_string());
+        }
+        Ok(resolution)
+    }
+
+    fn path_for_copy(&self) -> PathBuf {
+        shell::unused_path(&self.directory.join(cluster_buffer::DIRECTORY), "conflict")
+    }
+
+    /// Rescues the messages in the copy at `path`, and deletes it unless some remain there.
+    async fn salvage_copy(
+        &self,
+        copy: io::Result<Log>,
+        path: PathBuf,
+        surviving: &dyn SurvivingLog,
+        resolution: &mut ConflictResolution,
+    ) -> Result<(), CommandError> {
+        let report = match copy {
             Ok(copy) => {
-                let report = salvage(&context.engine, &copy, &leader).await;
+                let report = salvage(&self.context.engine, &copy, surviving).await;
                 drop(tokio::task::spawn_blocking(move || copy.close()).await);
                 report.map_err(failed)
             }
@@ -143,10 +190,17 @@ impl PlatformControlHandler {
 
         // I6: the messages in operator state exist nowhere else.
         if report.as_ref().is_ok_and(|report| report.held > 0) {
-            return Ok(json!({"salvaged": report?, "kept": [path.display().to_string()]}));
+            resolution.kept.push(path.display().to_string());
+        } else {
+            drop(tokio::task::spawn_blocking(move || fs::remove_dir_all(path)).await);
         }
-        drop(tokio::task::spawn_blocking(move || fs::remove_dir_all(path)).await);
-        Ok(json!({"salvaged": report?}))
+
+        let report = report?;
+        let total = resolution.salvaged.get_or_insert_default();
+        total.messages += report.messages;
+        total.dead_letters += report.dead_letters;
+        total.held += report.held;
+        Ok(())
     }
 }
 
@@ -156,6 +210,16 @@ fn failed(reason: impl Display) -> CommandError {
         format!("cannot resolve the conflict: {reason}"),
     )
     .with_hint("check `hermod cluster status`, and run the command again")
+}
+
+/// Stands for a group of which the cluster has nothing.
+struct EmptyLog;
+
+#[async_trait]
+impl SurvivingLog for EmptyLog {
+    async fn digest(&self, _: &str, _: u64) -> Result<Option<RecordDigest>, MigrationError> {
+        Ok(None)
+    }
 }
 
 /// A buffer group's log, read through its leader.

@@ -1,0 +1,63 @@
+//! The backlogs that each node reports for its own disk.
+
+use hermod_storage::{ObjectKind, ReadConsistency, registry::RegistryError};
+use serde::{Deserialize, Serialize};
+
+use crate::platform::{base::node_id::hex, context::PlatformContext};
+
+/// A backlog on a node's disk, as recorded in the store.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReportedBacklog {
+    pub(crate) workflow: String,
+    pub(crate) stream: String,
+    pub(crate) epoch: u64,
+    pub(crate) cursor: u64,
+    pub(crate) end: u64,
+    /// Whether it was orphaned by a newer owner, as far as its node knows.
+    #[serde(rename = "set_aside")]
+    pub(crate) is_orphaned: bool,
+}
+
+/// The backlogs that a node last reported.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReportedDisk {
+    /// The node's name.
+    pub(crate) name: String,
+    pub(crate) reported_ms: u64,
+    pub(crate) streams: Vec<ReportedBacklog>,
+}
+
+/// Undelivered messages that only one member has, outside their workflow's current buffer.
+pub(super) struct OrphanedBacklog {
+    pub(super) node_id: u64,
+    pub(super) node_name: String,
+    pub(super) workflow: String,
+}
+
+/// Lists the orphaned backlogs that the members of a Raft cluster last reported.
+pub(super) async fn orphaned_backlogs(
+    context: &PlatformContext,
+) -> Result<Vec<OrphanedBacklog>, RegistryError> {
+    let Some(raft) = &context.metadata.raft else {
+        return Ok(Vec::new());
+    };
+
+    let mut backlogs = Vec::new();
+    for member in raft.status().members {
+        let reports = context
+            .registry()
+            .list_by_prefix(ObjectKind::Backlog, &hex(member.id), ReadConsistency::Local)
+            .await?;
+        let orphaned = reports
+            .iter()
+            .filter_map(|report| serde_json::from_slice::<ReportedDisk>(&report.document).ok())
+            .flat_map(|disk| disk.streams)
+            .filter(|stream| stream.is_orphaned && stream.end > stream.cursor);
+        backlogs.extend(orphaned.map(|stream| OrphanedBacklog {
+            node_id: member.id,
+            node_name: member.name.clone(),
+            workflow: stream.workflow,
+        }));
+    }
+    Ok(backlogs)
+}
