@@ -1,5 +1,4 @@
 // A new user's paths from an empty workflow list to a message in a file.
-import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
