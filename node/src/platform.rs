@@ -163,7 +163,7 @@ async fn run(
         has_worker,
         config,
     );
-    let context = Arc::new(PlatformContext {
+    let context = Arc::new(PlatformContext::new(context::PlatformState {
         cluster_buffer: Arc::new(buffer),
         dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &name),
         engine,
@@ -184,7 +184,7 @@ async fn run(
         metadata,
         log,
         paths: Arc::default(),
-    });
+    }));
     let platform_node = PlatformNode {
         backend: Arc::new(server_backend(&context, config)?),
         stop_server: tasks.cancelled().child_token(),

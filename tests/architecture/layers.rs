@@ -57,7 +57,7 @@ fn api_modules_depend_one_way() {
 fn node_modules_depend_one_way() {
     assert_layered(
         "node/src",
-        "error bundle data_dir config admin console data_log client node process single_workflow \
+        "opaque error bundle data_dir config admin console data_log client node process single_workflow \
  platform cli",
     );
     assert_layered(

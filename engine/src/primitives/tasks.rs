@@ -1,6 +1,6 @@
 //! Ownership and cancellation of background tasks.
 
-use std::future::Future;
+use std::{future::Future, pin::Pin};
 
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tracing::Instrument;
@@ -37,6 +37,11 @@ impl TaskGroup {
 
     /// Spawns a named task. If it panics, the panic is logged and the group is canceled.
     pub fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_boxed(name, Box::pin(task));
+    }
+
+    /// Is not generic, so that Tokio's task machinery is compiled once instead of once per caller.
+    fn spawn_boxed(&self, name: &'static str, task: Pin<Box<dyn Future<Output = ()> + Send>>) {
         let cancel = self.cancel.clone();
         let span = tracing::debug_span!("task", name);
         let tracker = self.tracker.clone();

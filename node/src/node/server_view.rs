@@ -23,6 +23,7 @@ use prometheus::Registry;
 use tokio::time::Instant;
 
 use super::GrpcIngress;
+use crate::opaque::Opaque;
 
 /// The server's view of other nodes, on a node that has a metadata store.
 #[async_trait]
@@ -75,7 +76,7 @@ pub(crate) trait ClusterContext: Send + Sync {
 
 /// The backend of the node's HTTP server.
 pub(crate) struct ServerBackend {
-    engine: Engine,
+    engine: Opaque<Engine>,
     log: Log,
     /// Push sources by path, one map per protocol.
     sources: RwLock<[HashMap<String, Ingress>; 3]>,
@@ -93,7 +94,7 @@ impl ServerBackend {
     /// store.
     pub(crate) fn new(engine: Engine, log: Log, cluster: Option<Box<dyn ClusterContext>>) -> Self {
         Self {
-            engine,
+            engine: Opaque::new(engine),
             log,
             sources: RwLock::default(),
             failed_starts: AtomicUsize::new(0),

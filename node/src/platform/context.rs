@@ -27,12 +27,18 @@ use super::{
     },
     metadata::{NodeMetadata, leases::LeaseKeeper},
 };
-use crate::admin::dead_letters::{self, LocalDeadLetters};
+use crate::{
+    admin::dead_letters::{self, LocalDeadLetters},
+    opaque::Opaque,
+};
 
 pub(super) use hermod_storage::registry::workflow_lease_name;
 
 /// The shared state of a node with a metadata store.
-pub(super) struct PlatformContext {
+pub(super) type PlatformContext = Opaque<PlatformState>;
+
+/// The contents of a [`PlatformContext`].
+pub(super) struct PlatformState {
     /// The node's name in the cluster.
     pub(super) name: String,
     /// The ID of the node's worker.

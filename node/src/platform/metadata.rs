@@ -91,7 +91,7 @@ pub(super) struct NodeMetadata {
 #[derive(Clone)]
 enum SharedStoreBackend {
     Sqlite(Arc<SqliteStore>),
-    Server(Arc<server::ServerStore>),
+    Server(Arc<dyn server::ServerStore>),
     /// The store is accessed through a platform node.
     Remote(Arc<RemotePlatform>),
 }
@@ -114,13 +114,13 @@ impl SharedStoreBackend {
             return Err(CommandError::new(ErrorCode::Configuration, message));
         };
         let store = server::open(config, server_kind, data_dir).await?;
-        Ok(Self::Server(Arc::new(store)))
+        Ok(Self::Server(store))
     }
 
     fn store(&self) -> Arc<dyn Store> {
         match self {
             Self::Sqlite(store) => store.clone(),
-            Self::Server(store) => store.store(),
+            Self::Server(store) => store.clone(),
             Self::Remote(remote) => remote.store.clone(),
         }
     }

@@ -154,11 +154,12 @@ impl SharedDatabaseState {
 
     pub(crate) async fn failed(&self) -> StoreError {
         let mut stopped = self.stopped.subscribe();
-        // The sender lives as long as `self`.
-        let reason = match stopped.wait_for(Option::is_some).await {
-            Ok(reason) => reason.clone().unwrap_or_default(),
-            Err(_) => std::future::pending().await,
-        };
+        let reason = stopped
+            .wait_for(Option::is_some)
+            .await
+            .expect("the sender lives as long as `self`")
+            .clone()
+            .unwrap_or_default();
         StoreError::new(StoreErrorKind::Stopped, reason)
     }
 

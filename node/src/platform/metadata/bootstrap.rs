@@ -148,8 +148,7 @@ pub(crate) async fn rekey_store(
         let store = server_kind
             .open(&config.db_conn, false)
             .await
-            .map_err(store_error)?
-            .store();
+            .map_err(store_error)?;
         let state = store.copy().await.map_err(store_failed)?;
         store.close().await;
         let revision = Some(state.revision());

@@ -243,7 +243,7 @@ async fn inspect(
     let failed = |reason: String| invalid(format!("cannot use the database: {reason}"));
     let (id, store): (String, Arc<dyn Store>) = match server::ServerKind::of(&target.db_type) {
         Some(server_kind) => match server_kind.open(&target.db_conn, create).await {
-            Ok(store) => (store.id().to_owned(), store.store()),
+            Ok(store) => (store.id().to_owned(), store),
             Err(SqlOpenError::Missing) => return Ok(None),
             Err(error) => return Err(invalid(error.to_string())),
         },

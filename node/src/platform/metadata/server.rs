@@ -2,6 +2,9 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use async_trait::async_trait;
+#[cfg(feature = "mongodb")]
+use futures_util::FutureExt;
 use hermod_api::ErrorCode;
 #[cfg(feature = "mongodb")]
 use hermod_storage::MongodbStore;
@@ -29,10 +32,19 @@ pub(super) enum ServerKind {
 }
 
 /// An open store on a database server.
-pub(super) enum ServerStore {
-    Sql(Arc<SqlStore>),
-    #[cfg(feature = "mongodb")]
-    Mongodb(Arc<MongodbStore>),
+///
+/// This is a trait rather than an enum to keep the MongoDB driver's types out of the node's context.
+/// They are large and recursive, and the compiler walks them again for every future that holds the
+/// context, which adds minutes to a build.
+#[async_trait]
+pub(super) trait ServerStore: Store {
+    fn id(&self) -> &str;
+
+    /// Returns whether opening the store created it.
+    fn is_new(&self) -> bool;
+
+    /// Waits until the store fails permanently.
+    async fn failed(&self) -> StoreError;
 }
 
 impl ServerKind {
@@ -47,16 +59,16 @@ impl ServerKind {
         }
     }
 
-    pub(super) async fn open(self, conn: &str, create: bool) -> Result<ServerStore, SqlOpenError> {
-        Ok(match self {
-            Self::Sql(dialect) => {
-                ServerStore::Sql(Arc::new(SqlStore::open(dialect, conn, create).await?))
-            }
+    pub(super) async fn open(
+        self,
+        conn: &str,
+        create: bool,
+    ) -> Result<Arc<dyn ServerStore>, SqlOpenError> {
+        match self {
+            Self::Sql(dialect) => Ok(Arc::new(SqlStore::open(dialect, conn, create).await?)),
             #[cfg(feature = "mongodb")]
-            Self::Mongodb => {
-                ServerStore::Mongodb(Arc::new(Box::pin(MongodbStore::open(conn, create)).await?))
-            }
-        })
+            Self::Mongodb => Ok(Arc::new(MongodbStore::open(conn, create).boxed().await?)),
+        }
     }
 
     /// Fills a store that is empty or at revision `replaced`.
@@ -69,7 +81,7 @@ impl ServerKind {
         match self {
             Self::Sql(dialect) => SqlStore::found(dialect, conn, state, replaced).await,
             #[cfg(feature = "mongodb")]
-            Self::Mongodb => Box::pin(MongodbStore::found(conn, state, replaced)).await,
+            Self::Mongodb => MongodbStore::found(conn, state, replaced).boxed().await,
         }
     }
 
@@ -83,37 +95,34 @@ impl ServerKind {
     }
 }
 
-impl ServerStore {
-    pub(super) fn store(&self) -> Arc<dyn Store> {
-        match self {
-            Self::Sql(store) => store.clone(),
-            #[cfg(feature = "mongodb")]
-            Self::Mongodb(store) => store.clone(),
-        }
+#[async_trait]
+impl ServerStore for SqlStore {
+    fn id(&self) -> &str {
+        SqlStore::id(self)
     }
 
-    pub(super) fn id(&self) -> &str {
-        match self {
-            Self::Sql(store) => store.id(),
-            #[cfg(feature = "mongodb")]
-            Self::Mongodb(store) => store.id(),
-        }
+    fn is_new(&self) -> bool {
+        SqlStore::is_new(self)
     }
 
-    pub(super) fn is_new(&self) -> bool {
-        match self {
-            Self::Sql(store) => store.is_new(),
-            #[cfg(feature = "mongodb")]
-            Self::Mongodb(store) => store.is_new(),
-        }
+    async fn failed(&self) -> StoreError {
+        SqlStore::failed(self).await
+    }
+}
+
+#[cfg(feature = "mongodb")]
+#[async_trait]
+impl ServerStore for MongodbStore {
+    fn id(&self) -> &str {
+        MongodbStore::id(self)
     }
 
-    pub(super) async fn failed(&self) -> StoreError {
-        match self {
-            Self::Sql(store) => store.failed().await,
-            #[cfg(feature = "mongodb")]
-            Self::Mongodb(store) => store.failed().await,
-        }
+    fn is_new(&self) -> bool {
+        MongodbStore::is_new(self)
+    }
+
+    async fn failed(&self) -> StoreError {
+        MongodbStore::failed(self).await
     }
 }
 
@@ -122,7 +131,7 @@ pub(super) async fn open(
     config: &NodeConfig,
     kind: ServerKind,
     directory: &Path,
-) -> Result<ServerStore, CommandError> {
+) -> Result<Arc<dyn ServerStore>, CommandError> {
     let recorded = std::fs::read_to_string(directory.join(STORE_FILE)).ok();
     let started = Instant::now();
     let mut has_warned = false;
