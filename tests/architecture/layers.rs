@@ -67,6 +67,14 @@ fn node_modules_depend_one_way() {
 }
 
 #[test]
+fn sql_sink_modules_depend_one_way() {
+    assert_layered(
+        "connectors/sql/src/sink",
+        "model backend schema rows tables rejection write",
+    );
+}
+
+#[test]
 fn connector_modules_form_no_cycles() {
     let families = "kit sql postgres mysql brokers web files documents".split(' ');
     let directories = families.map(|family| format!("connectors/{family}/src"));

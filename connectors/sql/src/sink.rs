@@ -1,72 +1,34 @@
 //! Shared implementation of the SQL database sinks.
 //!
-//! Each batch is written in one transaction, together with its committed offset. The modules follow
-//! a message through that process:
+//! Each batch is written in one transaction, together with its committed offset. Each folder uses
+//! only those listed before it:
 //!
-//! - [`config`]: settings shared by the SQL sinks.
-//! - [`naming`], [`catalog`], [`target`], [`create`], [`table`]: choose the target table, and look it
-//!   up or create it.
-//! - [`schema_event`], [`evolution`], [`definition`], [`alteration`], [`table_state`]: follow the
-//!   source's schema. [`notices`] reports the outcome, and [`deadline`] allows time for it.
-//! - [`payload`], [`mapping`], [`documents`]: map fields to columns.
-//! - [`fit`], [`widening`]: check that columns store their values unchanged, and find wider types.
-//! - [`unmatched`]: report fields that have no column.
-//! - [`change`], [`coalesce`], [`key_normalization`]: turn messages into row changes and coalesce
-//!   them into one row per key and table.
-//! - [`history`]: tables that keep row versions.
-//! - [`value`], [`epoch`], [`timestamp`]: convert fields to SQL values.
-//! - [`offset_table`], [`origins`]: store committed offsets, and track which source tables feed
-//!   each target table.
-//! - [`table_sink`], [`batch_write`], [`store`]: the sink itself, generic over a small
-//!   database-specific interface.
-//! - [`read_back`]: read stored documents back, to replay dead letters.
-//! - [`transaction`], [`bisect`], [`deferred`], [`error`], [`fault`], [`isolation`],
-//!   [`fast_path`], [`batch_limit`]: handle rejected rows, failing tables and slow databases.
+//! - [`model`]: settings, and descriptions of tables, values, statements and errors.
+//! - [`backend`]: the interface that each database implements, and the offset table.
+//! - [`schema`]: the names, columns and types that a target table needs.
+//! - [`rows`]: turns messages into row changes, and those into write steps.
+//! - [`tables`]: finds, creates and alters the target tables.
+//! - [`rejection`]: finds the rows that the database rejects.
+//! - [`write`](mod@write): the sink itself.
 //!
-//! The `postgres` sink has its own write path for a single table with a fixed column list, and
-//! shares the last group of modules.
+//! The modules that the databases need are exported here. The `postgres` sink has its own write path
+//! for a single table with a fixed column list, which shares the search for rejected rows.
 
-pub mod alteration;
-pub mod batch_limit;
-mod batch_write;
-pub mod bisect;
-pub(crate) mod catalog;
-pub(crate) mod change;
-pub mod coalesce;
-pub mod config;
-pub(crate) mod create;
-mod deadline;
-mod deferred;
-mod definition;
-pub mod documents;
-pub mod epoch;
-pub mod error;
-mod evolution;
-pub mod fast_path;
-pub mod fault;
-mod fit;
-pub mod history;
-mod isolation;
-pub(crate) mod key_normalization;
-pub(crate) mod mapping;
-pub mod naming;
-pub mod notices;
-pub mod offset_table;
-pub mod origins;
-mod payload;
-pub mod read_back;
-mod schema_event;
-mod sharing;
-pub mod store;
-pub mod table;
-pub mod table_sink;
-mod table_state;
-pub(crate) mod target;
-pub mod timestamp;
-mod transaction;
-mod unmatched;
-pub mod value;
-mod widening;
+mod backend;
+mod model;
+mod rejection;
+mod rows;
+mod schema;
+pub(crate) mod tables;
+mod write;
 
+pub use backend::{offset_table, origins, read_back, store};
 pub use config::{SqlDelete, SqlMapping, SqlNewColumn, SqlUnsupportedValue};
 pub use history::SqlHistory;
+pub use model::{
+    alteration, config, epoch, error, history, notices, step, table, timestamp, value,
+};
+pub use rejection::{bisect, fault};
+pub use rows::documents;
+pub use schema::naming;
+pub use write::{batch_limit, fast_path, table_sink};

@@ -1,8 +1,8 @@
 //! Builds the statements for a write step, split to fit the server's packet size limit.
 
 use hermod_connectors_sql::sink::{
-    coalesce::{SqlStatementKind, SqlWriteStep},
     history::{self, HistorySqlDialect},
+    step::{SqlStatementKind, SqlWriteStep},
     table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
     value::SqlRowCell,
 };

@@ -8,10 +8,10 @@ use hermod_connectors_sql::{
     name::SqlTableName,
     sink::{
         alteration::TableAlteration,
-        coalesce::{SqlStatementKind, SqlWriteStep},
         error::SqlTransactionError,
         offset_table::{self, SqlTextClient, SqlTextRow},
         origins::{OtherWriter, TableOriginSet},
+        step::{SqlStatementKind, SqlWriteStep},
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::{ColumnWritability, SqlTargetTable},
     },

@@ -18,10 +18,10 @@ use hermod_connectors_sql::{
     name::SqlTableName,
     sink::{
         alteration::{TableAlteration, rename_columns_sql},
-        coalesce::{SqlStatementKind, SqlWriteStep},
         config::SqlWriteSettings,
         error::SqlTransactionError,
         origins::{OtherWriter, TableOriginSet},
+        step::{SqlStatementKind, SqlWriteStep},
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
     },

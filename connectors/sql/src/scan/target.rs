@@ -12,8 +12,10 @@ use super::{
 use crate::{
     query::reader::SqlQueryOrigin,
     sink::{
-        config::{SqlDelete, SqlMapping, SqlNewColumn, SqlUnsupportedValue, SqlWriteSettings},
-        mapping::SOFT_DELETE_COLUMN,
+        config::{
+            SOFT_DELETE_COLUMN, SqlDelete, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
+            SqlWriteSettings,
+        },
         naming::{TargetChoice, column_names, find_target},
         origins::{TableOriginSet, origin},
         store::{SqlSinkConnection as _, SqlSinkDatabase},

@@ -3,8 +3,8 @@
 use hermod_sdk::ColumnKind;
 
 use crate::sink::{
-    coalesce::{SqlStatementKind, SqlWriteStep},
     history::{self, HistorySqlDialect},
+    step::{SqlStatementKind, SqlWriteStep},
     table::{SqlTableColumn, SqlTargetTable},
     value::{SqlParameterValue, SqlRowCell, integer_literal},
 };

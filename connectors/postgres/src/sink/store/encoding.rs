@@ -4,8 +4,8 @@ use std::{borrow::Cow, ops::Range};
 
 use bytes::Bytes;
 use hermod_connectors_sql::sink::{
-    coalesce::SqlWriteStep,
     epoch,
+    step::SqlWriteStep,
     table::SqlTargetTable,
     value::{SqlParameterValue, SqlRowCell, check_length, integer_literal},
 };

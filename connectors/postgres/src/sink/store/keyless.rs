@@ -1,6 +1,6 @@
 //! Removes rows of a table without a key by their values.
 
-use hermod_connectors_sql::sink::{coalesce::SqlWriteStep, value::SqlRowCell};
+use hermod_connectors_sql::sink::{step::SqlWriteStep, value::SqlRowCell};
 use hermod_sdk::ColumnKind;
 
 use crate::name::quoted;

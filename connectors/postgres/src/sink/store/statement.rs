@@ -4,8 +4,8 @@ use std::error::Error;
 
 use bytes::BytesMut;
 use hermod_connectors_sql::sink::{
-    coalesce::{SqlStatementKind, SqlWriteStep},
     history::{self, HistorySqlDialect},
+    step::{SqlStatementKind, SqlWriteStep},
     table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
     value::SqlRowCell,
 };

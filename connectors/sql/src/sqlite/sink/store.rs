@@ -18,13 +18,13 @@ use crate::{
     name::SqlTableName,
     sink::{
         alteration::{TableAlteration, rename_columns_sql},
-        coalesce::{SqlStatementKind, SqlWriteStep},
         error::SqlTransactionError,
         offset_table::{self, SqlTextClient, SqlTextRow},
         origins::{OtherWriter, TableOriginSet},
+        step::{SqlStatementKind, SqlWriteStep},
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
-        target::end_transaction,
+        tables::target::end_transaction,
     },
     sqlite::{
         SqliteSinkOptions,

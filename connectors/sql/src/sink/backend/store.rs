@@ -1,0 +1,211 @@
+//! The database-specific operations that the SQL sinks need.
+
+use async_trait::async_trait;
+use hermod_connectors_kit::offset::LockedSqlOffset;
+use hermod_sdk::{Batch, CommittedOffset, ConnectorError, IndexDefinition, Position, SinkContext};
+
+use super::origins::{OtherWriter, TableOriginSet};
+use crate::{
+    name::SqlTableName,
+    sink::model::{
+        alteration::TableAlteration, error::SqlTransactionError, step::SqlWriteStep,
+        table::SqlTargetTable,
+    },
+};
+
+/// A database that a sink can write to.
+#[async_trait]
+pub trait SqlSinkDatabase: Send + Sync + 'static {
+    /// An open connection.
+    type Store: SqlSinkConnection;
+
+    /// Connects, and creates the offset table if it is missing and creating it is allowed.
+    async fn connect(&self) -> Result<Self::Store, ConnectorError>;
+}
+
+/// An open connection. Dropping it closes the connection and aborts any open transaction.
+#[async_trait]
+pub trait SqlSinkConnection: Send + 'static {
+    /// Quotes an identifier.
+    fn quoted(&self, name: &str) -> String;
+
+    /// Describes a table. Returns `None` if it does not exist.
+    async fn describe(
+        &mut self,
+        name: &SqlTableName,
+    ) -> Result<Option<SqlTargetTable>, ConnectorError>;
+
+    /// Returns an existing table that the name of a missing one probably means. By default, only
+    /// the name in lower case is tried.
+    async fn similar_table(&mut self, name: &SqlTableName) -> Option<String> {
+        let mut lower_case = name.clone();
+        lower_case.table = name.table.to_lowercase();
+        let table = self.describe(&lower_case).await.ok()??;
+        Some(table.name.table)
+    }
+
+    /// Returns this database's type for each column of a new table.
+    async fn types(
+        &mut self,
+        columns: &[hermod_sdk::Column],
+    ) -> Result<Vec<String>, ConnectorError>;
+
+    /// Returns the table options that follow the column list in `CREATE TABLE`.
+    fn create_table_suffix(&self) -> &'static str {
+        ""
+    }
+
+    /// Returns the definition of a primary key column for tables without a key, if the server
+    /// requires one.
+    fn surrogate_key(&self) -> Option<String> {
+        None
+    }
+
+    /// Returns whether a schema exists.
+    async fn has_schema(&mut self, name: &str) -> Result<bool, ConnectorError>;
+
+    /// Returns whether a table has no rows.
+    async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError>;
+
+    /// Lists a table's indexes on plain columns, including its primary key.
+    async fn indexes(
+        &mut self,
+        table: &SqlTargetTable,
+    ) -> Result<Vec<IndexDefinition>, ConnectorError>;
+
+    /// Returns the statements that change a table, which are none if they would have no effect.
+    /// Fails with [`Rejected`](hermod_sdk::ErrorKind::Rejected) if the change is not possible.
+    async fn alter_table_sql(
+        &mut self,
+        table: &SqlTargetTable,
+        alteration: &TableAlteration,
+    ) -> Result<Vec<String>, ConnectorError>;
+
+    /// Acquires or releases a lock that keeps the sink's other connections from renaming columns.
+    /// It is needed only if DDL ends the transaction, and with it the lock on the offset row.
+    async fn set_schema_lock(
+        &mut self,
+        cx: &SinkContext,
+        is_locked: bool,
+    ) -> Result<(), ConnectorError> {
+        let _ = (cx, is_locked);
+        Ok(())
+    }
+
+    /// Renames columns simultaneously and atomically: either in the open transaction, or after
+    /// committing it. Errors are as for [`execute_ddl`](Self::execute_ddl).
+    async fn rename_columns(
+        &mut self,
+        table: &SqlTargetTable,
+        renames: &[(String, String)],
+    ) -> Result<(), ConnectorError>;
+
+    /// Reads the table state that is stored under a key. Empty if there is none.
+    async fn load_table_state(
+        &mut self,
+        cx: &SinkContext,
+        key: &str,
+    ) -> Result<Vec<u8>, ConnectorError>;
+
+    /// Stores a table state, in the open transaction if there is one.
+    async fn save_table_state(
+        &mut self,
+        cx: &SinkContext,
+        key: &str,
+        state: &[u8],
+    ) -> Result<(), ConnectorError>;
+
+    /// Runs DDL statements outside a transaction. Fails with
+    /// [`Rejected`](hermod_sdk::ErrorKind::Rejected) if the table or its rows do not allow them.
+    async fn execute_ddl(
+        &mut self,
+        table: &SqlTableName,
+        statements: &[String],
+    ) -> Result<(), ConnectorError>;
+
+    /// Acquires the sink's rows in the offset table at the lease's epoch, and returns their
+    /// committed offsets.
+    async fn acquire_offsets(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError>;
+
+    /// Releases any locks still held by one of this sink's earlier connections.
+    async fn release_stale_locks(&mut self, cx: &SinkContext) -> Result<(), ConnectorError> {
+        let _ = cx;
+        Ok(())
+    }
+
+    /// Resets the stream's offset to an earlier sequence number.
+    async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError>;
+
+    /// Adds origins to those recorded in the sink's fence row, and returns the combined set.
+    async fn record_origins(
+        &mut self,
+        cx: &SinkContext,
+        new: &TableOriginSet,
+    ) -> Result<TableOriginSet, ConnectorError>;
+
+    /// Reads the origins that other sinks have recorded in the same offset table.
+    async fn other_writers(&mut self, cx: &SinkContext)
+    -> Result<Vec<OtherWriter>, ConnectorError>;
+
+    /// Starts a transaction and locks the stream's offset row.
+    async fn begin(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+    ) -> Result<LockedSqlOffset, ConnectorError>;
+
+    /// Runs steps in order in the open transaction.
+    async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError>;
+
+    /// Returns whether the server can load a table's rows while later ones are still being decoded.
+    fn can_stream_into(&self, _table: &SqlTargetTable) -> bool {
+        false
+    }
+
+    /// Sends one part of a plain insert; all parts have the same table and columns. A rejection may
+    /// be reported with any later part.
+    async fn stream_insert(
+        &mut self,
+        part: &SqlWriteStep<'_>,
+        _is_last: bool,
+    ) -> Result<(), SqlTransactionError> {
+        self.apply(std::slice::from_ref(part)).await
+    }
+
+    /// Abandons an insert before its last part. The transaction must then be rolled back.
+    fn abort_stream(&mut self) {}
+
+    /// Runs a statement in the open transaction.
+    async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError>;
+
+    /// Makes the database check deferred constraints after each statement.
+    async fn check_constraints_immediately(&mut self) -> Result<(), SqlTransactionError> {
+        Ok(())
+    }
+
+    /// Returns the current violations of deferred constraints, each identified in a way that is
+    /// stable when its row is rewritten. Empty for databases where
+    /// [`check_constraints_immediately`](Self::check_constraints_immediately) makes the checks
+    /// immediate.
+    async fn deferred_violations(&mut self) -> Result<Vec<String>, ConnectorError> {
+        Ok(Vec::new())
+    }
+
+    /// Stores the offset in the same transaction as the data and commits both atomically.
+    async fn commit(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+        last: u64,
+        position: Option<&Position>,
+    ) -> Result<(), SqlTransactionError>;
+
+    /// Returns whether the connection is known to be closed.
+    fn is_closed(&self) -> bool;
+
+    /// Closes the connection gracefully.
+    async fn close(self);
+}

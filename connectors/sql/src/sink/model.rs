@@ -1,0 +1,12 @@
+//! Settings, and the descriptions of tables, values, statements and errors that all layers share.
+
+pub mod alteration;
+pub mod config;
+pub mod epoch;
+pub mod error;
+pub mod history;
+pub mod notices;
+pub mod step;
+pub mod table;
+pub mod timestamp;
+pub mod value;

@@ -1,0 +1,176 @@
+//! Configuration shared by the SQL sinks.
+
+use hermod_sdk::{
+    Column, ColumnKind, OutputFormat, SchemaChangePolicy, SinkCapabilities, TableEventKind,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::history::SqlHistory;
+use crate::name::TableNameTemplate;
+
+/// Name of the soft-delete column.
+pub(crate) const SOFT_DELETE_COLUMN: &str = "_deleted";
+
+/// How messages are mapped to table rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum SqlMapping {
+    /// Write each payload field to the column with the same name. Rows are identified by the
+    /// table's key.
+    Auto,
+    /// Write the message ID to the `id` column and the payload to the `data` column.
+    Document,
+}
+
+impl SqlMapping {
+    /// Returns the mapping to use when none is configured: `document` for a single fixed table,
+    /// otherwise `auto`.
+    #[doc(hidden)]
+    pub fn default_for(route: &TableNameTemplate) -> Self {
+        if route.is_fixed() {
+            Self::Document
+        } else {
+            Self::Auto
+        }
+    }
+}
+
+/// What to do when a row has a column that its table lacks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum SqlNewColumn {
+    /// Add the column to the table.
+    #[default]
+    Add,
+    /// Discard the column's values.
+    Ignore,
+    /// Pause the sink until the column is added manually.
+    Refuse,
+}
+
+/// How deletes are applied.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum SqlDelete {
+    /// Delete the row.
+    #[default]
+    Delete,
+    /// Leave the row unchanged.
+    Ignore,
+    /// Keep the row and set its `_deleted` column to true.
+    Mark,
+}
+
+/// What to do with a value that its column cannot hold, even when widened.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum SqlUnsupportedValue {
+    /// Reject the row, naming the column.
+    #[default]
+    Reject,
+    /// Write NULL instead.
+    SetNull,
+    /// Round a value that has too many fractional digits, and write NULL for any other.
+    Coerce,
+}
+
+/// The kind of database that a sink writes to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SqlDialect {
+    /// PostgreSQL or YugabyteDB.
+    Postgres,
+    /// MySQL or MariaDB.
+    Mysql,
+    /// SQLite.
+    Sqlite,
+}
+
+/// Settings that control how messages become rows.
+#[derive(Clone, Debug)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is an independent option"
+)]
+pub struct SqlWriteSettings {
+    /// The kind of database.
+    pub dialect: SqlDialect,
+    /// Whether the source's schema changes are applied to existing tables.
+    pub on_schema_change: SchemaChangePolicy,
+    /// What to do with a value that its column cannot hold.
+    pub on_unsupported_value: SqlUnsupportedValue,
+    /// Whether source tables share a target if `route` gives them the same name.
+    pub merge_tables: bool,
+    /// Selects the target table for each message.
+    pub route: TableNameTemplate,
+    /// How message fields map to columns.
+    pub mapping: SqlMapping,
+    /// Encoding of the `data` column in document mapping.
+    pub format: OutputFormat,
+    /// Columns of a document table.
+    pub document_columns: Vec<Column>,
+    /// Whether missing tables are created.
+    pub create_table: bool,
+    /// What to do with a field that has no column.
+    pub new_column: SqlNewColumn,
+    /// What to do with a delete.
+    pub on_delete: SqlDelete,
+    /// Whether deletes are rejected.
+    pub rejects_deletes: bool,
+    /// Whether rows are only ever inserted.
+    pub insert_only: bool,
+    /// Row history settings, if history is enabled.
+    pub history: Option<SqlHistory>,
+}
+
+impl SqlWriteSettings {
+    /// Returns the sink capabilities that follow from these settings.
+    pub fn terms(&self) -> SinkCapabilities {
+        let events: &[TableEventKind] = if self.mapping == SqlMapping::Auto {
+            &[TableEventKind::Truncate, TableEventKind::SchemaChange]
+        } else if self.supports_truncate() {
+            &[TableEventKind::Truncate]
+        } else {
+            &[]
+        };
+        let capabilities = SinkCapabilities::new().supporting(events);
+        let applies_deletes = self.on_delete == SqlDelete::Delete && !self.rejects_deletes;
+        if self.history.is_some() {
+            capabilities.with_history()
+        } else if self.mapping == SqlMapping::Auto && applies_deletes && !self.insert_only {
+            capabilities.replacing_rows()
+        } else {
+            capabilities
+        }
+    }
+
+    /// Documents from several source tables may share one target table, with no way to tell which
+    /// of them a truncate should remove. For mapped rows, the sink detects shared tables through
+    /// their [`origins`](crate::sink::origins).
+    fn supports_truncate(&self) -> bool {
+        self.mapping == SqlMapping::Auto || self.route.has_table()
+    }
+
+    /// Returns whether a truncate at the source truncates the target table.
+    pub(crate) fn applies_truncate(&self) -> bool {
+        self.supports_truncate() && self.on_delete == SqlDelete::Delete
+    }
+
+    /// Returns whether existing tables are left as they are.
+    pub(crate) fn ignores_schema_changes(&self) -> bool {
+        self.on_schema_change == SchemaChangePolicy::Ignore
+    }
+
+    /// Returns the columns of a document table, given the type of its `data` column.
+    pub fn document_table_columns(kind: ColumnKind, native: &str) -> Vec<Column> {
+        let mut id = Column::new("id", ColumnKind::Text);
+        (id.key, id.nullable) = (true, false);
+        let mut data = Column::new("data", kind);
+        data.native = native.to_owned().into();
+        vec![id, data]
+    }
+}

@@ -1,0 +1,6 @@
+//! Finds the rows that the database rejects, and decides whether they or their table are at fault.
+
+pub mod bisect;
+pub(crate) mod deferred;
+pub mod fault;
+pub(crate) mod transaction;

@@ -1,0 +1,9 @@
+//! Turns messages into row changes, and those into write steps.
+
+pub(crate) mod change;
+pub(crate) mod coalesce;
+pub mod documents;
+mod key_normalization;
+pub(crate) mod mapping;
+mod payload;
+pub(crate) mod unmatched;

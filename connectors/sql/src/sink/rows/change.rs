@@ -1,0 +1,34 @@
+//! The change that one message makes to one row.
+
+use super::mapping::SqlTableMapping;
+use crate::sink::model::value::SqlRowCell;
+
+/// The operation that a message performs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RowOperation {
+    /// Empties the table.
+    Truncate {
+        /// Whether identity and auto-increment counters restart.
+        restart: bool,
+    },
+    /// Deletes the row.
+    Delete,
+    /// Marks the row as deleted.
+    SoftDelete,
+    /// Inserts or updates the row.
+    Write {
+        /// Whether the row did not exist before.
+        is_new: bool,
+    },
+}
+
+/// The change that one message makes to one row.
+#[derive(Clone, Debug)]
+pub(crate) struct SqlRowChange<'a> {
+    pub(crate) mapping: &'a SqlTableMapping,
+    pub(crate) operation: RowOperation,
+    /// One cell per table column.
+    pub(crate) cells: Vec<SqlRowCell<'a>>,
+    /// The whole old row, if that is what identifies the row because the table has no key.
+    pub(crate) old_row: Option<Vec<SqlRowCell<'a>>>,
+}

@@ -1,0 +1,10 @@
+//! Finds, creates and alters the target tables, so that they follow the source's schema.
+
+pub(crate) mod catalog;
+pub(crate) mod deadline;
+mod definition;
+pub(crate) mod evolution;
+pub(crate) mod isolation;
+mod schema_event;
+mod sharing;
+pub(crate) mod target;

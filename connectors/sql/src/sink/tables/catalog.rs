@@ -1,0 +1,364 @@
+//! Resolves the target table for each message, and caches the results.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use hermod_connectors_kit::offset::OFFSET_TABLE;
+use hermod_sdk::{ConnectorError, ErrorKind, Message, RowSchema, TableEvent, Text};
+use tokio::time::Instant;
+
+use super::{
+    isolation::UnwritableTables,
+    target::{TableManager, no_row_schema_error},
+};
+use crate::{
+    name::SqlTableName,
+    sink::{
+        backend::{
+            origins::{OtherWriter, TableOrigin, TableOriginSet, origin},
+            store::SqlSinkConnection,
+        },
+        model::config::SqlMapping,
+        rows::{documents::is_document, mapping::SqlTableMapping},
+        schema::{
+            naming::{find_target, table_candidates},
+            table_state::KnownTable,
+        },
+    },
+};
+
+/// Cache limit, well above what any target needs. Evicted mappings are looked up again.
+const MAPPINGS_MAX: usize = 10_000;
+
+/// Minimum time after a failure before tables are looked up again, in case a user has fixed one.
+const RECHECK_AFTER: Duration = Duration::from_secs(10);
+
+/// The database, schema and name of a source table, its source's label, and the ID of a row schema.
+type MappingKey = (Text, Text, Text, Option<Text>, u64);
+
+/// Per-connection cache of the target's tables.
+#[derive(Default)]
+pub(crate) struct SqlTableCatalog {
+    pub(crate) tables: HashMap<SqlTableName, KnownTable>,
+    /// The tables that were described during the current write.
+    pub(crate) current: HashSet<SqlTableName>,
+    pub(crate) unwritable: UnwritableTables,
+    /// Incremented whenever a table changes, which invalidates its mappings.
+    pub(crate) version: u64,
+    mappings: HashMap<MappingKey, ResolvedTableMapping>,
+    /// The source-to-target table pairs, including those that are yet to be recorded.
+    pub(crate) origins: TableOriginSet,
+    pub(crate) other_writers: Vec<OtherWriter>,
+    has_read_origins: bool,
+    unrecorded_origins: TableOriginSet,
+    /// Whether the cache may hold a problem that a user can fix.
+    pub(crate) has_failure: bool,
+    expires_at: Option<Instant>,
+}
+
+/// The mapping for a message, `None` if it has no effect, or the reason it is rejected.
+pub(crate) type ResolvedTableMapping = Result<Option<Arc<SqlTableMapping>>, String>;
+
+/// The reason a message's table could not be resolved.
+#[derive(Debug)]
+pub(crate) enum TableResolveError {
+    /// The message is at fault.
+    Message(String),
+    /// An operation on the table failed, which need not affect other tables.
+    Table(ConnectorError),
+    /// The target is at fault, or the settings demand a pause. This affects all messages.
+    Target(ConnectorError),
+    /// All earlier messages must be committed first.
+    Deferred,
+}
+
+impl From<ConnectorError> for TableResolveError {
+    fn from(error: ConnectorError) -> Self {
+        Self::Target(error)
+    }
+}
+
+impl SqlTableCatalog {
+    /// Stores a table, and invalidates the mappings to its earlier version.
+    pub(crate) fn update(&mut self, known: &KnownTable) {
+        if self.forget(&known.name) {
+            self.version += 1;
+        }
+        self.tables.insert(known.name.clone(), known.clone());
+    }
+
+    /// Removes a table and its mappings. Returns whether it was cached.
+    pub(crate) fn forget(&mut self, name: &SqlTableName) -> bool {
+        let was_cached = self.tables.remove(name).is_some();
+        if was_cached {
+            self.mappings.retain(
+                |_, resolved| !matches!(resolved, Ok(Some(mapping)) if mapping.target_name == *name),
+            );
+        }
+        was_cached
+    }
+
+    /// Removes the mappings and rejections of a message's source table.
+    pub(crate) fn forget_source(&mut self, source: &Message) {
+        self.mappings.retain(|(database, schema, table, ..), _| {
+            (database, schema, table) != (&source.database, &source.schema, &source.table)
+        });
+    }
+
+    /// Adds an origin, and returns whether it is new.
+    pub(crate) fn add_origin(&mut self, pair: TableOrigin) -> bool {
+        let is_new = !self.origins.contains(pair);
+        if is_new {
+            self.origins.insert(pair);
+            self.unrecorded_origins.insert(pair);
+        }
+        is_new
+    }
+
+    /// Starts a write. Empties the cache if it is time to look at tables again that had a problem.
+    pub(crate) fn expire(&mut self) {
+        self.current.clear();
+        if self.expires_at.is_some_and(|time| time <= Instant::now()) {
+            self.tables.clear();
+            self.mappings.clear();
+            self.unwritable = UnwritableTables::default();
+            (self.has_failure, self.expires_at) = (false, None);
+        }
+    }
+
+    /// Schedules the expiry after a failure. I13: repeating a slow statement that fails must leave
+    /// most of the time to other tables.
+    pub(crate) fn schedule_expiry(&mut self, write_duration: Duration) {
+        if self.has_failure && self.expires_at.is_none() {
+            self.expires_at = Some(Instant::now() + RECHECK_AFTER + 10 * write_duration);
+        }
+    }
+}
+
+impl<S: SqlSinkConnection> TableManager<'_, S> {
+    /// Resolves the table for a message, and creates or alters it as needed. `is_first` says that
+    /// all earlier messages are committed. Returns `None` if the message has to wait for that.
+    pub(crate) async fn resolve(
+        &mut self,
+        message: &Message,
+        is_first: bool,
+    ) -> Result<Option<ResolvedTableMapping>, ConnectorError> {
+        match message.table_event() {
+            None => {}
+            Some(TableEvent::Truncate {
+                before_snapshot, ..
+            }) => {
+                let resolved = self.resolve_truncate(message, *before_snapshot).await;
+                return self.isolate(resolved, message);
+            }
+            // A schema change is applied before the messages that follow it are resolved.
+            Some(_) => return Ok(is_first.then_some(Ok(None))),
+        }
+        let key = (
+            message.database.clone(),
+            message.schema.clone(),
+            message.table.clone(),
+            message.metadata.source().cloned(),
+            message.row().map_or(0, |row| row.shape().id()),
+        );
+        if let Some(cached) = self.catalog.mappings.get(&key) {
+            return Ok(Some(cached.clone()));
+        }
+        let resolved = self.resolve_row(message, is_first).await;
+        let resolved = self.isolate(resolved, message)?;
+        if let Some(resolved) = &resolved {
+            if self.catalog.mappings.len() >= MAPPINGS_MAX {
+                self.catalog.mappings.clear();
+            }
+            self.catalog.mappings.insert(key, resolved.clone());
+        }
+        Ok(resolved)
+    }
+
+    /// I13: turns a problem with one table into a reason for rejecting its messages. One that a
+    /// user must fix pauses the sink instead, as long as that holds up no other table.
+    pub(crate) fn isolate<T>(
+        &mut self,
+        result: Result<T, TableResolveError>,
+        source: &Message,
+    ) -> Result<Option<Result<T, String>>, ConnectorError> {
+        let error = match result {
+            Ok(value) => return Ok(Some(Ok(value))),
+            Err(TableResolveError::Deferred) => return Ok(None),
+            Err(TableResolveError::Message(reason)) => return Ok(Some(Err(reason))),
+            Err(TableResolveError::Target(error)) => return Err(error),
+            Err(TableResolveError::Table(error)) => error,
+        };
+        let has_other_tables =
+            !self.settings.route.is_fixed() && self.catalog.origins.has_other_source(source);
+        match error.kind() {
+            ErrorKind::Rejected => {}
+            ErrorKind::Auth if has_other_tables => {}
+            _ => return Err(error),
+        }
+        self.catalog.has_failure = true;
+        self.notices.diverged(source, error.report());
+        Ok(Some(Err(error.report())))
+    }
+
+    /// Records new origins, and reads those that other nodes and other sinks have recorded.
+    pub(crate) async fn sync_origins(&mut self) -> Result<(), ConnectorError> {
+        let new = std::mem::take(&mut self.catalog.unrecorded_origins);
+        self.catalog.origins = self.store.record_origins(self.cx, &new).await?;
+        if self.settings.route.has_table() {
+            self.catalog.other_writers = self.store.other_writers(self.cx).await?;
+        }
+        self.catalog.has_read_origins = true;
+        Ok(())
+    }
+
+    /// Records new origins. This must precede the first row that depends on one.
+    pub(crate) async fn record_origins(&mut self) -> Result<(), ConnectorError> {
+        if self.catalog.unrecorded_origins.is_empty() {
+            return Ok(());
+        }
+        self.sync_origins().await
+    }
+
+    /// Returns the name of the target for a message's source table, and the table if it exists.
+    pub(crate) async fn find(
+        &mut self,
+        source: &Message,
+    ) -> Result<(SqlTableName, Option<KnownTable>), TableResolveError> {
+        let candidates =
+            table_candidates(self.settings, source).map_err(TableResolveError::Message)?;
+        // The source may be another sink's target. Replicating its offset table would overwrite
+        // this sink's offsets and hide unwritten data.
+        if candidates[0].table.eq_ignore_ascii_case(OFFSET_TABLE) {
+            return Err(TableResolveError::Message(format!(
+                "the sink stores its committed offsets in `{}`; exclude that table at the source",
+                candidates[0]
+            )));
+        }
+        if !self.catalog.has_read_origins {
+            self.sync_origins().await?;
+        }
+        for name in &candidates {
+            if let Some(known) = self.catalog.tables.get(name)
+                && (candidates.len() == 1
+                    || self
+                        .catalog
+                        .origins
+                        .contains(origin(&known.table.sql, source)))
+            {
+                return Ok((name.clone(), Some(known.clone())));
+            }
+        }
+        if !self.catalog.origins.has_source(source) && self.settings.route.has_table() {
+            // Another sink may have taken the name in the meantime.
+            self.sync_origins().await?;
+        }
+        let origins = self.catalog.origins_for_naming(source);
+        let choice = find_target(&mut *self.store, self.settings, &origins, source);
+        let choice = choice.await.map_err(TableResolveError::Table)?;
+        if let Some(taken) = &choice.instead_of {
+            let warning = format!(
+                "table `{taken}` belongs to another source table, so the rows of `{}` are written \
+                 to `{}`; use `{{database}}` or `{{schema}}` in `table` to choose the names, or set \
+                 `merge_tables` to combine the tables",
+                source.qualified_table(),
+                choice.name
+            );
+            self.notices.warn(source, &warning);
+        }
+        let cached = self.catalog.tables.get(&choice.name).cloned();
+        let known = match (cached, choice.table) {
+            (_, None) => None,
+            (Some(known), Some(_)) => Some(known),
+            (None, Some(table)) => {
+                let loaded = self.load(&choice.name, table).await;
+                Some(loaded.map_err(TableResolveError::Table)?)
+            }
+        };
+        Ok((choice.name, known))
+    }
+
+    async fn resolve_row(
+        &mut self,
+        message: &Message,
+        is_first: bool,
+    ) -> Result<Option<Arc<SqlTableMapping>>, TableResolveError> {
+        let settings = self.settings;
+        let is_auto = settings.mapping == SqlMapping::Auto;
+        let row_schema = message.row().map(|row| &**row.shape()).filter(|_| is_auto);
+        let columns = if is_auto {
+            row_schema.map(RowSchema::columns)
+        } else {
+            Some(&settings.document_columns[..])
+        };
+        let are_inferred = is_auto && is_document(message);
+        let (name, known) = self.find(message).await?;
+        if let Some(reason) = self.catalog.unwritable.reason(&name) {
+            return Err(TableResolveError::Message(reason.clone()));
+        }
+        let mut known = match (known, columns) {
+            (Some(known), _) => known,
+            (None, Some(columns)) => self.create(&name, message, columns, None).await?,
+            (None, None) => {
+                let error = no_row_schema_error(&mut *self.store, settings, &name).await;
+                return Err(error.into());
+            }
+        };
+        self.claim(&mut known, message).await?;
+        let columns = columns.unwrap_or_default();
+        let lost = self
+            .lost_columns(&known, message, columns, is_first)
+            .await?;
+        self.add_missing_columns(&mut known, message, columns, are_inferred)
+            .await?;
+        self.report_lost_columns(&known, message, lost);
+        if row_schema.is_some() && !are_inferred {
+            self.follow_schema(&mut known, message, columns, is_first)
+                .await?;
+        }
+        Ok(Some(Arc::new(SqlTableMapping::new(
+            &known, message, settings,
+        ))))
+    }
+
+    async fn resolve_truncate(
+        &mut self,
+        message: &Message,
+        is_before_snapshot: bool,
+    ) -> Result<Option<Arc<SqlTableMapping>>, TableResolveError> {
+        // A change that the table's rows prevented may be possible afterward.
+        self.catalog.forget_source(message);
+        self.notices.forget(message);
+        // Other nodes may have recorded more origins in the meantime.
+        self.sync_origins().await?;
+        let (name, known) = self.find(message).await?;
+        self.catalog.unwritable.remove(&name);
+        let Some(mut known) = known else {
+            // A missing table is already empty, and has thus lost no rows.
+            self.clear_state(&name).await?;
+            return Ok(None);
+        };
+        self.record_source(&mut known, message).await?;
+        let obstacle = if !self.settings.applies_truncate() {
+            "`on_delete` is not `delete`"
+        } else if !self.is_shared(&known, message) {
+            let mapping = SqlTableMapping::new(&known, message, self.settings);
+            return Ok(Some(Arc::new(mapping)));
+        } else if is_before_snapshot {
+            "it may also hold rows from other tables"
+        } else {
+            return Err(TableResolveError::Message(format!(
+                "`{}` was truncated at the source, but table `{name}` may also hold rows from other \
+                 tables; delete the affected rows manually, or use `{{schema}}` and `{{table}}` in \
+                 the sink's `table` to give each source table its own target",
+                message.table
+            )));
+        };
+        let detail = format!("table `{name}` was not truncated, because {obstacle}");
+        self.notices.diverged(message, detail);
+        Ok(None)
+    }
+}

@@ -1,0 +1,449 @@
+//! Writes one batch.
+//!
+//! A batch is normally one transaction. A schema change splits it into segments, because the
+//! messages before the change must be committed before the table is altered.
+
+mod decoding;
+mod streaming;
+
+use hermod_connectors_kit::outcome::{TransactionProgress, batch_outcome, offset_to_commit};
+use hermod_sdk::{
+    Batch, ConnectorError, ErrorKind, Message, Operation, RecordOutcome, SinkContext, SinkRecord,
+    SinkWriteResult, TableEvent,
+};
+
+use self::decoding::{bodies, decode_changes};
+use super::{
+    batch_limit::{self, AdaptiveBatchLimit},
+    fast_path::FastPathBackoff,
+};
+use crate::sink::{
+    backend::store::SqlSinkConnection,
+    model::{config::SqlWriteSettings, error::SqlTransactionError, notices::TableNotices},
+    rejection::{
+        bisect::bisect, deferred::DeferredViolations, fault::FaultAttribution,
+        transaction::OpenBatchTransaction,
+    },
+    rows::{
+        coalesce::{coalesce, plain_insert},
+        unmatched::DroppedFieldLog,
+    },
+    tables::{
+        catalog::{ResolvedTableMapping, SqlTableCatalog},
+        deadline::WriteDeadline,
+        evolution::TableNeed,
+        isolation::{FailingTables, TableIsolation},
+        target::{TableManager, end_transaction, read_committed},
+    },
+};
+
+/// Maximum number of immediate retries after a deadlock.
+const DEADLOCK_RETRIES_MAX: u32 = 3;
+/// I9: maximum number of times that tables are altered for the values of one segment.
+const ALTERATION_ROUNDS_MAX: u32 = 32;
+
+/// State that persists across batches and reconnects.
+#[derive(Debug, Default)]
+pub(crate) struct SqlSinkState {
+    fast_path: FastPathBackoff,
+    fault_attribution: FaultAttribution,
+    failing_tables: FailingTables,
+    pub(crate) batch_limit: AdaptiveBatchLimit,
+    dropped_fields: DroppedFieldLog,
+    pub(crate) notices: TableNotices,
+    /// The offset that the target has confirmed since the sink was opened.
+    pub(crate) confirmed: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SqlWriteStrategy {
+    /// Like `Direct`, but rows are sent while later ones are decoded.
+    Streamed,
+    /// Rows expected to be new use a plain insert, with no conflict handling.
+    Direct,
+    /// One statement per table and operation.
+    Coalesced,
+    /// Bisect the batch to find the rejected message.
+    Bisect,
+    /// Bisect, then also search for the message that violates a deferred constraint.
+    BisectDeferred,
+}
+
+impl SqlWriteStrategy {
+    fn is_plain_insert(self) -> bool {
+        matches!(self, Self::Streamed | Self::Direct)
+    }
+}
+
+/// The state of writing one batch.
+pub(crate) struct SqlBatchWrite<'a, S> {
+    pub(crate) store: &'a mut S,
+    pub(crate) catalog: &'a mut SqlTableCatalog,
+    /// The highest sequence number that may be committed. `None` on a new connection.
+    pub(crate) highest_seq: &'a mut Option<u64>,
+    pub(crate) settings: &'a SqlWriteSettings,
+    pub(crate) cx: &'a SinkContext,
+    pub(crate) state: &'a mut SqlSinkState,
+    pub(crate) deadline: &'a WriteDeadline,
+    /// The changes that tables need before the rows can be written.
+    pub(crate) needs: Vec<TableNeed>,
+    /// The reason the database rejected the transaction as a whole.
+    pub(crate) rejection_reason: String,
+}
+
+impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
+    /// Writes a batch, or only a prefix of it after an earlier timeout.
+    pub(crate) async fn write_limited(
+        mut self,
+        batch: &Batch,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let Some(prefix) = self.state.batch_limit.prefix(batch) else {
+            return self.write_all(batch).await;
+        };
+        let count = prefix.records.len();
+        let result = self.write_all(&prefix).await?;
+        self.state.batch_limit.grow(count);
+        Ok(batch_limit::pad_outcomes(
+            result,
+            count,
+            batch.records.len(),
+        ))
+    }
+
+    async fn write_all(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let total = batch.records.len();
+        let mut start = self.count_committed(batch).await?;
+        loop {
+            let notice_position = self.state.notices.position();
+            let (count, result) = self.write_segment(batch, start).await?;
+            let records = &batch.records[start..start + count];
+            self.report_truncates(records, &result, notice_position);
+            if let SinkWriteResult::Each(segment_outcomes) = result {
+                self.catalog.has_failure = true;
+                let mut outcomes = vec![RecordOutcome::Written; start];
+                outcomes.extend(segment_outcomes);
+                let rest = RecordOutcome::Retry {
+                    reason: "an earlier message was rejected".to_owned(),
+                    after: None,
+                };
+                outcomes.resize(total, rest);
+                return Ok(SinkWriteResult::Each(outcomes));
+            }
+            for record in records {
+                if record.message.table_event().is_some() {
+                    let mut tables = self.tables(batch);
+                    let result = tables.follow_while_empty(&record.message).await;
+                    tables.isolate(result, &record.message)?;
+                }
+            }
+            start += count;
+            if start == total {
+                self.state.confirmed = self.state.confirmed.max(Some(batch.token.last));
+                return Ok(SinkWriteResult::All);
+            }
+        }
+    }
+
+    /// Returns the number of records that are committed already. Their schemas may be outdated, so
+    /// they must not affect any table.
+    async fn count_committed(&mut self, batch: &Batch) -> Result<usize, ConnectorError> {
+        let first = batch.records.first().map_or(0, |record| record.seq);
+        let mut committed = None;
+        if self.highest_seq.is_none_or(|highest| first <= highest) {
+            committed = read_committed(&mut *self.store, self.cx, batch).await?;
+            if committed < self.state.confirmed {
+                self.state.confirmed = committed;
+                self.state.notices.rolled_back();
+            }
+        }
+        *self.highest_seq = (*self.highest_seq)
+            .max(committed)
+            .max(Some(batch.token.last));
+        let records = &batch.records;
+        Ok(records.partition_point(|record| Some(record.seq) <= committed))
+    }
+
+    fn report_truncates(
+        &mut self,
+        records: &[SinkRecord],
+        result: &SinkWriteResult,
+        position: usize,
+    ) {
+        for (index, record) in records.iter().enumerate() {
+            let message = &record.message;
+            if !matches!(message.table_event(), Some(TableEvent::Truncate { .. })) {
+                continue;
+            }
+            let outcome = match result {
+                SinkWriteResult::All => &RecordOutcome::Written,
+                SinkWriteResult::Each(outcomes) => &outcomes[index],
+            };
+            if let RecordOutcome::Rejected { reason } = outcome {
+                let detail = format!("the target table was not truncated: {reason}");
+                self.state.notices.diverged(message, detail);
+            } else if *outcome == RecordOutcome::Written && self.settings.applies_truncate() {
+                self.state.notices.reset(message, position);
+            }
+        }
+    }
+
+    fn tables<'b>(&'b mut self, batch: &'b Batch) -> TableManager<'b, S> {
+        TableManager {
+            store: &mut *self.store,
+            catalog: &mut *self.catalog,
+            notices: &mut self.state.notices,
+            settings: self.settings,
+            cx: self.cx,
+            batch,
+            deadline: self.deadline,
+        }
+    }
+
+    /// Writes the records from `start` up to the next schema change in one transaction. Returns
+    /// their number and outcomes.
+    async fn write_segment(
+        &mut self,
+        batch: &Batch,
+        start: usize,
+    ) -> Result<(usize, SinkWriteResult), ConnectorError> {
+        let records = &batch.records[start..];
+        for record in records {
+            if record.seq != records[0].seq {
+                break;
+            }
+            self.tables(batch).apply_schema_event(record).await?;
+        }
+        for _ in 0..ALTERATION_ROUNDS_MAX {
+            let mappings = resolve_tables(self.tables(batch), records).await?;
+            let segment = batch_limit::part(batch, start..start + mappings.len());
+            if let Some(mut result) = self.write_rows(&segment, &mappings).await? {
+                reject_following(&mut result, &mappings);
+                return Ok((mappings.len(), result));
+            }
+            for need in std::mem::take(&mut self.needs) {
+                self.tables(batch).meet_need(need).await?;
+            }
+        }
+        Err(unavailable(
+            "the batch keeps requiring changes to its tables",
+        ))
+    }
+
+    /// Writes a segment. Returns `None` if its tables must be altered or looked up again first.
+    async fn write_rows(
+        &mut self,
+        batch: &Batch,
+        mappings: &[ResolvedTableMapping],
+    ) -> Result<Option<SinkWriteResult>, ConnectorError> {
+        let mut strategy = if !self.state.fast_path.should_try() {
+            SqlWriteStrategy::Coalesced
+        } else if self.can_stream(batch, mappings) {
+            SqlWriteStrategy::Streamed
+        } else {
+            SqlWriteStrategy::Direct
+        };
+        let (version, mut deadlocks) = (self.catalog.version, 0);
+        loop {
+            let attempt = match strategy {
+                SqlWriteStrategy::Streamed => self.attempt_streamed(batch, mappings).await,
+                _ => self.attempt(batch, mappings, strategy).await,
+            };
+            let rejection = match attempt {
+                Ok(result) => {
+                    if strategy.is_plain_insert() {
+                        self.state.fast_path.record_success();
+                    }
+                    if result == SinkWriteResult::All {
+                        self.state.fault_attribution.record_success();
+                    }
+                    return Ok(Some(result));
+                }
+                Err(SqlTransactionError::Other(error)) => return Err(error),
+                Err(SqlTransactionError::NeedsFallback) => None,
+                Err(SqlTransactionError::Rejected(rejection)) => Some(rejection),
+            };
+            end_transaction(&mut *self.store, "ROLLBACK").await?;
+            if !self.needs.is_empty() || self.catalog.version != version {
+                return Ok(None);
+            }
+            strategy = match (strategy, rejection) {
+                (SqlWriteStrategy::Streamed, None) => SqlWriteStrategy::Direct,
+                (_, None) if deadlocks == DEADLOCK_RETRIES_MAX => {
+                    return Err(unavailable("the transaction deadlocked repeatedly"));
+                }
+                (strategy, None) => {
+                    deadlocks += 1;
+                    strategy
+                }
+                (_, Some(rejection))
+                    if strategy.is_plain_insert() && rejection.is_unique_violation =>
+                {
+                    self.state.fast_path.record_failure();
+                    SqlWriteStrategy::Coalesced
+                }
+                (SqlWriteStrategy::Bisect, Some(rejection)) => {
+                    self.rejection_reason = rejection.reason;
+                    SqlWriteStrategy::BisectDeferred
+                }
+                // The rejection cannot be attributed to any row.
+                (SqlWriteStrategy::BisectDeferred, Some(rejection)) => {
+                    return Err(match rejection.ambiguous {
+                        Some(ambiguous) => ambiguous.to_error(),
+                        None => ConnectorError::new(ErrorKind::Rejected, rejection.reason),
+                    });
+                }
+                (_, Some(_)) => SqlWriteStrategy::Bisect,
+            };
+        }
+    }
+
+    async fn attempt(
+        &mut self,
+        batch: &Batch,
+        mappings: &[ResolvedTableMapping],
+        strategy: SqlWriteStrategy,
+    ) -> Result<SinkWriteResult, SqlTransactionError> {
+        let store = &mut *self.store;
+        let offset = store.begin(self.cx, batch).await?;
+        let unwritten = offset.unwritten(batch);
+        let mappings = &mappings[batch.records.len() - unwritten.len()..];
+        let bodies = bodies(&unwritten, mappings);
+        let (changes, rejected) =
+            decode_changes(&unwritten, mappings, &bodies, &mut self.needs, self.state);
+        if !self.needs.is_empty() {
+            // Not every database can alter a table inside a transaction.
+            return Err(SqlTransactionError::NeedsFallback);
+        }
+        let progress = TransactionProgress {
+            count: changes.len(),
+            rejected,
+        };
+        let is_direct = strategy == SqlWriteStrategy::Direct;
+        let progress = if is_direct || strategy == SqlWriteStrategy::Coalesced {
+            // A snapshot has each key only once, so there is nothing to coalesce.
+            let insert = (is_direct && is_snapshot(batch)).then(|| plain_insert(&changes));
+            let steps = match insert.flatten() {
+                Some(insert) => vec![insert],
+                None => coalesce(&changes, is_direct),
+            };
+            store.apply(&steps).await?;
+            progress
+        } else {
+            store.check_constraints_immediately().await?;
+            let mut transaction = OpenBatchTransaction {
+                store: &mut *store,
+                cx: self.cx,
+                batch,
+                offset,
+                records: &unwritten,
+                changes: &changes,
+                isolation: TableIsolation {
+                    catalog: &mut *self.catalog,
+                    failing: &mut self.state.failing_tables,
+                    notices: &mut self.state.notices,
+                    settings: self.settings,
+                },
+                performed: Vec::new(),
+            };
+            let is_deferred = strategy == SqlWriteStrategy::BisectDeferred;
+            let deferred_reason = is_deferred.then_some(&*self.rejection_reason);
+            let attribution = &mut self.state.fault_attribution;
+            write_until_rejection(&mut transaction, progress, attribution, deferred_reason).await?
+        };
+        match offset_to_commit(batch, offset.last, &unwritten, &progress) {
+            Some((last, position)) => store.commit(self.cx, batch, last, position).await?,
+            None => store.execute("ROLLBACK").await?,
+        }
+        if changes[..progress.count].iter().any(Option::is_some) {
+            self.state.failing_tables.record_success();
+        }
+        Ok(batch_outcome(batch, offset.last, &progress))
+    }
+}
+
+/// Writes the changes before the first one that the database rejects. `deferred_reason` is set if
+/// that may be one that violates a deferred constraint.
+async fn write_until_rejection<S: SqlSinkConnection>(
+    transaction: &mut OpenBatchTransaction<'_, S>,
+    decoded: TransactionProgress,
+    attribution: &mut FaultAttribution,
+    deferred_reason: Option<&str>,
+) -> Result<TransactionProgress, SqlTransactionError> {
+    let records = transaction.records;
+    let deferred = match deferred_reason {
+        Some(reason) => Some((DeferredViolations::baseline(transaction).await?, reason)),
+        None => None,
+    };
+    let bisected = bisect(transaction, records, attribution).await?;
+    let progress = bisected.unwrap_or(decoded);
+    let Some((violations, reason)) = deferred else {
+        return Ok(progress);
+    };
+    violations
+        .limit_progress(transaction, records, progress, reason)
+        .await
+}
+
+fn unavailable(message: &str) -> ConnectorError {
+    ConnectorError::new(ErrorKind::Unavailable, message)
+}
+
+fn is_snapshot(batch: &Batch) -> bool {
+    let mut records = batch.records.iter();
+    records.all(|record| record.message.operation == Operation::Snapshot)
+}
+
+/// Returns whether two messages are rows with the same source table and schema.
+fn has_same_mapping(one: &Message, other: &Message) -> bool {
+    let schema_id = |message: &Message| message.row().map(|row| row.shape().id());
+    one.table_event().is_none()
+        && other.table_event().is_none()
+        && schema_id(one) == schema_id(other)
+        && one.has_same_table(other)
+        && one.metadata.source() == other.metadata.source()
+}
+
+/// Resolves the tables of the records that can be written in one transaction. These include at least
+/// the ones with the first sequence number.
+async fn resolve_tables<S: SqlSinkConnection>(
+    mut tables: TableManager<'_, S>,
+    records: &[SinkRecord],
+) -> Result<Vec<ResolvedTableMapping>, ConnectorError> {
+    loop {
+        let version = tables.catalog.version;
+        let mut mappings: Vec<ResolvedTableMapping> = Vec::with_capacity(records.len());
+        for (index, record) in records.iter().enumerate() {
+            if index > 0 && has_same_mapping(&records[index - 1].message, &record.message) {
+                mappings.push(mappings[index - 1].clone());
+                continue;
+            }
+            let is_first = record.seq == records[0].seq;
+            let Some(mapping) = tables.resolve(&record.message, is_first).await? else {
+                // Records that share a sequence number are never split.
+                mappings.truncate(records.partition_point(|other| other.seq < record.seq));
+                break;
+            };
+            mappings.push(mapping);
+        }
+        if tables.catalog.version == version {
+            tables.record_origins().await?;
+            return Ok(mappings);
+        }
+    }
+}
+
+/// I13: also rejects the records that directly follow a rejected one and have no usable table, so
+/// that they do not cost a transaction each.
+fn reject_following(result: &mut SinkWriteResult, mappings: &[ResolvedTableMapping]) {
+    let SinkWriteResult::Each(outcomes) = result else {
+        return;
+    };
+    let pairs = outcomes.iter_mut().zip(mappings);
+    let rest = pairs.skip_while(|(outcome, _)| !matches!(outcome, RecordOutcome::Rejected { .. }));
+    for (outcome, mapping) in rest.skip(1) {
+        let Err(reason) = mapping else { break };
+        *outcome = RecordOutcome::Rejected {
+            reason: reason.clone(),
+        };
+    }
+}

@@ -1,0 +1,176 @@
+//! A sink that writes to the tables of a SQL database.
+
+use std::{borrow::Cow, time::Duration};
+
+use hermod_sdk::{
+    Batch, CommittedOffset, ConnectorError, ErrorKind, SinkContext, SinkWriteResult, TableNotice,
+};
+use tokio::time::{Instant, timeout};
+
+use super::batch_write::{SqlBatchWrite, SqlSinkState};
+use crate::sink::{
+    backend::store::{SqlSinkConnection, SqlSinkDatabase},
+    model::config::{SqlMapping, SqlWriteSettings},
+    rows::documents::identify_documents,
+    tables::{catalog::SqlTableCatalog, deadline::WriteDeadline},
+};
+
+/// Idle time after which a connection is pinged before use. Servers close connections that stay
+/// idle for long.
+const PING_AFTER_IDLE: Duration = Duration::from_secs(20);
+/// Timeout for that ping.
+const PING_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// An open sink.
+///
+/// # Cancel safety
+/// Dropping `write` closes the connection. The next write reads the committed offset to find out
+/// whether the transaction committed.
+pub struct SqlTableSink<D: SqlSinkDatabase> {
+    database: D,
+    settings: SqlWriteSettings,
+    cx: SinkContext,
+    timeout: Duration,
+    /// `None` after a failure, in which case the next write reconnects.
+    session: Option<SqlSinkSession<D::Store>>,
+    state: SqlSinkState,
+    committed: Vec<CommittedOffset>,
+}
+
+/// A connection and its cache of table metadata.
+struct SqlSinkSession<S> {
+    store: S,
+    catalog: SqlTableCatalog,
+    /// The highest sequence number that may be committed, once that is known.
+    highest_seq: Option<u64>,
+    last_used: Instant,
+}
+
+impl<S: SqlSinkConnection> SqlSinkSession<S> {
+    fn new(store: S) -> Self {
+        Self {
+            store,
+            catalog: SqlTableCatalog::default(),
+            highest_seq: None,
+            last_used: Instant::now(),
+        }
+    }
+
+    async fn is_alive(&mut self) -> bool {
+        if self.store.is_closed() {
+            return false;
+        }
+        let is_fresh = self.last_used.elapsed() < PING_AFTER_IDLE;
+        is_fresh
+            || matches!(
+                timeout(PING_TIMEOUT, self.store.execute("SELECT 1")).await,
+                Ok(Ok(()))
+            )
+    }
+}
+
+impl<D: SqlSinkDatabase> SqlTableSink<D> {
+    /// Connects to the database and reads the committed offsets.
+    pub async fn open(
+        database: D,
+        settings: SqlWriteSettings,
+        cx: SinkContext,
+        limit: Duration,
+    ) -> Result<Self, ConnectorError> {
+        let mut store = database.connect().await?;
+        let acquired = timeout(limit, store.acquire_offsets(&cx)).await;
+        let committed =
+            acquired.map_err(|_| timed_out("acquiring the sink's offsets", limit))??;
+        Ok(Self {
+            database,
+            settings,
+            cx,
+            timeout: limit,
+            session: Some(SqlSinkSession::new(store)),
+            state: SqlSinkState::default(),
+            committed,
+        })
+    }
+
+    /// Takes the connection out of the sink, because its state is unknown after an error or
+    /// cancellation.
+    async fn take_session(&mut self) -> Result<SqlSinkSession<D::Store>, ConnectorError> {
+        if let Some(mut session) = self.session.take()
+            && session.is_alive().await
+        {
+            return Ok(session);
+        }
+        let mut store = self.database.connect().await?;
+        let released = timeout(self.timeout, store.release_stale_locks(&self.cx)).await;
+        released.map_err(|_| {
+            timed_out("releasing stale locks on the sink's offsets", self.timeout)
+        })??;
+        Ok(SqlSinkSession::new(store))
+    }
+
+    /// Writes a batch and its committed offset in one transaction, or in several if it contains a
+    /// schema change.
+    pub async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let mut session = self.take_session().await?;
+        session.catalog.expire();
+        let settings = &self.settings;
+        let batch = if settings.mapping == SqlMapping::Document && !settings.insert_only {
+            identify_documents(batch, settings.format, &mut self.state.notices)
+        } else {
+            Cow::Borrowed(batch)
+        };
+        let (deadline, started) = (WriteDeadline::default(), Instant::now());
+        let batch_write = SqlBatchWrite {
+            store: &mut session.store,
+            catalog: &mut session.catalog,
+            highest_seq: &mut session.highest_seq,
+            settings,
+            cx: &self.cx,
+            state: &mut self.state,
+            deadline: &deadline,
+            needs: Vec::new(),
+            rejection_reason: String::new(),
+        };
+        let write = Box::pin(batch_write.write_limited(&batch));
+        let Some(result) = deadline.run(self.timeout, write).await else {
+            self.state.batch_limit.halve(batch.records.len());
+            return Err(timed_out("writing a batch", self.timeout));
+        };
+        let result = result?;
+        session.catalog.schedule_expiry(started.elapsed());
+        session.last_used = Instant::now();
+        self.session = Some(session);
+        Ok(result)
+    }
+
+    /// Returns the notices since the last call.
+    pub fn take_notices(&mut self) -> Vec<TableNotice> {
+        self.state.notices.take()
+    }
+
+    /// Closes the connection.
+    pub async fn close(&mut self) {
+        if let Some(session) = self.session.take() {
+            session.store.close().await;
+        }
+    }
+
+    /// Returns the committed offsets that were found on opening.
+    pub fn committed(&self) -> &[CommittedOffset] {
+        &self.committed
+    }
+
+    /// Moves the committed offset back to `last`.
+    pub async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
+        let mut session = self.take_session().await?;
+        let rewound = timeout(self.timeout, session.store.rewind(&self.cx, last)).await;
+        rewound.map_err(|_| timed_out("rewinding the sink's offset", self.timeout))??;
+        (self.session, self.state.confirmed) = (Some(session), last);
+        Ok(())
+    }
+}
+
+fn timed_out(operation: &str, limit: Duration) -> ConnectorError {
+    let message = format!("{operation} timed out after {} ms", limit.as_millis());
+    ConnectorError::new(ErrorKind::Unavailable, message)
+}
