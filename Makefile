@@ -45,9 +45,10 @@ cluster: ## Starts a local three-node cluster with a load balancer and PostgreSQ
 	@PORT=$(PORT) exec scripts/cluster $(BINARY)
 
 # The `test` profile enables the tests' features, so this is the binary that they run.
+# `--examples` makes Cargo resolve features with the dev-dependencies, as it does for the tests.
 debug: ## Builds target/debug/hermod from the same artifacts as the tests
 	@scripts/servers compilers
-	$(CARGO) build --profile test --package hermod-node --bin hermod
+	$(CARGO) build --package hermod-node --bin hermod --examples
 
 SINCE ?= HEAD
 check: ## Run before a commit: formatting, Clippy, and the tests of what changed since the commit SINCE (HEAD)
