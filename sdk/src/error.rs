@@ -88,6 +88,7 @@ pub struct ConnectorError {
     hint: Option<String>,
     gap: bool,
     denied: bool,
+    reopen: bool,
     #[source]
     source: Option<Box<dyn Error + Send + Sync>>,
 }
@@ -102,6 +103,7 @@ impl ConnectorError {
             hint: None,
             gap: false,
             denied: false,
+            reopen: false,
             source: None,
         }
     }
@@ -119,6 +121,20 @@ impl ConnectorError {
     /// Returns whether messages have been permanently lost.
     pub fn is_gap(&self) -> bool {
         self.gap
+    }
+
+    /// Creates the request of a source to be opened again at its last position, as part of its
+    /// normal operation. It is neither reported nor counted as a failure.
+    pub fn reopen(reason: impl Into<String>) -> Self {
+        Self {
+            reopen: true,
+            ..Self::new(ErrorKind::Unavailable, reason)
+        }
+    }
+
+    /// Returns whether this is a request made with [`reopen`](Self::reopen).
+    pub fn is_reopen(&self) -> bool {
+        self.reopen
     }
 
     /// Marks an [`ErrorKind::Auth`] error as a rejection of credentials or permissions by a server

@@ -294,6 +294,13 @@ impl MergedMemberReader {
             return Err(error);
         }
         let source = &self.member.id;
+        if error.is_reopen() {
+            tracing::info!(workflow = %self.context.workflow, %source, "{error}");
+            let wait = self.backoff.next_delay();
+            self.state = MemberReaderState::Opening(self.open(wait));
+            return Ok(());
+        }
+
         let report = error.report();
         if let Some(attempts) = self.retry_log.record(&report) {
             tracing::warn!(

@@ -614,6 +614,13 @@ impl SourceReader {
         action: &'static str,
         backoff: &mut Backoff,
     ) -> Result<(), StopReason> {
+        if error.is_reopen() {
+            tracing::info!(workflow = %self.context.workflow, source = %self.context.source, "{error}");
+            let delay = tokio::time::sleep(backoff.next_delay());
+            self.stop.run_until_cancelled(delay).await;
+            return Ok(());
+        }
+
         let labels = [&*self.context.workflow, &*self.context.source, "read"];
         self.metrics.errors.with_label_values(&labels).inc();
         let report = error.report();
