@@ -19,7 +19,8 @@
 //! | `storage` | The handle to the log, and the names and formats of what it stores |
 //! | `plan` | A workflow in the form that the engine runs |
 //! | `graph` | The compiled graph, its steps and their evaluation |
-//! | `observe` | Status, metrics, counters, tables, spans and live taps |
+//! | `tables` | The state of each table and its copies |
+//! | `observe` | Status, metrics, counters, spans and live taps |
 //! | `buffer` | Ring, file and remote buffers, sink progress, checkpoints and retention |
 //! | `dead_letter` | The dead-letter queue, replay and quarantine |
 //! | `ingest` | The source reader and the ingress for pushed messages |
@@ -43,6 +44,7 @@ mod primitives;
 mod runtime;
 mod state;
 mod storage;
+mod tables;
 mod validation;
 
 pub use buffer::migration::{MigrationError, MigrationSource, WorkflowManifest};
@@ -70,11 +72,6 @@ pub use observe::spans::{MessageSpan, SpanKind, SpanRecorder};
 pub use observe::status::{
     OngoingError, SinkStatus, SourceStatus, WorkflowRunState, WorkflowRunStatus,
 };
-pub use observe::tables::decode_table_statuses;
-pub use observe::tables::status::{
-    DivergenceCause, TableDivergence, TableSchemaChange, TableStatus, TableSummary,
-    TableTimelineEntry, TableTimelineKind, TableVerification, VerificationVerdict,
-};
 pub use observe::tap::{LiveTap, SampledEdgeMessage, TapError, TapSample};
 pub use plan::{
     AcknowledgmentLevel, BatchPlan, BufferPlan, ConnectorCatalog, DeliveryPlan, EdgeDocument,
@@ -96,6 +93,11 @@ pub use storage::envelope::{ReplayOf, decode_buffered_message};
 pub use storage::epoch::ran_before_defaults;
 pub use storage::log::LogError;
 pub use storage::wire::WireError;
+pub use tables::decode_table_statuses;
+pub use tables::status::{
+    DivergenceCause, TableDivergence, TableSchemaChange, TableStatus, TableSummary,
+    TableTimelineEntry, TableTimelineKind, TableVerification, VerificationVerdict,
+};
 pub use validation::check;
 pub use validation::{DryRunOutput, DryRunStep, DryRunTrace, trace};
 pub use validation::{RowSteps, VerificationSchedule};

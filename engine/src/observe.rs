@@ -1,5 +1,4 @@
-//! What a running workflow reports: status, metrics, step and edge counters, tables, spans and live
-//! taps.
+//! What a running workflow reports: status, metrics, step and edge counters, spans and live taps.
 
 pub(crate) mod counters;
 pub(crate) mod flow;
@@ -8,5 +7,4 @@ pub(crate) mod operators;
 pub(crate) mod preview;
 pub(crate) mod spans;
 pub(crate) mod status;
-pub(crate) mod tables;
 pub(crate) mod tap;

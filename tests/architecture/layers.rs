@@ -39,7 +39,7 @@ fn wal_modules_depend_one_way() {
 fn engine_modules_depend_one_way() {
     assert_layered(
         "engine/src",
-        "primitives storage plan graph observe buffer dead_letter ingest delivery state validation \
+        "primitives storage plan graph tables observe buffer dead_letter ingest delivery state validation \
  runtime import compat",
     );
 }

@@ -9,12 +9,12 @@ use hermod_wal::Batch;
 
 use super::ownership::PositionReplica;
 use crate::{
-    observe::tables::{SaveUrgency, TableTracker},
     primitives::stop::StopReason,
     storage::{
         keys,
         log::{DataLog, LogError},
     },
+    tables::{SaveUrgency, TableTracker},
 };
 
 /// Size of one register's share of the status.

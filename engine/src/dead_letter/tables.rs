@@ -13,8 +13,8 @@ use super::{
     QUARANTINED, QUARANTINED_REPLAY, WAITS,
 };
 use crate::{
-    observe::tables::{TABLES_MAX, is_table_change},
     storage::{keys, log::LogError},
+    tables::{TABLES_MAX, is_table_change},
 };
 
 /// Number of dead letters to read at a time.

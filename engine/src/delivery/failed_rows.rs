@@ -9,7 +9,7 @@ use hermod_sdk::{Message, Operation, SinkRecord, Text};
 
 use crate::{
     dead_letter::{DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState},
-    observe::tables::is_table_change,
+    tables::is_table_change,
 };
 
 /// Number of dead letters to read at a time.

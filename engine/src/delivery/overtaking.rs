@@ -15,8 +15,8 @@ use super::{
 };
 use crate::{
     dead_letter::{DeadLetterEntry, DeadLetterQueue},
-    observe::tables::status::DivergenceCause,
     primitives::stop::StopReason,
+    tables::status::DivergenceCause,
 };
 
 impl SinkDelivery {

@@ -9,9 +9,9 @@ use super::SinkDelivery;
 use crate::{
     dead_letter::DeadLetterEntry,
     graph::DIVERGED_REASON,
-    observe::tables::{SaveUrgency, is_table_change, status::DivergenceCause},
     plan::stores_rows,
     primitives::stop::StopReason,
+    tables::{SaveUrgency, is_table_change, status::DivergenceCause},
 };
 
 pub(super) const LATE_REPLAY_REASON: &str =

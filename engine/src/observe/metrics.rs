@@ -8,8 +8,8 @@ use prometheus::{
 use super::{
     flow::{BreakerState, SinkFlow},
     spans::SpanRecorder,
-    tables::status::TableSummary,
 };
+use crate::tables::status::TableSummary;
 use crate::{WorkflowPlan, graph::CompiledGraph};
 
 /// Metrics for all workflows of a node, in one registry.

@@ -13,16 +13,16 @@ use crate::{
     RowSteps,
     buffer::table_store::{TableStorage, TableStore},
     dead_letter::{DeadLetterQueue, tables::DeadLetterCensus},
-    observe::tables::{
+    plan::{SinkPlan, WorkflowPlan, stores_rows},
+    primitives::stop::StopReason,
+    runtime::takeover::WorkflowTakeover,
+    storage::log::{DataLog, LogError},
+    tables::{
         SaveUrgency,
         status::{
             DivergenceCause, TableStatus, TableSummary, TableTimelineEntry, TableVerification,
         },
     },
-    plan::{SinkPlan, WorkflowPlan, stores_rows},
-    primitives::stop::StopReason,
-    runtime::takeover::WorkflowTakeover,
-    storage::log::{DataLog, LogError},
 };
 
 /// Interval between updates.

@@ -18,6 +18,18 @@ pub struct TableStatus {
     /// The database's estimate of its number of rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rows_estimated: Option<u64>,
+    /// During a snapshot, the estimated share of its rows that the slowest sink has, from 0 to 99.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub percent: Option<u8>,
+    /// During a snapshot, the estimated time until the sinks have all its rows, in milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_left_ms: Option<u64>,
+    /// Why a sink rejects all of its rows for now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused: Option<String>,
+    /// Why the source leaves it out although it is selected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_captured: Option<String>,
     /// Number of inserts, updates and deletes read in the current run.
     pub changes: u64,
     /// How far the slowest sink is behind the source, in milliseconds. 0 if none of the table's

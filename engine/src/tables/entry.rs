@@ -171,6 +171,7 @@ impl TableEntry {
             last_schema_change: record.schema_change.clone(),
             last_verification: last_verification.cloned(),
             divergences,
+            ..TableStatus::default()
         }
     }
 }
