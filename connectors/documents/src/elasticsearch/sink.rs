@@ -11,12 +11,12 @@ use hermod_sdk::{
 use super::{
     change::DocumentMapper,
     client::ElasticsearchClient,
+    coalesce::CoalescedBatch,
     config::{ElasticsearchOperation, ElasticsearchOptions},
     field_mappings::FieldMappings,
     inspect,
     request::{BulkSender, ping},
     scan::IndexScan,
-    step::CoalescedBatch,
     unchanged,
     version::DocumentVersioner,
 };
