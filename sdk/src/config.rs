@@ -9,8 +9,9 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Number, Value};
 
 use crate::{
-    nearest, parse_duration,
+    parse_duration,
     schema::{self, enum_values},
+    suggest::intended_option,
 };
 
 /// Maximum number of characters of an invalid value shown in an error message.
@@ -114,6 +115,18 @@ pub fn schema_of<T: JsonSchema>() -> Value {
         SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true);
     let schema = SchemaGenerator::new(settings).into_root_schema_for::<T>();
     Value::from(schema)
+}
+
+/// Returns the keys of a configuration that differ from their defaults, with secrets redacted.
+pub(crate) fn non_default_settings<T: ConnectorConfig>(
+    config: &T,
+) -> serde_json::Map<String, Value> {
+    let Ok(Value::Object(mut settings)) = serde_json::to_value(config) else {
+        return serde_json::Map::new();
+    };
+    let schema = schema_of::<T>();
+    settings.retain(|key, value| *value != schema["properties"][key]["default"]);
+    settings
 }
 
 /// Coerces strings to numbers, booleans, durations and enum values where the schema expects them.
@@ -319,7 +332,13 @@ fn report_error(
         }
         ValidationErrorKind::Required { property } => {
             let name = property.as_str().unwrap_or_default();
-            problems.add(pointer, format!("`{name}` is missing"));
+            if !is_misspelled(
+                name,
+                schema::effective(subschema, error.instance()),
+                error.instance(),
+            ) {
+                problems.add(pointer, format!("`{name}` is missing"));
+            }
         }
         // I10: a malformed URL may contain a password, so the message does not quote it.
         ValidationErrorKind::Format { format } if format == "uri" => {
@@ -392,11 +411,23 @@ fn unknown_key_hint(unknown: &str, subschema: &Value) -> String {
         return String::new();
     };
     let names: Vec<&str> = fields.keys().map(String::as_str).collect();
-    let suggestion = nearest(unknown, names.iter().copied())
-        .map_or_else(String::new, |candidate| {
-            format!("; did you mean `{candidate}`?")
-        });
+    let suggestion = intended_option(unknown, &names).map_or_else(String::new, |candidate| {
+        format!("; did you mean `{candidate}`?")
+    });
     format!("{suggestion} (expected one of `{}`)", names.join("`, `"))
+}
+
+/// Returns whether a missing key is already suggested in the error about an unknown one.
+fn is_misspelled(missing: &str, subschema: &Value, object: &Value) -> bool {
+    let (Some(fields), Some(given)) = (subschema["properties"].as_object(), object.as_object())
+    else {
+        return false;
+    };
+    let names: Vec<&str> = fields.keys().map(String::as_str).collect();
+    subschema["additionalProperties"] == false
+        && given
+            .keys()
+            .any(|key| !fields.contains_key(key) && intended_option(key, &names) == Some(missing))
 }
 
 fn is_secret(subschema: &Value) -> bool {

@@ -2,7 +2,7 @@
 
 use std::{future::Future, pin::Pin, sync::Arc};
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::group::{SinkGroup, SinkGroupMember, SinkMemberRef, UnboundSinkGroup};
 use crate::{
@@ -91,6 +91,11 @@ pub trait SourceFactory: Send + Sync {
     /// Returns the source's capabilities.
     fn terms(&self) -> SourceCapabilities {
         SourceCapabilities::unknown()
+    }
+
+    /// Returns the settings that differ from their defaults, with secrets redacted.
+    fn settings(&self) -> Map<String, Value> {
+        Map::new()
     }
 
     /// See [`SourceConnector::check`].
@@ -190,6 +195,11 @@ pub trait SinkFactory: Send + Sync {
     /// Returns the sink's capabilities.
     fn terms(&self) -> SinkCapabilities {
         SinkCapabilities::new()
+    }
+
+    /// Returns the settings that differ from their defaults, with secrets redacted.
+    fn settings(&self) -> Map<String, Value> {
+        Map::new()
     }
 
     /// See [`SinkConnector::check`].
@@ -523,6 +533,10 @@ impl<T: SourceConnector> SourceFactory for ConfiguredConnector<T, T::Config> {
         position.holds::<T::At>(other)
     }
 
+    fn settings(&self) -> Map<String, Value> {
+        config::non_default_settings(&self.config)
+    }
+
     fn terms(&self) -> SourceCapabilities {
         T::terms(&self.config)
     }
@@ -594,6 +608,10 @@ impl<T: SinkConnector> SinkFactory for ConfiguredConnector<T, T::Config> {
 
     fn probe(&self) -> ConnectorFuture<'_, ()> {
         Box::pin(T::probe(&self.config))
+    }
+
+    fn settings(&self) -> Map<String, Value> {
+        config::non_default_settings(&self.config)
     }
 
     fn terms(&self) -> SinkCapabilities {

@@ -50,6 +50,7 @@ pub mod scan;
 mod schema;
 mod schema_change;
 mod secret;
+mod sequence;
 mod sink;
 mod size;
 mod source;
@@ -113,6 +114,7 @@ pub use schema_change::{
     ColumnChange, ColumnDefault, IndexDefinition, SchemaChangePolicy, TableDefinition,
 };
 pub use secret::{Secret, SecretError};
+pub use sequence::{SequenceColumn, SourceSequence};
 pub use sink::{
     Batch, BatchSize, BatchToken, CommittedOffset, RecordOutcome, Sink, SinkConnector, SinkContext,
     SinkOwnership, SinkRecord, SinkWriteResult,

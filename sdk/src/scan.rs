@@ -206,6 +206,17 @@ pub trait TableSource: Send + Sync {
 
     /// Returns a watermark for the present moment.
     async fn watermark(&self) -> Result<SourceWatermark, ConnectorError>;
+
+    /// Returns a watermark that also covers what the source learns outside its change stream, such
+    /// as a new table or a schema change that no row has followed yet.
+    async fn cutover_watermark(&self) -> Result<SourceWatermark, ConnectorError> {
+        self.watermark().await
+    }
+
+    /// Reads the sequences that the captured tables use, and the others in their schemas.
+    async fn sequences(&self) -> Result<Vec<crate::SourceSequence>, ConnectorError> {
+        Ok(Vec::new())
+    }
 }
 
 /// Identifies the rows whose target table is wanted.
@@ -250,6 +261,27 @@ pub trait TableTarget: Send + Sync {
     /// # Errors
     /// `Invalid` if the sink does not store these rows column by column.
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError>;
+
+    /// Returns the server and database, without credentials, if a secret such as a URI names them.
+    fn address(&self) -> Option<String> {
+        None
+    }
+
+    /// Advances the target's counterparts of these sequences, so that they assign no value that the
+    /// source has assigned. Never sets one back, and skips those that the target does not have.
+    /// Returns how many it has.
+    ///
+    /// # Errors
+    /// Fails if the target has a sequence that cannot be advanced.
+    async fn advance_sequences(
+        &self,
+        workflow: &str,
+        sink: &str,
+        sequences: &[crate::SourceSequence],
+    ) -> Result<u64, ConnectorError> {
+        let _ = (workflow, sink, sequences);
+        Ok(0)
+    }
 }
 
 /// A source type whose tables can be verified. Register it with

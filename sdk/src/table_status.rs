@@ -24,6 +24,12 @@ pub struct TableReport {
     /// has been snapshotted again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diverged: Option<String>,
+    /// Why the source leaves the table out although its selection matches it, and the remedy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_captured: Option<String>,
+    /// IDs of the members that capture it, if the source merges several. Connectors leave it empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub members: Vec<Text>,
 }
 
 impl TableReport {
@@ -32,6 +38,15 @@ impl TableReport {
         Self {
             name: name.into(),
             phase,
+            ..Self::default()
+        }
+    }
+
+    /// Creates the report of a table that is selected but cannot be captured.
+    pub fn not_captured(name: impl Into<Text>, reason: impl Into<String>) -> Self {
+        Self {
+            name: name.into(),
+            not_captured: Some(reason.into()),
             ..Self::default()
         }
     }
@@ -49,6 +64,8 @@ pub enum TablePhase {
     /// Only its changes are read.
     #[default]
     Streaming,
+    /// Its snapshot is complete, and its changes are not captured.
+    Copied,
 }
 
 /// Something that happened to a table, for the timeline and the table's status.
@@ -85,6 +102,13 @@ pub enum TableNoticeKind {
     Diverged,
     /// What this connector reported as diverged is being copied again from the start.
     Reset,
+    /// A copy may have missed or merged changes. A later snapshot or verification settles that, so a
+    /// connector reports it every time, no later than the read or write that it concerns.
+    Unverified,
+    /// A sink rejects the table's rows without trying each, because they all fail alike.
+    Paused,
+    /// A sink writes a paused table again.
+    Resumed,
 }
 
 impl Message {
