@@ -113,6 +113,10 @@ impl ServerDaemon {
         daemon
     }
 
+    pub(crate) fn program(&self) -> &'static ServerProgram {
+        self.program
+    }
+
     /// Returns the server's directory.
     pub(crate) fn dir(&self) -> &Path {
         self.dir.path()

@@ -46,9 +46,8 @@ const QUICK_RECOVERY: &[(&str, &str)] = &[
     ("transaction.state.log.num.partitions", "1"),
     ("group.initial.rebalance.delay.ms", "0"),
     ("broker.heartbeat.interval.ms", "100"),
-    ("broker.session.timeout.ms", "1000"),
-    ("controller.quorum.election.timeout.ms", "200"),
-    ("controller.quorum.fetch.timeout.ms", "500"),
+    // A restart waits this long, but a broker that stalls for longer loses its partitions.
+    ("broker.session.timeout.ms", "4000"),
 ];
 
 /// The user name and password that brokers accept for PLAIN and SCRAM.

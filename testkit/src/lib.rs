@@ -41,6 +41,7 @@ mod s3;
 mod smtp;
 mod sweep;
 mod tcp_proxy;
+mod template;
 mod wait;
 
 pub use canary::SourceCanary;

@@ -10,7 +10,7 @@ use std::{
 use crate::{
     DatabaseServer, ScopedTestDatabase, SourceCanary, conda,
     daemon::{ServerDaemon, ServerProgram, run_setup_command},
-    free_port, mysql,
+    free_port, mysql, template,
 };
 
 /// A test server's data is disposable, so it is killed instead of shut down gracefully.
@@ -83,14 +83,23 @@ impl MariaDbTestServer {
                 .collect(),
         };
         if let Some(bin_dir) = &server.mysql_bin_dir {
-            mysql::initialize(&server.daemon, bin_dir, &server.data_dir());
+            template::copy_data_dir(
+                &server.daemon,
+                &bin_dir.join("mysqld"),
+                |daemon, data_dir| {
+                    mysql::initialize(daemon, bin_dir, data_dir);
+                },
+            );
         } else {
-            let mut command = server.daemon.command(find_binary("mariadb-install-db"));
-            command
-                .args(["--no-defaults", "--auth-root-authentication-method=normal"])
-                .arg("--skip-name-resolve")
-                .arg(format!("--datadir={}", server.data_dir().display()));
-            run_setup_command(&mut command);
+            let installer = find_binary("mariadb-install-db");
+            template::copy_data_dir(&server.daemon, &installer, |daemon, data_dir| {
+                let mut command = daemon.command(&installer);
+                command
+                    .args(["--no-defaults", "--auth-root-authentication-method=normal"])
+                    .arg("--skip-name-resolve")
+                    .arg(format!("--datadir={}", data_dir.display()));
+                run_setup_command(&mut command);
+            });
         }
         server.launch();
         if !server.is_mariadb() {

@@ -47,6 +47,9 @@ pub(crate) fn initialize(daemon: &ServerDaemon, bin_dir: &Path, data_dir: &Path)
         .args(base_arguments())
         .arg("--initialize-insecure");
     run_setup_command(&mut command);
+
+    // Without this file, each copy of the directory generates its own server UUID.
+    std::fs::remove_file(data_dir.join("auto.cnf")).expect("failed to remove `auto.cnf`");
 }
 
 /// A server for tests that need MySQL itself rather than MariaDB. It has the methods of

@@ -4,15 +4,17 @@ use std::{
     fmt::Write as _,
     fs,
     io::Write as _,
+    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
     sync::LazyLock,
+    time::UNIX_EPOCH,
 };
 
 use crate::{
     DatabaseServer, ScopedTestDatabase, SourceCanary, conda,
     daemon::{START_STOP_TIMEOUT, ServerDaemon, ServerProgram, run_setup_command},
-    free_port, process, wait_until,
+    free_port, process, template, wait_until,
 };
 
 /// `QUIT` triggers an immediate shutdown, which releases the shared memory that SIGKILL would leak.
@@ -212,14 +214,35 @@ impl PostgresTestServer {
         self.launch();
     }
 
+    /// Gives a copied data directory its own system identifier, by which clients tell servers apart.
+    ///
+    /// It is the first field of `pg_control`. `pg_resetwal` then writes a matching checksum and WAL.
+    fn assign_system_identifier(&self) {
+        let now = UNIX_EPOCH.elapsed().expect("the clock is past 1970");
+        let identifier = (now.as_secs() << 32) | u64::from(self.port);
+        fs::OpenOptions::new()
+            .write(true)
+            .open(self.data_dir().join("global/pg_control"))
+            .and_then(|file| file.write_all_at(&identifier.to_ne_bytes(), 0))
+            .expect("failed to write `pg_control`");
+
+        let mut command = self.daemon.command(self.bin_dir.join("pg_resetwal"));
+        run_setup_command(command.arg("--force").arg(self.data_dir()));
+    }
+
     fn initialize(&self, settings: &[(&str, &str)]) {
-        let mut command = self.daemon.command(self.bin_dir.join("initdb"));
-        command
-            .args(["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C"])
-            .env("TZ", "UTC")
-            .args(["--no-sync", "-D"])
-            .arg(self.data_dir());
-        run_setup_command(&mut command);
+        let installer = self.bin_dir.join("initdb");
+        template::copy_data_dir(&self.daemon, &installer, |daemon, data_dir| {
+            let mut command = daemon.command(&installer);
+            command
+                .args(["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C"])
+                .env("TZ", "UTC")
+                .args(["--no-sync", "-D"])
+                .arg(data_dir);
+            run_setup_command(&mut command);
+        });
+        self.assign_system_identifier();
+
         let mut conf = format!(
             "\nlisten_addresses = '127.0.0.1'\nport = {}\nunix_socket_directories = ''\n",
             self.port

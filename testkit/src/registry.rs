@@ -42,6 +42,11 @@ impl SchemaRegistryTestServer {
         server
     }
 
+    /// Returns the server's port on 127.0.0.1.
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
     /// Returns the base URL of the Confluent-compatible API.
     pub fn url(&self) -> String {
         format!("http://127.0.0.1:{}{CONFLUENT_API_PATH}", self.port)

@@ -39,6 +39,15 @@ fn killed_mariadb_recovers_committed_data_and_cleans_up() {
 }
 
 #[test]
+fn postgres_servers_have_different_system_identifiers() {
+    let query = "SELECT system_identifier FROM pg_control_system()";
+    assert_ne!(
+        PostgresTestServer::start().psql(query),
+        PostgresTestServer::shared().psql(query)
+    );
+}
+
+#[test]
 fn killed_nats_restarts_and_cleans_up() {
     let mut nats = NatsTestServer::start();
     let directory = nats.folder().to_owned();

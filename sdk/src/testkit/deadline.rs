@@ -5,7 +5,7 @@ use std::{future::Future, time::Duration};
 use tokio::{runtime::Handle, time::Instant};
 
 /// Timeout for a single call. It is generous, because the suite looks for hangs, not slowness.
-pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 5 } else { 30 });
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 5 } else { 120 });
 /// Timeout for closing, after which the engine gives up.
 pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -101,14 +101,12 @@ impl RedisTestDeployment {
 
     /// Kills the primary of `key`, and starts it again once a replica has taken over.
     pub fn fail_over(&mut self, key: &str) {
-        let old = self.primary_of(key).expect("the key has no primary");
+        let old = wait_for("the key has a primary", || self.primary_of(key));
         self.nodes[old].kill();
-        wait_for("a replica is promoted", || self.primary_of(key).is_some());
-        let new = self
-            .primary_of(key)
-            .map(|index| self.nodes[index].port().to_string());
+        let new = wait_for("a replica is promoted", || self.primary_of(key));
         self.nodes[old].restart();
-        if let Some(port) = new.filter(|_| !self.sentinels.is_empty()) {
+        if !self.sentinels.is_empty() {
+            let port = self.nodes[new].port().to_string();
             // Sentinel would do the same, after about ten seconds.
             self.nodes[old].cli(&["REPLICAOF", "127.0.0.1", &port]);
         }
