@@ -2,6 +2,7 @@
 
 mod native;
 pub mod scan;
+mod transactions;
 
 use std::{collections::HashMap, time::Duration};
 
@@ -29,12 +30,6 @@ use crate::{
     config::{MysqlConnectOptions, MysqlConnectParams, parse_url},
     source::text_result::{TextValueWriter, column},
 };
-
-/// The server's list of open transactions can be up to 100 ms out of date.
-///
-/// Source: MySQL manual, "Persistence and Consistency of InnoDB Transaction and Locking
-/// Information".
-const TRANSACTION_CACHE_DELAY: Duration = Duration::from_millis(150);
 
 /// A read-only session.
 pub struct MysqlReader {
@@ -396,18 +391,14 @@ impl SqlQueryReader for MysqlReader {
     }
 
     async fn open_transactions(&mut self) -> Result<Option<Vec<String>>, ConnectorError> {
-        tokio::time::sleep(TRANSACTION_CACHE_DELAY).await;
-        let sql = "SELECT trx_id FROM information_schema.INNODB_TRX WHERE trx_rows_modified > 0";
-        match self.session.rows(sql).await {
-            Ok(rows) => Ok(Some(rows.iter().map(|row| row.text(0)).collect())),
-            // Listing transactions requires the PROCESS privilege.
-            Err(error) if error.code() == Some(1227) => Ok(None),
-            Err(error) => Err(with_hint(error)),
-        }
+        transactions::list_open(&mut self.session)
+            .await
+            .map_err(with_hint)
     }
 
     fn open_transactions_hint(&self) -> &'static str {
-        "GRANT PROCESS ON *.* TO <user>, or set `lag_ms` to the maximum transaction duration"
+        "GRANT PROCESS ON *.* TO <user> and stop any client that constantly reads `INNODB_TRX`, \
+         or set `lag_ms` to the maximum transaction duration"
     }
 
     async fn tables(&mut self) -> Result<Vec<Dataset>, ConnectorError> {

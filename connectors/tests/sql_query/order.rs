@@ -7,7 +7,7 @@ use std::{
 };
 
 use hermod_sdk::{Position, ReadOutcome};
-use hermod_testkit::{MariaDbTestServer, PostgresTestServer};
+use hermod_testkit::{MariaDbTestServer, PostgresTestServer, wait_for_async};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -113,12 +113,7 @@ async fn does_not_skip_row_committed_after_row_with_higher_id() {
     );
     let mut psql = Command::new("psql");
     psql.args(["-qtAX", &postgres.url()]);
-    let mut client = Command::new("mariadb");
-    client
-        .args(["--no-defaults", "--protocol=tcp", "--host=127.0.0.1"])
-        .args(["--user=root", "--unbuffered", "--skip-column-names"])
-        .arg(format!("--port={}", MariaDbTestServer::shared().port()))
-        .arg(maria.name());
+    let client = mariadb_client(MariaDbTestServer::shared(), maria.name());
     postgres.sql("CREATE TABLE t (id bigserial PRIMARY KEY, note text)");
     maria.sql("CREATE TABLE t (id bigint AUTO_INCREMENT PRIMARY KEY, note text)");
     let cases: [(String, Command, SqlExecutor<'_>); 2] = [
@@ -317,4 +312,60 @@ async fn added_column_appears_in_later_rows() {
         payloads(&read(&mut source, 1).await),
         [r#"{"id":2,"note":"new"}"#]
     );
+}
+
+fn mariadb_client(server: &MariaDbTestServer, database: &str) -> Command {
+    let mut client = Command::new("mariadb");
+    client
+        .args(["--no-defaults", "--protocol=tcp", "--host=127.0.0.1"])
+        .args(["--user=root", "--unbuffered", "--skip-column-names"])
+        .arg(format!("--port={}", server.port()))
+        .arg(database);
+    client
+}
+
+#[tokio::test]
+async fn i3_outdated_list_of_open_transactions_skips_no_row() {
+    let server = MariaDbTestServer::start();
+    server.sql("CREATE TABLE t (id bigint AUTO_INCREMENT PRIMARY KEY, note text)");
+
+    // The server does not refresh the list while this client keeps reading it.
+    let poll = "SELECT count(*) FROM information_schema.INNODB_TRX; DO SLEEP(0.03);";
+    let mut monitor = mariadb_client(&server, "test")
+        .arg(format!("--execute={}", poll.repeat(1000)))
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    monitor
+        .stdout
+        .as_mut()
+        .unwrap()
+        .read_exact(&mut [0])
+        .unwrap();
+
+    let transaction = OpenTransactionClient::begin(
+        mariadb_client(&server, "test"),
+        "INSERT INTO t (note) VALUES ('late')",
+    );
+    server.sql("INSERT INTO t (note) VALUES ('early')");
+
+    let config = config(
+        &server.url(),
+        json!({"table": "t", "incremental_column": "id"}),
+    );
+    let mut source = open(&config).await;
+    wait_for_async("the source to list the transactions twice", async || {
+        let read = timeout(Duration::from_millis(50), source.read(LIMIT)).await;
+        assert!(read.is_err(), "{read:?}");
+        let status = server.sql("SHOW GLOBAL STATUS LIKE 'Com_commit'");
+        status.split_once('\t').unwrap().1.parse::<u32>().unwrap() >= 2
+    })
+    .await;
+
+    monitor.kill().unwrap();
+    monitor.wait().unwrap();
+    transaction.commit();
+    let rows = read(&mut source, 2).await;
+    let notes: Vec<Value> = rows.iter().map(|row| field(row, "note")).collect();
+    assert_eq!(notes, ["late", "early"]);
 }
