@@ -379,13 +379,11 @@ async fn redirects_are_not_followed() {
 async fn all_network_failures_are_retryable() {
     let mut server = MockHttpServer::start();
     let config = json!({"url": server.url("/")});
-    let mut short_timeout = config.clone();
-    short_timeout["timeout_ms"] = 200.into();
-    for (response, config) in [
-        (MockHttpAction::Close, &config),
-        (MockHttpAction::Hang, &short_timeout),
-    ] {
-        server.script([response]);
+    server.script([MockHttpAction::Close]);
+    // A separate server, because a request that has timed out may arrive at any later time.
+    let silent = MockHttpServer::start_with(|_| MockHttpAction::Hang);
+    let short_timeout = json!({"url": silent.url("/"), "timeout_ms": 200});
+    for config in [&config, &short_timeout] {
         let mut sink = open(config.clone()).await;
         let error = sink.write(&texts(&["1"])).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Unavailable);

@@ -41,7 +41,7 @@ fn unique_key(name: &str) -> String {
 }
 
 fn config(server: &RedisTestServer, stream: &str, overrides: &Value) -> Value {
-    let mut config = json!({"addr": server.address(), "stream": stream, "timeout_ms": 5000});
+    let mut config = json!({"addr": server.address(), "stream": stream, "timeout_ms": 30_000});
     for (name, value) in overrides.as_object().into_iter().flatten() {
         config[name] = value.clone();
     }

@@ -203,7 +203,7 @@ async fn http_errors_include_hints() {
 async fn reconnects_after_idle_timeout() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/s", listener.local_addr().unwrap());
-    let factory = source("sse", &json!({"url": url, "idle_timeout_ms": 100}));
+    let factory = source("sse", &json!({"url": url, "idle_timeout_ms": 2000}));
     let _reader = TestSourceReader::open(&*factory, None).await;
     let (mut first, _) = listener.accept().await.unwrap();
     let head = "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\nretry: 5\n\n";

@@ -400,6 +400,9 @@ async fn tls_accepts_only_certificate_from_configured_ca() {
     let mut sink = open(&config).await;
     sink.write(&batch(&["1"])).await.unwrap();
     assert_eq!(server.texts(), ["1"]);
+    // The proxy serves one connection at a time.
+    drop(sink);
+
     let other_proxy = crate::http::tls::TlsProxy::for_port(server.address.port()).await;
     let config = json!({"url": url, "tls": {"ca_file": other_proxy.ca_file}});
     let error = source("websocket", &config).probe().await.unwrap_err();

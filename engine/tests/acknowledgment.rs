@@ -242,6 +242,6 @@ async fn i8_full_backlog_rejects_pushes_without_affecting_other_workflows() {
         log.bounds(stream).unwrap().first.0 == 2
     })
     .await;
-    assert_eq!(reported_reason(), None);
+    wait_until("the rejection is cleared", || reported_reason().is_none()).await;
     ingress.submit(message("e")).await.unwrap();
 }

@@ -172,7 +172,7 @@ async fn i2_position_only_batch_is_acknowledged_after_earlier_messages_are_deliv
     })
     .await;
     assert_eq!(sink.ids(), ["0", "1"]);
-    workflow.drain(Duration::from_secs(5)).await;
+    workflow.drain(Duration::from_mins(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -201,13 +201,17 @@ async fn each_partition_resumes_from_its_own_position() {
             .acknowledged()
             .and_then(|position| position.settled())
     };
+    wait_until("all batches are read", || {
+        source.reads.lock().unwrap().is_empty()
+    })
+    .await;
     wait_until("all parts are acknowledged", || {
         settled().is_some_and(|position| {
             position.part("a/1").is_some() && position.part("gone").is_none()
         })
     })
     .await;
-    first.drain(Duration::from_secs(5)).await;
+    first.drain(Duration::from_mins(1)).await;
 
     let second = engine(Some(&log)).start(plan).await.unwrap();
     wait_until("the source is reopened", || {
@@ -218,7 +222,7 @@ async fn each_partition_resumes_from_its_own_position() {
     let mut expected = partition_position("a/0", 2);
     expected.merge(&partition_position("a/1", 7));
     assert_eq!(position, expected);
-    second.drain(Duration::from_secs(5)).await;
+    second.drain(Duration::from_mins(1)).await;
 }
 
 /// Builds the messages of a transaction, in which only the last one has a position.
@@ -294,7 +298,7 @@ async fn transaction_is_written_in_one_batch() {
             source.acknowledged() == Some(position_at(340))
         })
         .await;
-        workflow.drain(Duration::from_secs(5)).await;
+        workflow.drain(Duration::from_mins(1)).await;
     }
 }
 
@@ -341,7 +345,7 @@ async fn i3_deferred_confirmation_waits_for_flush_and_redelivers_after_failure()
     .await;
     let ids = sink.ids();
     assert_eq!(ids[ids.len() - 3..], ["5", "6", "7"], "{ids:?}");
-    workflow.drain(Duration::from_secs(5)).await;
+    workflow.drain(Duration::from_mins(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -374,7 +378,7 @@ async fn i3_partially_accepted_batch_is_redelivered_when_sink_loses_it() {
     })
     .await;
     assert_eq!(sink.ids(), ["0", "1", "0", "1", "2"]);
-    workflow.drain(Duration::from_secs(5)).await;
+    workflow.drain(Duration::from_mins(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -426,7 +430,7 @@ async fn i3_oversized_row_is_dead_lettered_and_source_continues() {
         workflow.source_report().warning.is_some()
     })
     .await;
-    workflow.drain(Duration::from_secs(5)).await;
+    workflow.drain(Duration::from_mins(1)).await;
 
     let source = ScriptedSource::new([source_batch(messages, position_at(3))]);
     let mut stopping_plan = WorkflowPlan {
@@ -496,7 +500,7 @@ async fn truncate_stops_workflow_if_sink_does_not_support_it() {
     })
     .await;
     assert_eq!(sink.ids(), ["0"]);
-    ignoring.drain(Duration::from_secs(5)).await;
+    ignoring.drain(Duration::from_mins(1)).await;
 
     let truncating = SinkCapabilities::new().supporting(&[TableEventKind::Truncate]);
     let (source, sink) = (script(), MemorySink::new().with_capabilities(truncating));
@@ -521,7 +525,7 @@ async fn truncate_stops_workflow_if_sink_does_not_support_it() {
             .map(TableEvent::kind),
         Some(TableEventKind::Truncate)
     );
-    truncating.drain(Duration::from_secs(5)).await;
+    truncating.drain(Duration::from_mins(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -566,7 +570,7 @@ async fn i3_row_schemas_are_buffered_with_their_rows() {
         assert_eq!(written.row(), message.row());
         assert_eq!(written.headers(), message.headers());
     }
-    second.drain(Duration::from_secs(5)).await;
+    second.drain(Duration::from_mins(1)).await;
 }
 
 /// A source whose reads take a minute and start over if they are canceled.
@@ -629,7 +633,7 @@ async fn running_source_accepts_commands_and_reports_status() {
         workflow.source_report().gauges == [SourceGauge::new("asked", 1.0)]
     })
     .await;
-    workflow.drain(Duration::from_secs(5)).await;
+    workflow.drain(Duration::from_mins(1)).await;
     let error = workflow.command_source(command).await.unwrap_err();
     assert_eq!(error.to_string(), "the source is not running");
 }

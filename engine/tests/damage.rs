@@ -100,7 +100,7 @@ async fn i6_corrupt_message_is_dead_lettered_and_others_are_delivered() {
     );
 
     // A restart resumes after the corruption, so nothing is reported or delivered twice.
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
     let workflow = engine.start(plan).await.unwrap();
     workflow
         .ingress()

@@ -89,7 +89,10 @@ async fn mirrors_exactly_the_open_dead_letters() {
         *id,
         format!("w/{}/{:020}", document["node"].as_str().unwrap(), 0)
     );
-    assert_eq!(fixture.source.acknowledged(), 3);
+    wait_until("all are acknowledged", || {
+        fixture.source.acknowledged() == 3
+    })
+    .await;
 
     let dlq = workflow.dead_letters().unwrap();
     dlq.discard(&[1]).await.unwrap();

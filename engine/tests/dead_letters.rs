@@ -109,6 +109,10 @@ async fn failing_step_dead_letters_only_for_its_downstream_sinks() {
         untouched.count() == 2 && mapped.count() == 1
     })
     .await;
+    wait_until("the dead letter is stored", || {
+        workflow.status().dead_letters == Some(1)
+    })
+    .await;
     let dead_letter = workflow.dead_letters().unwrap().get(0).unwrap();
     assert_eq!(dead_letter.origin, DeadLetterOrigin::Node("set".into()));
     assert_eq!(dead_letter.sinks, ["mapped"]);

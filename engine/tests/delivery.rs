@@ -370,7 +370,7 @@ async fn skips_messages_already_committed_by_transactional_sink() {
     plan.buffer = RING;
     let workflow = engine.start(plan.clone()).await.unwrap();
     wait_until("all are acknowledged", || source.acknowledged() == 5).await;
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
     let offset = sink.state.offsets.lock().unwrap().last().cloned().unwrap();
     let generation = offset
         .position
@@ -391,7 +391,7 @@ async fn skips_messages_already_committed_by_transactional_sink() {
     ];
     let workflow = engine.start(plan).await.unwrap();
     wait_until("all are acknowledged", || source.acknowledged() == 10).await;
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
     assert_eq!(sink.ids(), ["0", "1", "2", "3", "4", "8", "9"]);
 }
 

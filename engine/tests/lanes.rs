@@ -183,7 +183,10 @@ async fn i9_stuck_key_blocks_other_lanes_only_at_lead_limit() {
     })
     .await;
     assert_eq!(workflow.status().sinks[0].next, 0);
-    assert!(workflow.status().sinks[0].trouble.is_some());
+    wait_until("the stuck lane is reported", || {
+        workflow.status().sinks[0].trouble.is_some()
+    })
+    .await;
     is_stuck.store(false, Ordering::SeqCst);
     workflow.ended().await;
     assert!(highest.load(Ordering::SeqCst) <= MAX_LEAD);

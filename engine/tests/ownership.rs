@@ -204,7 +204,7 @@ async fn i5_rejects_stale_epoch() {
         .start_owned(plan(&sink), store.ownership(100, 100))
         .await
         .unwrap();
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
     for epoch in [99, 100] {
         let result = engine
             .start_owned(plan(&sink), store.ownership(epoch, 50))
@@ -378,7 +378,7 @@ async fn checkpoint_keeps_positions_of_partitions_idle_since_restart() {
             source.acknowledged().is_some()
         })
         .await;
-        workflow.drain(Duration::from_secs(5)).await;
+        workflow.drain(Duration::from_mins(1)).await;
     }
     let position = store.ownership(300, 300).position.unwrap();
     let parts: Vec<_> = position.parts().map(ToString::to_string).collect();
@@ -406,6 +406,7 @@ async fn i1_retry_is_stored_again_after_its_fenced_backlog_is_discarded() {
         workflow.abort();
     });
     first.unwrap_err();
+    workflow.ended().await;
     sink.set_paused(false);
     let workflow = start(300).await;
     let ingress = workflow.ingress().unwrap();

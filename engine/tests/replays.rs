@@ -245,7 +245,7 @@ async fn i3_replay_to_removed_sink_is_rejected_and_stays_open() {
     let engine = engine(Some(&log));
     let (sink, plan) = rejecting_workflow();
     let workflow = start_with_dead_letters(&engine, plan, 1).await;
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
     engine.forget("w");
     let mut other_plan = super::kit::plan("w", push_source(), vec![sink_plan("other", &sink)]);
     other_plan.acknowledge = AcknowledgmentLevel::Durable;
@@ -256,7 +256,7 @@ async fn i3_replay_to_removed_sink_is_rejected_and_stays_open() {
         assert!(names_sink, "{result:?}");
     };
     assert_no_sink(workflow.replay(&[0]).await);
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
     engine.forget("w");
     let dlq = engine.dead_letters("w").unwrap();
     assert_no_sink(dlq.replay_offline(&[0]).await);

@@ -72,7 +72,7 @@ async fn i5_each_start_increases_epoch_in_committed_offsets() {
             "offsets continue across restarts"
         );
         epochs.push(offset.epoch);
-        workflow.drain(Duration::from_secs(10)).await;
+        workflow.drain(Duration::from_mins(1)).await;
     }
     assert!(epochs.is_sorted_by(|a, b| a < b), "{epochs:?}");
 }
@@ -95,7 +95,7 @@ async fn rereadable_source_resumes_after_stored_position() {
                 source.acknowledged() == 50 * round
             })
             .await;
-            workflow.drain(Duration::from_secs(10)).await;
+            workflow.drain(Duration::from_mins(1)).await;
             source.add(numbered_messages(50));
         }
         let opens: Vec<String> = source
@@ -124,7 +124,10 @@ async fn removing_sink_with_backlog_needs_confirmation_and_new_sink_starts_at_en
         .submit(numbered_messages(7))
         .await
         .unwrap();
-    wait_until("one sink gets all", || kept.count() == 7).await;
+    wait_until("one sink gets all", || {
+        kept.count() == 7 && workflow.status().sinks[0].backlog == 0
+    })
+    .await;
     workflow.drain(Duration::from_millis(100)).await;
 
     let new = MemorySink::new();

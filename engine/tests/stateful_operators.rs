@@ -111,7 +111,7 @@ async fn window_counts_each_message_once_across_repeated_crashes() {
             .to_string()
     };
     assert_eq!(actual, expected.into_iter().map(result).collect());
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -166,6 +166,7 @@ async fn i3_message_rejected_by_operator_is_dead_lettered_and_replayable() {
         .unwrap();
     wait_until("two are written", || sink.count() == 2).await;
     let dlq = workflow.dead_letters().unwrap();
+    wait_until("the dead letter is stored", || dlq.count() == 1).await;
     let dead_letter = dlq.list(0, 10).unwrap().remove(0);
     assert_eq!(dead_letter.reason, "`n` is not a number");
     workflow
@@ -178,7 +179,7 @@ async fn i3_message_rejected_by_operator_is_dead_lettered_and_replayable() {
         .map(|value| value["sum"].to_string())
         .collect();
     assert_eq!(sums, ["1", "6", "3"]);
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -211,7 +212,7 @@ async fn approved_message_resumes_after_approve_step() {
     workflow.replay(&[pending[2].seq]).await.unwrap();
     wait_until("delivery continues", || sink.count() == 1).await;
     assert_eq!(sink.payloads(), [r#"{"nth":3}"#]);
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
 }
 
 /// Builds a stateful workflow with a finite source.
@@ -291,5 +292,5 @@ async fn i9_collect_emits_list_before_it_outgrows_log_limit() {
     // The remaining messages wait for more to arrive.
     assert_eq!(lengths.collect::<Vec<_>>(), [5, 5]);
     assert_eq!(workflow.dead_letters().unwrap().bounds(), (0, 0));
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
 }

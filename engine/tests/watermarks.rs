@@ -53,15 +53,18 @@ async fn silent_source_holds_the_watermark_until_it_ends() {
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
 
     wait_until_processed(&workflow, 3).await;
+    wait_until("the late event is counted", || {
+        status(&workflow).late_events == 1
+    })
+    .await;
     assert_eq!(status(&workflow).watermark_ms, None);
-    assert_eq!(status(&workflow).late_events, 1);
 
     drop(sources[1].clone().finite());
     wait_until("the watermark follows the other source", || {
         status(&workflow).watermark_ms == Some(NOON + 9 * 60_000)
     })
     .await;
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -87,7 +90,11 @@ async fn i9_source_that_runs_ahead_is_paused_until_the_other_catches_up() {
         .await
         .unwrap();
     wait_until_processed(&workflow, 33).await;
-    assert!(status(&workflow).state_bytes > 32 << 20);
+    wait_until("the state is large", || {
+        status(&workflow).state_bytes > 32 << 20
+    })
+    .await;
+    wait_until("all are acknowledged", || sources[0].acknowledged() == 33).await;
 
     // The first of these ends the read that was already waiting.
     for minute in 0..3 {
@@ -116,7 +123,7 @@ async fn i3_step_with_open_windows_is_not_removed_silently() {
     );
     let workflow = engine(Some(&log)).start(plan.clone()).await.unwrap();
     wait_until_processed(&workflow, 1).await;
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
 
     plan.graph.nodes.retain(|step| step.id != "operator");
     plan.graph.edges = vec![edge("s0", "to-out", "")];
@@ -154,7 +161,7 @@ async fn silent_partition_holds_the_watermark() {
         })
         .await;
         assert_eq!(status(&workflow).late_events, 0);
-        workflow.drain(Duration::from_secs(10)).await;
+        workflow.drain(Duration::from_mins(1)).await;
     }
 }
 
@@ -230,7 +237,7 @@ async fn sources_and_partitions_hold_the_watermark_through_relays() {
 
     drop(second);
     wait_for_watermark(&workflow, 19 * 60_000).await;
-    workflow.drain(Duration::from_secs(10)).await;
+    workflow.drain(Duration::from_mins(1)).await;
 }
 
 type PartitionBatch = (&'static str, Vec<Message>);

@@ -2,7 +2,7 @@
 
 use hermod_formats::{Decoder, DecoderOutput, Encoder, decoder, encoder};
 use hermod_sdk::{ErrorKind, Message, TransformError};
-use hermod_testkit::SchemaRegistryTestServer;
+use hermod_testkit::{SchemaRegistryTestServer, SeverableTcpProxy, free_port, wait_for_async};
 use serde_json::{Value, json};
 
 /// Decodes as the engine does, returning the payload or the error.
@@ -19,8 +19,8 @@ async fn decode(decoder: &dyn Decoder, data: &[u8]) -> Result<Value, String> {
     Ok(serde_json::from_slice(&part.message.payload.bytes()).unwrap())
 }
 
-fn registry_decoder(registry: &SchemaRegistryTestServer) -> std::sync::Arc<dyn Decoder> {
-    let settings = json!({"format": "registry", "url": registry.url()});
+fn registry_decoder(url: &str) -> std::sync::Arc<dyn Decoder> {
+    let settings = json!({"format": "registry", "url": url});
     decoder(settings.as_object().unwrap()).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
@@ -55,7 +55,7 @@ fn shared_registry() -> &'static SchemaRegistryTestServer {
 #[tokio::test]
 async fn encoded_message_carries_schema_id_and_round_trips() {
     let registry = shared_registry();
-    let reader = registry_decoder(registry);
+    let reader = registry_decoder(&registry.url());
     let kinds = [
         ("avro", PERSON),
         (
@@ -108,25 +108,36 @@ async fn encoded_message_carries_schema_id_and_round_trips() {
 /// rest wait.
 #[tokio::test]
 async fn cached_schemas_decode_during_registry_outage_and_others_wait() {
-    let mut registry = SchemaRegistryTestServer::start();
-    let settings = json!({"subject": "people", "type": "avro", "schema": PERSON});
+    let registry = shared_registry();
+    let schema = PERSON.replace("Person", "Customer");
+    let settings = json!({"subject": "customers", "type": "avro", "schema": schema});
     let data = encode(
-        &*registry_encoder(&registry, &settings),
+        &*registry_encoder(registry, &settings),
         &json!({"name": "ab"}),
     )
     .await
     .unwrap();
-    let reader = registry_decoder(&registry);
+
+    let port = free_port();
+    let proxy = SeverableTcpProxy::between(port, registry.port()).await;
+    let url = registry
+        .url()
+        .replace(&registry.port().to_string(), &port.to_string());
+    let reader = registry_decoder(&url);
     decode(&*reader, &data).await.unwrap();
 
-    registry.kill();
+    drop(proxy);
+    wait_for_async("the proxy to stop", async || {
+        std::net::TcpStream::connect(("127.0.0.1", port)).is_err()
+    })
+    .await;
     let cached = decode(&*reader, &data).await;
     assert_eq!(cached.unwrap(), json!({"name": "ab"}));
     let unknown = Message::new("m", vec![0, 0, 0, 0, 99, 1]);
     let error = reader.prepare(&unknown).unwrap().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{}", error.report());
 
-    registry.restart();
+    let _proxy = SeverableTcpProxy::between(port, registry.port()).await;
     reader.prepare(&unknown).unwrap().await.unwrap();
 }
 

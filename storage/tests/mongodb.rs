@@ -82,6 +82,7 @@ async fn concurrent_starts_create_one_store() {
 async fn transaction_of_a_dead_node_does_not_block_the_others() {
     let uri = new_database();
     let store = open(&uri).await;
+    let started = Instant::now();
     // What a node leaves behind that is killed right after taking the lock.
     let client = mongodb::Client::with_uri_str(&uri).await.unwrap();
     let (database, mut session) = (
@@ -98,7 +99,6 @@ async fn transaction_of_a_dead_node_does_not_block_the_others() {
         .await
         .unwrap();
 
-    let started = Instant::now();
     store
         .submit(vec![StoreOperation::TrimJournal { first: 0 }])
         .await

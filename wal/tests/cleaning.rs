@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use hermod_testkit::wait_for;
+use hermod_testkit::{is_long_run, wait_for};
 use hermod_wal::disk::SimDisk;
 use hermod_wal::{
     Log, LogOptions, LogReadError, ReadVisibility, Seq, StreamId, SyncPolicy, verify,
@@ -225,8 +225,8 @@ fn read_all_skipping_damage(log: &Log, stream: StreamId) -> Vec<u8> {
 #[test]
 fn i6_record_relocated_during_search_is_not_reported_lost() {
     // `make crash` runs more seeds.
-    let is_long = std::env::var_os("HERMOD_WAL_STATES").is_some();
-    for seed in 0..if is_long { 1000 } else { 200 } {
+    let is_long = is_long_run() || std::env::var_os("HERMOD_WAL_STATES").is_some();
+    for seed in 0..if is_long { 1000 } else { 60 } {
         let disk = SimDisk::new(seed);
         let log = disk.open_log(small_options()).unwrap();
         let dead_letters = log.stream("dead").unwrap();

@@ -99,6 +99,8 @@ fn next_group_accumulates_while_sync_is_in_flight() {
     disk.hold_syncs(true);
     let mut tickets = vec![start_append(&log, a, b"second")];
     wait_for("the write", || disk.counts().writes > writes);
+    // That write may have been the idle marker.
+    disk.until_held();
     tickets.extend((0..100).map(|_| start_append(&log, a, b"gathered")));
     disk.hold_syncs(false);
     for ticket in tickets {

@@ -93,6 +93,8 @@ fn i7_dependent_batches_fail_with_failed_batch_and_others_succeed() {
     };
     let group = send(&|batch| batch.append(a, b"lost"));
     wait_for("the write", || disk.counts().writes != writes);
+    // That write may have been the idle marker.
+    disk.until_held();
     // All of these wait for the next group.
     let same_stream = send(&|batch| {
         batch.append(a, b"lost too");

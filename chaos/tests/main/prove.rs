@@ -1,7 +1,7 @@
 //! The crash test must pass a correct node, detect each injected fault, and give no verdict when a
 //! run is inconclusive.
 
-use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, time::Duration};
+use std::{fs, path::Path, process::Command, time::Duration};
 
 use hermod_chaos::prove::{CrashTestOptions, CrashTestReport, run};
 
@@ -17,8 +17,13 @@ fn prove(fault: &str) -> anyhow::Result<CrashTestReport> {
         "#!/bin/sh\n{FAULT}={fault} {LIFE}=\"$*\" exec '{}' --exact fake_node::life --nocapture\n",
         test_binary.display()
     );
-    fs::write(&program, script).unwrap();
-    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    // Another test's child could inherit a file that this process is writing, and a file that is
+    // open for writing cannot be executed.
+    let draft = dir.path().join("node.sh");
+    fs::write(&draft, script).unwrap();
+    let installed = Command::new("install").arg(draft).arg(&program).status();
+    assert!(installed.unwrap().success());
+
     let options = CrashTestOptions {
         cycles: 3,
         seed: Some(11),

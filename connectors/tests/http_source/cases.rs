@@ -75,6 +75,9 @@ async fn poll_ends_on_any_cycle_of_page_tokens_and_emits_each_record_once() {
                 .await
                 .is_err()
         );
+        if pages.len() == 2 {
+            wait_for_async("the warning", async || reader.source.report().warning).await;
+        }
         assert!(server.seen().len() <= pages.len() + 1);
         let warning = reader.source.report().warning;
         assert_eq!(

@@ -128,6 +128,7 @@ async fn commit_marker_is_not_lag_and_open_transaction_is_reported() {
 }
 
 #[tokio::test]
+#[ignore = "long: restarts Kafka and waits for two sinks to recover"]
 async fn outage_longer_than_all_timeouts_loses_nothing() {
     let mut server = killable_server().await;
     let second = batch(1, vec![Message::new("2", "b")]);

@@ -105,7 +105,10 @@ async fn logs_in_with_oauthbearer_and_reports_a_rejected_token() {
             json!({"brokers": [server.sasl_address()], "identity": identity}),
         ))
     };
-    let mut opened = sink("/token").open(context(1)).await.unwrap();
+    // Sinks of one workflow share a transactional ID, and would fence each other across tests.
+    let mut cx = context(1);
+    cx.workflow = "oauth".into();
+    let mut opened = sink("/token").open(cx).await.unwrap();
     opened
         .write(&batch(1, vec![Message::new("1", "x")]))
         .await

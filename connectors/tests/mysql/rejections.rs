@@ -6,7 +6,7 @@ use std::{
 };
 
 use hermod_sdk::{ErrorKind, Operation, SinkWriteResult};
-use hermod_testkit::MariaDbTestServer;
+use hermod_testkit::{MariaDbTestServer, wait_for};
 use serde_json::json;
 
 use super::{batch, config, factory, note_change, open, outcome_codes, rows, write};
@@ -343,14 +343,12 @@ async fn reinserts_row_deleted_concurrently_while_batch_waits_for_lock() {
     let output = lock_holder.stdout.as_mut().unwrap();
     output.read_exact(&mut reply).unwrap();
     let second = batch(3, changes_for("b"));
-    let waiting_query =
-        "SELECT count(*) FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT'";
+    // `INNODB_TRX` would not do: the server never refreshes it while it is being polled.
+    let waiting_query = "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'";
     std::thread::scope(|threads| {
         threads.spawn(|| {
-            let timeout = std::time::Duration::from_secs(30);
-            let is_waiting = || server.sql(waiting_query).trim() == "1";
-            hermod_testkit::wait_until(timeout, is_waiting, || {
-                "the sink waits for no lock".to_owned()
+            wait_for("the sink to wait for the lock", || {
+                server.sql(waiting_query).ends_with("\t1")
             });
             writeln!(input, "COMMIT;").unwrap();
             drop(input);

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::{batch, context, create_schema, factory, message, open, open_as, shared, write};
 
 async fn probe_error(connection: &str) -> ConnectorError {
-    let config = json!({"connection_string": connection, "table": "t", "connect_timeout_ms": 2000});
+    let config = json!({"connection_string": connection, "table": "t"});
     factory(&config).probe().await.expect_err(connection)
 }
 

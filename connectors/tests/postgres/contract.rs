@@ -97,7 +97,8 @@ impl SinkDriver for PostgresSinkDriver {
     }
 }
 
-#[tokio::test]
+// A worker thread closes the connection of the fenced sink while `psql` waits for its locks.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn sink_postgres() {
     let mut driver = PostgresSinkDriver {
         server: PostgresTestServer::start(),

@@ -3,7 +3,7 @@
 use std::{fs, os::unix::fs::PermissionsExt};
 
 use hermod_sdk::{ErrorKind, SinkFactory, SinkWriteResult};
-use hermod_testkit::PostgresTestServer;
+use hermod_testkit::{PostgresTestServer, wait_for};
 use serde_json::{Value, json};
 
 use super::{batch, config, create_schema, factory, message, open, open_as, shared};
@@ -57,6 +57,7 @@ async fn each_sslmode_encrypts_and_verifies_as_documented() {
         let mut sink = open(&tls_config(&server, mode, &overrides)).await;
         assert_eq!(server.psql(ssl_query), ssl, "{mode}");
         sink.close().await.unwrap();
+        wait_for("the session to end", || server.psql(ssl_query).is_empty());
     }
 
     let impostor = tls_config(&server, "verify-full", &json!({"sslrootcert": untrusted}));

@@ -1,7 +1,7 @@
 //! Regression tests for problems that users of other products have reported.
 
 use hermod_sdk::{ErrorKind, Message, RecordOutcome};
-use hermod_testkit::{RabbitMqTestBroker, SeverableTcpProxy};
+use hermod_testkit::{RabbitMqTestBroker, SeverableTcpProxy, wait_for};
 use serde_json::json;
 
 use super::{
@@ -79,10 +79,12 @@ async fn stale_acknowledgment_does_not_affect_other_messages() {
 async fn memory_alarm_pauses_sink() {
     let server = RabbitMqTestBroker::shared().write().await;
     let queue = unique_name("alarm");
-    let overrides = json!({"queue_name": queue, "create": "classic", "timeout_ms": 1000});
+    let overrides = json!({"queue_name": queue, "create": "classic", "timeout_ms": 5000});
     let mut sink = open_sink("rabbitmq_queue", &config(server.port(), &overrides)).await;
     let original_watermark = server.eval("vm_memory_monitor:get_vm_memory_high_watermark().");
     server.eval("vm_memory_monitor:set_vm_memory_high_watermark(0.000001).");
+    let has_alarm = || server.eval("length(rabbit_alarm:get_alarms()).") != "0";
+    wait_for("the alarm", has_alarm);
     let error = sink.write(&text_batch(&["1"])).await.unwrap_err();
     server.eval(&format!(
         "vm_memory_monitor:set_vm_memory_high_watermark({original_watermark})."
@@ -90,6 +92,7 @@ async fn memory_alarm_pauses_sink() {
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     let report = error.report();
     assert!(report.contains("low on memory or disk space"), "{report}");
+    wait_for("the alarm to clear", || !has_alarm());
     write(&mut *sink, &text_batch(&["1"])).await;
 }
 

@@ -1,7 +1,7 @@
 //! Tests the `rabbitmq` stream source and sink.
 
 use hermod_sdk::{ErrorKind, FindingSeverity};
-use hermod_testkit::{RabbitMqTestBroker, SeverableTcpProxy};
+use hermod_testkit::{RabbitMqTestBroker, SeverableTcpProxy, wait_for_async};
 use lapin::types::AMQPValue;
 use serde_json::json;
 
@@ -75,8 +75,12 @@ async fn counts_and_reports_messages_lost_to_retention() {
             .send(&stream, (10 + n * 10..20 + n * 10).map(padded))
             .await;
     }
-    let opened = RabbitmqTestReader::try_open("rabbitmq", &strict, position.clone()).await;
-    let error = opened.map(drop).unwrap_err();
+    let error = wait_for_async("retention to discard messages", async || {
+        RabbitmqTestReader::try_open("rabbitmq", &strict, position.clone())
+            .await
+            .err()
+    })
+    .await;
     let report = error.report();
     assert!(error.is_gap(), "{report}");
     assert!(

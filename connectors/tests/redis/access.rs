@@ -121,6 +121,7 @@ async fn accepts_certificate_from_configured_ca() {
     let plaintext_url = format!("rediss://{}", server.address());
     let mut mismatched = config_for("rediss://", &trusted);
     mismatched["addr"] = json!(plaintext_url);
+    mismatched["timeout_ms"] = json!(3000);
     let error = sink_factory(&mismatched).probe().await.unwrap_err();
     assert!(
         error.report().contains("use `redis://`"),

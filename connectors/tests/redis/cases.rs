@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use hermod_sdk::{Message, ReadLimit};
-use hermod_testkit::RedisTestServer;
-use serde_json::json;
+use hermod_testkit::{RedisTestServer, wait_for_async};
+use serde_json::{Value, json};
+use tokio::time::timeout;
 
 use super::{RedisTestReader, batch, config, open_sink, text_batch, unique_key, write, xadd};
 
@@ -12,22 +13,34 @@ use super::{RedisTestReader, batch, config, open_sink, text_batch, unique_key, w
 /// reply.
 #[tokio::test]
 async fn entry_added_during_blocking_read_arrives_promptly_and_once() {
-    for overrides in [
-        json!({"timeout_ms": 1000}),
-        json!({"timeout_ms": 1000, "group": "g"}),
-    ] {
-        let (server, stream) = (RedisTestServer::shared(), unique_key("r3"));
-        let config = config(server, &stream, &overrides);
-        let mut reader = RedisTestReader::open(&config, None).await;
-        // Longer than the client's timeout.
-        let pending = tokio::time::timeout(Duration::from_millis(1500), reader.read_batch()).await;
+    tokio::join!(
+        check_blocking_read(json!({"timeout_ms": 4000})),
+        check_blocking_read(json!({"timeout_ms": 4000, "group": "g"}))
+    );
+}
+
+async fn check_blocking_read(overrides: Value) {
+    let server = RedisTestServer::start();
+    let mut reader = RedisTestReader::open(&config(&server, "orders", &overrides), None).await;
+
+    // Longer than the client's timeout.
+    let pending = timeout(Duration::from_millis(4500), reader.read_batch()).await;
+    assert!(pending.is_err(), "{pending:?}");
+
+    // The server hands a new entry to a blocked client at once.
+    wait_for_async("the read to block on the server", async || {
+        let pending = timeout(Duration::from_millis(10), reader.read_batch()).await;
         assert!(pending.is_err(), "{pending:?}");
-        xadd(server, &stream, "1-0", "1");
-        let read = tokio::time::timeout(Duration::from_secs(2), reader.payloads(1)).await;
-        assert_eq!(read.expect("the entry arrives promptly"), ["1"]);
-        xadd(server, &stream, "2-0", "2");
-        assert_eq!(reader.payloads(1).await, ["2"]);
-    }
+        server
+            .cli(&["INFO", "clients"])
+            .contains("blocked_clients:1")
+    })
+    .await;
+
+    xadd(&server, "orders", "1-0", "1");
+    assert_eq!(reader.payloads(1).await, ["1"]);
+    xadd(&server, "orders", "2-0", "2");
+    assert_eq!(reader.payloads(1).await, ["2"]);
 }
 
 /// Servers with built-in producer deduplication remember only 100 IDs for 100 seconds.

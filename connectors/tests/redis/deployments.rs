@@ -11,6 +11,12 @@ use super::{
 #[tokio::test]
 async fn one_batch_is_spread_over_the_nodes_of_a_cluster() {
     let cluster = RedisTestDeployment::start_cluster();
+    // A node that stalls must not cause a failover.
+    for node in &cluster.nodes {
+        node.cli(&["CONFIG", "SET", "cluster-node-timeout", "15000"]);
+    }
+    cluster.wait_until_healthy();
+
     // Any node will do as a seed, even a replica.
     let seed = &cluster.nodes[5];
     let mut sink = open_sink(&config(seed, "shop:{table}", &json!({}))).await;

@@ -108,17 +108,25 @@ async fn reports_and_skips_trimmed_pending_entries() {
 
 #[tokio::test]
 async fn acknowledges_during_blocking_read() {
-    let (server, stream) = (RedisTestServer::shared(), unique_key("quiet"));
+    let server = &RedisTestServer::start();
+    let stream = unique_key("quiet");
     xadd(server, &stream, "1-0", "1");
     let config = config(server, &stream, &json!({"group": "g"}));
     let mut reader = RedisTestReader::open(&config, None).await;
     reader.payloads(1).await;
     let canceled_read = tokio::time::timeout(Duration::from_millis(100), reader.read_batch()).await;
     assert!(canceled_read.is_err());
-    // The read for the next entry blocks on the server for several seconds.
-    let acknowledged = tokio::time::timeout(Duration::from_secs(2), reader.acknowledge()).await;
-    acknowledged.expect("the acknowledgment does not wait for the next entry");
+    reader.acknowledge().await;
     wait_for("the acknowledgment", || pending(server, &stream) == 0);
+
+    // The server lists each connection's last command. On the connection of the read, the
+    // acknowledgment would have waited for the next entry.
+    let clients = server.cli(&["CLIENT", "LIST"]);
+    assert!(clients.contains("cmd=xack"), "{clients}");
+    assert!(
+        clients.contains("cmd=xreadgroup") || clients.contains("cmd=xautoclaim"),
+        "{clients}"
+    );
 }
 
 #[tokio::test]

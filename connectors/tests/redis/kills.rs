@@ -7,7 +7,9 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use hermod_sdk::{Batch, ConnectorError, ErrorPolicy, Message, Sink, SinkWriteResult};
-use hermod_testkit::{RedisTestDeployment, RedisTestServer, SweepRng, is_long_run, sweep_seeds};
+use hermod_testkit::{
+    RedisTestDeployment, RedisTestServer, SweepRng, is_long_run, sweep_seeds, wait_for,
+};
 use serde_json::{Value, json};
 use tokio::{
     task::spawn_blocking,
@@ -266,6 +268,7 @@ async fn sweep_failovers(mut deployment: RedisTestDeployment, overrides: Value) 
         let stream = format!("sweep-{seed}");
         let mut config = super::config(&deployment.nodes[0], &stream, &overrides);
         config["addr"] = deployment.address().into();
+        config["timeout_ms"] = 5000.into();
         let mut grouped = config.clone();
         grouped["group"] = json!("g");
         let (reached, wait) = tokio::sync::oneshot::channel();
@@ -282,7 +285,7 @@ async fn sweep_failovers(mut deployment: RedisTestDeployment, overrides: Value) 
             read(seed, grouped, true)
         );
         deployment = fault.await.unwrap();
-        let primary = &deployment.nodes[deployment.primary_of(&stream).unwrap()];
+        let primary = &deployment.nodes[wait_for("a primary", || deployment.primary_of(&stream))];
         let expected: Vec<u64> = (0..MESSAGES).collect();
         assert!(
             stored_numbers(primary, &stream) == expected,

@@ -1,9 +1,9 @@
 //! Entry format, deduplication and rejections of the sink.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use hermod_sdk::{DeliveryGuarantee, ErrorKind, Message, Operation};
-use hermod_testkit::RedisTestServer;
+use hermod_testkit::{RedisTestServer, wait_for_async};
 use serde_json::json;
 
 use super::{batch, config, open_sink, sink_factory, text_batch, unique_key, write};
@@ -143,14 +143,23 @@ async fn idempotency_keys_use_configured_namespace_and_ttl() {
 #[tokio::test]
 async fn deduplication_expires_after_ttl() {
     let (server, stream) = (RedisTestServer::shared(), unique_key("ttl"));
-    let overrides = json!({"idempotency_ttl_ms": 3000});
+    let overrides = json!({"idempotency_ttl_ms": 2000});
     let mut sink = open_sink(&config(server, &stream, &overrides)).await;
+
+    let started = Instant::now();
     write(&mut *sink, &text_batch(&["1"])).await;
-    write(&mut *sink, &text_batch(&["1"])).await;
-    assert_eq!(server.cli(&["XLEN", &stream]), "1");
-    tokio::time::sleep(Duration::from_millis(3100)).await;
-    write(&mut *sink, &text_batch(&["1"])).await;
-    assert_eq!(server.cli(&["XLEN", &stream]), "2");
+    let written = Instant::now();
+    wait_for_async("a repeat to be stored", async || {
+        let has_expired = written.elapsed() > Duration::from_millis(2100);
+        write(&mut *sink, &text_batch(&["1"])).await;
+        let is_stored = server.cli(&["XLEN", &stream]) == "2";
+        assert!(is_stored || !has_expired, "the ID outlived its TTL");
+        is_stored
+    })
+    .await;
+
+    // The server rounds its clock down to milliseconds.
+    assert!(started.elapsed() >= Duration::from_millis(1999));
 }
 
 /// Two nodes may receive the same message at the same time.

@@ -199,6 +199,7 @@ async fn waits_for_sqlite_writer_and_does_not_modify_file() {
         "CREATE TABLE t (id INTEGER PRIMARY KEY, note TEXT); INSERT INTO t VALUES (1, 'a')",
     );
     let mut lock_holder = Command::new("sqlite3")
+        .args(["-cmd", ".timeout 120000"])
         .arg(&file)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -235,6 +236,7 @@ async fn waits_for_sqlite_writer_and_does_not_modify_file() {
     // The other process's WAL file is read too, and is not checkpointed.
     assert_eq!(sqlite(&file, "PRAGMA journal_mode = WAL"), "wal");
     let mut writer = Command::new("sqlite3")
+        .args(["-cmd", ".timeout 120000"])
         .arg(&file)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -1,6 +1,7 @@
 //! Tests of one source's transactions interleaved with messages from other sources.
 
 use hermod_sdk::StepOutput;
+use hermod_wal::{LogOptions, disk::SimDisk};
 
 use super::*;
 use crate::kit::{edge, node, push_source};
@@ -60,8 +61,11 @@ fn plan_with_webhook(source: &ScriptedSource, sink: &MemorySink) -> WorkflowPlan
 
 #[tokio::test(flavor = "multi_thread")]
 async fn transaction_stays_in_one_batch_despite_concurrent_pushes() {
-    let dir = tempfile::tempdir().unwrap();
-    let log = open_log(dir.path());
+    // A slow sync on a real disk would make the open transaction count as stalled.
+    let mut options = LogOptions::new("/log");
+    options.segment_bytes = 1 << 20;
+    options.reserve_bytes = 1 << 20;
+    let log = SimDisk::new(1).open_log(options).unwrap();
     let sink = MemorySink::new();
     let mut first = tag_with_source(transaction(0, 250));
     let rest = first.split_off(120);
@@ -105,5 +109,5 @@ async fn transaction_stays_in_one_batch_despite_concurrent_pushes() {
     wait_until("reading has started", || workflow.status().next == 625).await;
     push(355, 1).await.unwrap();
     assert_eq!(sink.count(), 626);
-    workflow.drain(Duration::from_secs(5)).await;
+    workflow.drain(Duration::from_mins(1)).await;
 }

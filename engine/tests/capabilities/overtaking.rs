@@ -41,7 +41,7 @@ async fn i12_later_change_supersedes_a_dead_letter_or_makes_its_replay_mark_the_
                 let plan = scripted_plan(&ScriptedSource::new([first]), &sink);
                 let workflow = engine(Some(&log)).start(plan).await.unwrap();
                 wait_until("it is counted", || causes(&workflow).len() == 1).await;
-                workflow.drain(Duration::from_secs(5)).await;
+                workflow.drain(Duration::from_mins(1)).await;
             }
             let source = ScriptedSource::new([source_batch(messages, position_at(2))]);
             let plan = scripted_plan(&source, &sink);
@@ -75,7 +75,7 @@ async fn i12_replay_behind_a_later_change_in_the_backlog_marks_the_table() {
         .await
         .unwrap();
     wait_until("it is counted", || causes(&first).len() == 1).await;
-    first.drain(Duration::from_secs(5)).await;
+    first.drain(Duration::from_mins(1)).await;
 
     sink.set_responder(|_| WriteAction::Write);
     let outage = std::iter::repeat_n(ErrorKind::Unavailable, 10_000);

@@ -75,7 +75,7 @@ async fn i12_divergence_is_durable_before_the_cursor_passes_its_cause() {
     let reset = TableNotice::new("orders", TableNoticeKind::Reset, "it was truncated");
     sink.state.notices.lock().unwrap().push(reset);
     // The sink is asked for notices when it is flushed.
-    second.drain(Duration::from_secs(5)).await;
+    second.drain(Duration::from_mins(1)).await;
     assert_eq!(causes(&second), []);
 }
 
@@ -201,7 +201,7 @@ async fn i12_replay_across_a_truncate_deletes_nothing_and_marks_the_table() {
         sink.set_responder(|_| WriteAction::Write);
         let seq = workflow.dead_letters().unwrap().bounds().0;
         workflow.replay(&[seq]).await.unwrap();
-        workflow.drain(Duration::from_secs(5)).await;
+        workflow.drain(Duration::from_mins(1)).await;
         assert_eq!(sink.ids(), written);
         assert!(causes(&workflow).contains(&DivergenceCause::Replay));
     }
@@ -245,7 +245,7 @@ async fn i12_applied_truncate_supersedes_only_the_dead_letters_of_its_table() {
         let plan = scripted_plan(&rejected, &sink);
         let first = engine(Some(&log)).start(plan).await.unwrap();
         wait_until("both are counted", || causes(&first).len() == 2).await;
-        first.drain(Duration::from_secs(5)).await;
+        first.drain(Duration::from_mins(1)).await;
 
         let snapshot = vec![event(TableEvent::truncate_before_snapshot()), row("2")];
         let source = ScriptedSource::new([source_batch(snapshot, position_at(2))]);

@@ -113,6 +113,10 @@ async fn acknowledged_writes_are_applied_exactly_once() {
         cluster.network.heal();
         tokio::time::sleep(Duration::from_millis(400)).await;
     }
+    super::wait_until("enough writes are acknowledged", || {
+        outcomes.lock().unwrap().acknowledged.len() > 100
+    })
+    .await;
     stop.store(true, Ordering::Relaxed);
     while let Some(result) = writers.join_next().await {
         result.unwrap();
@@ -123,11 +127,7 @@ async fn acknowledged_writes_are_applied_exactly_once() {
         .collect();
     cluster.leader().await;
     let outcomes = outcomes.lock().unwrap().take();
-    assert!(
-        outcomes.acknowledged.len() > 100,
-        "only {} writes",
-        outcomes.acknowledged.len()
-    );
+
     for node in &cluster.nodes {
         let stored = all_ids(node).await;
         let lost: Vec<_> = outcomes.acknowledged.difference(&stored).collect();

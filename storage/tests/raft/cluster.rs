@@ -6,6 +6,7 @@ use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, RaftOptions, RaftStore,
     RaftTimings, ReadConsistency, Store, StoreObject, StoreOperation, StoreRole, StoreTransaction,
 };
+use hermod_testkit::wait_for_async;
 use tempfile::TempDir;
 
 use super::{network::SimulatedNetwork, open, wait_until};
@@ -94,8 +95,7 @@ impl TestCluster {
             let health = self.nodes[*index].health();
             health.role == StoreRole::Leader && health.writable
         };
-        wait_until("there is a leader", || nodes.iter().any(is_leader)).await;
-        nodes.iter().copied().find(is_leader).unwrap_or(nodes[0])
+        wait_for_async("a leader", async || nodes.iter().copied().find(is_leader)).await
     }
 
     /// Waits until all nodes have applied the same entries.

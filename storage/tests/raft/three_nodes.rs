@@ -33,10 +33,11 @@ async fn every_node_accepts_writes_and_reads_its_own() {
         status.members.iter().filter(|member| member.voter).count(),
         3
     );
-    assert_eq!(
-        status.members.iter().filter(|member| member.leader).count(),
-        1
-    );
+    wait_until("one member is the leader", || {
+        let members = cluster.nodes[0].status().members;
+        members.iter().filter(|member| member.leader).count() == 1
+    })
+    .await;
     cluster.close().await;
 }
 

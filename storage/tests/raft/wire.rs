@@ -144,8 +144,10 @@ async fn tls_cluster_survives_node_crash_restart_removal_and_rejoin() {
     }
 
     // Kill the leader. The others continue, and it catches up after a restart.
-    wait_until("there is a leader", || nodes.iter().any(TlsNode::is_leader)).await;
-    let killed = nodes.iter().position(TlsNode::is_leader).unwrap();
+    let killed = wait_for_async("a leader", async || {
+        nodes.iter().position(TlsNode::is_leader)
+    })
+    .await;
     drop(nodes.remove(killed));
     write(&nodes[0].raft, "without-one").await;
     write(&nodes[1].raft, "without-one-either").await;

@@ -167,6 +167,10 @@ async fn i9_idle_unauthenticated_connections_are_limited_and_closed() {
     let mut one_more = TcpStream::connect(&node.address).await.unwrap();
     let mut received = Vec::new();
     one_more.read_to_end(&mut received).await.unwrap();
+    wait_for_async("the refusal", async || {
+        node.counters.refused_connections() > 0
+    })
+    .await;
     assert_eq!(node.counters.refused_connections(), 1);
     node.echo(&connections, "members go on").await.unwrap();
 

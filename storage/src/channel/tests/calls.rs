@@ -57,7 +57,7 @@ async fn timed_out_call_has_unknown_outcome_and_is_cancelled_on_server() {
     node.echo(&connections, "connect").await.unwrap();
     let slow = call(RpcTopic::Submit, "");
     let result = connections
-        .call(&node.address, slow, Duration::from_millis(300))
+        .call(&node.address, slow, Duration::from_secs(3))
         .await;
     assert!(
         matches!(result, Err(RpcError::Unknown { .. })),

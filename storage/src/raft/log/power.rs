@@ -13,6 +13,7 @@ use std::{
     thread,
 };
 
+use hermod_testkit::is_long_run;
 use hermod_wal::{
     LogOptions,
     disk::{SimDisk, SimDiskSnapshot},
@@ -27,7 +28,8 @@ use tokio::runtime::{Builder, Runtime};
 use super::{RaftLogEntry, RaftLogId, RaftLogStore, RaftVote, next_index};
 use crate::raft::type_config::{RaftCommand, RaftProposal};
 
-const STATES: u64 = 10_000;
+const STATES: u64 = 2_000;
+const STATES_LONG: u64 = 10_000;
 const ROUNDS: usize = 6;
 /// Disk states tested per crash point.
 const CRASHES_PER_STEP: usize = 2;
@@ -331,7 +333,9 @@ impl Drop for PrintSeedOnPanic<'_> {
 
 #[test]
 fn i1_log_is_consistent_after_power_loss_at_any_step() {
-    let target_states = std::env::var("HERMOD_RAFT_STATES").map_or(STATES, |n| n.parse().unwrap());
+    let default_states = if is_long_run() { STATES_LONG } else { STATES };
+    let target_states =
+        std::env::var("HERMOD_RAFT_STATES").map_or(default_states, |n| n.parse().unwrap());
     let (next, states, stop) = (AtomicU64::new(0), AtomicU64::new(0), AtomicBool::new(false));
     thread::scope(|scope| {
         for _ in 0..thread::available_parallelism().map_or(1, usize::from) {

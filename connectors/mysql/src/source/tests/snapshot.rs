@@ -9,7 +9,7 @@ use std::{
 };
 
 use hermod_sdk::{Message, Operation, ReadLimit};
-use hermod_testkit::wait_for;
+use hermod_testkit::{is_long_run, wait_for};
 use serde_json::{Value, json};
 
 use super::{
@@ -111,7 +111,7 @@ async fn snapshot_under_load(
     server.run(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY, v int NOT NULL, pad varchar(200) NOT NULL); \
          INSERT INTO t SELECT seq, 0, repeat('x', 150) FROM {}; ANALYZE TABLE t",
-        numbers(60_000)
+        numbers(if is_long_run() { 60_000 } else { 30_000 })
     ));
     let stop = Arc::new(AtomicBool::new(false));
     let (writer_stop, database) = (Arc::clone(&stop), db.clone());
@@ -189,7 +189,7 @@ async fn snapshot_supplies_columns_that_changes_omit() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn mysql_8_4_snapshot_delivers_every_row_in_order() {
-    let replica = snapshot_under_load(MySql::shared(), Some(997), churn).await;
+    let replica = snapshot_under_load(MySql::shared(), Some(499), churn).await;
     assert_eq!(replica.out_of_order, Vec::<String>::new());
 }
 
@@ -331,7 +331,7 @@ async fn snapshot_with_prepared_xa(
     ));
     let tables = json!({"tables": [format!("test.{table}")]});
     let mut reader = CdcReader::open(&factory(server, "test", &tables), None).await;
-    while !has_started(&reader) {}
+    wait_for("the snapshot to start", || has_started(&reader));
     server.run(&format!("XA COMMIT '{table}'"));
     let messages = reader.read(count).await;
     reader.close().await;

@@ -3,6 +3,8 @@
 
 use std::sync::atomic::AtomicBool;
 
+use hermod_testkit::is_long_run;
+
 use super::*;
 
 /// A deterministic random number generator.
@@ -61,7 +63,8 @@ async fn sweep(seed: u64) {
     };
     let (name, config) = config;
     let (mut replica, mut position) = (UpsertReplica::default(), None);
-    for _ in 0..14 {
+    let rounds = if is_long_run() { 14 } else { 7 };
+    for _ in 0..rounds {
         {
             let fixture = CdcFixture::attach(&server, &name, &config);
             let stop_flag = AtomicBool::new(false);

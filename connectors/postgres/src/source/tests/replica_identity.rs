@@ -2,7 +2,7 @@
 //! oracle for which tables would.
 
 use hermod_sdk::{ErrorKind, FindingSeverity};
-use hermod_testkit::{DatabaseServer as _, wait_for};
+use hermod_testkit::{DatabaseServer as _, is_long_run, wait_for};
 
 use super::*;
 
@@ -176,16 +176,26 @@ fn count_leftovers_sql(name: &str) -> String {
     )
 }
 
-async fn compare_with_server(server: &PostgresTestServer) {
+/// A regular run pairs each table with every third publication, in rotation.
+async fn compare_with_server(server: &PostgresTestServer, is_selected: fn(&str) -> bool) {
     let major = server.psql("SELECT current_setting('server_version_num')::int / 10000");
     let major: u32 = major.parse().unwrap();
-    for (_, statements) in TABLES.iter().filter(|(min_major, _)| *min_major <= major) {
+    let step = if is_long_run() { 1 } else { 3 };
+
+    let definitions = TABLES.iter().filter(|(min_major, _)| *min_major <= major);
+    for (index, (_, statements)) in definitions.enumerate() {
         let table = statements.join("; ");
+        if !is_selected(&table) {
+            continue;
+        }
+
         let mut fixture = CdcFixture::new(server, &["t"], &table);
         let tables = fixture.config.tables.clone();
         for (_, clause) in PUBLICATIONS
             .iter()
             .filter(|(min_major, _)| *min_major <= major)
+            .skip(index % step)
+            .step_by(step)
         {
             check_unmanaged(&mut fixture, clause, &format!("{major}: {table}; {clause}")).await;
         }
@@ -199,15 +209,16 @@ async fn compare_with_server(server: &PostgresTestServer) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn i11_rejects_exactly_the_tables_whose_writes_would_fail() {
-    compare_with_server(&start()).await;
+    compare_with_server(&start(), |_| true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn i11_rejects_exactly_the_tables_whose_writes_would_fail_on_postgresql_18() {
-    compare_with_server(&PostgresTestServer::start_version(
-        18,
-        &[("wal_level", "logical")],
-    ))
+    let server = PostgresTestServer::start_version(18, &[("wal_level", "logical")]);
+    // This version changed the rules for generated columns.
+    compare_with_server(&server, |table| {
+        is_long_run() || table.contains("GENERATED")
+    })
     .await;
 }
 

@@ -1,7 +1,7 @@
 //! Streaming of changes.
 
 use hermod_sdk::TableEvent;
-use hermod_testkit::wait_for;
+use hermod_testkit::{is_long_run, wait_for};
 
 use super::*;
 
@@ -148,6 +148,7 @@ async fn confirms_commit_end_lsn_and_nothing_unstored() {
     let first = rows[0].position.clone().unwrap();
     source.acknowledge(&first).await.unwrap();
     source.close().await.unwrap();
+    wait_for_slot_release(&fixture);
     assert_eq!(fixture.confirmed_lsn(), decode_position(&first).lsn);
     let mut source = fixture.open(Some(first)).await.unwrap();
     let (rows, _) = read(&mut source, 1).await;
@@ -233,6 +234,7 @@ async fn dropped_slot_is_reported_as_gap() {
     let (_, position) = read(&mut source, 1).await;
     source.close().await.unwrap();
     let name = fixture.name.clone();
+    wait_for_slot_release(&fixture);
     fixture.run(&format!("SELECT pg_drop_replication_slot('{name}')"));
     let error = fixture
         .open(Some(position.clone()))
@@ -333,6 +335,8 @@ async fn toast_value_follows_key_change_while_commit_waits_for_standby() {
         server.psql("SELECT pg_reload_conf()");
     };
     set_standby_names("nobody");
+    // Commits wait only once the checkpointer has loaded the setting.
+    server.psql("CHECKPOINT");
     let rows = std::thread::scope(|scope| {
         // The commit is not visible yet, so the new key still belongs to another row.
         scope.spawn(|| fixture.run("DELETE FROM t WHERE id = 2; UPDATE t SET id = 2 WHERE id = 1"));
@@ -372,7 +376,8 @@ async fn busy_source_confirms_acknowledged_position_before_closing() {
         "CREATE TABLE t (id int PRIMARY KEY, v text)",
     );
     let mut source = fixture.open_without_snapshot().await;
-    for round in 0..10 {
+    let rounds = if is_long_run() { 10 } else { 3 };
+    for round in 0..rounds {
         fixture.run(&format!(
             "INSERT INTO t VALUES ({})",
             round * 2 * BACKLOG_ROWS
@@ -385,10 +390,9 @@ async fn busy_source_confirms_acknowledged_position_before_closing() {
         let (_, position) = read(&mut source, 1).await;
         source.acknowledge(&position).await.unwrap();
         source.close().await.unwrap();
-        let deadline = std::time::Instant::now() + TIMEOUT;
-        while fixture.confirmed_lsn() < decode_position(&position).lsn {
-            assert!(std::time::Instant::now() < deadline, "round {round}");
-        }
+        wait_for("the slot to advance", || {
+            fixture.confirmed_lsn() >= decode_position(&position).lsn
+        });
         source = fixture.open(Some(position)).await.unwrap();
         read(&mut source, BACKLOG_ROWS).await;
     }
@@ -422,4 +426,11 @@ async fn resnapshot_request_is_stored_while_stream_is_idle() {
     assert!(rows[0].table_event().is_some());
     assert_eq!(key(&rows[1]), "1");
     source.close().await.unwrap();
+}
+
+/// Waits until the server has ended the session of a closed source.
+fn wait_for_slot_release(fixture: &CdcFixture<'_>) {
+    let name = &fixture.name;
+    let query = format!("SELECT active FROM pg_replication_slots WHERE slot_name = '{name}'");
+    wait_for("the slot to be released", || fixture.run(&query) == "f");
 }

@@ -29,7 +29,12 @@ fn warnings(call: impl FnOnce()) -> Vec<String> {
         .with_max_level(tracing::Level::WARN)
         .with_writer(move || writer.clone())
         .finish();
+
+    // With only one dispatcher, `tracing` disables for all threads a log statement that a thread
+    // without a subscriber reaches first.
+    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::default());
     with_default(subscriber, call);
+
     let text = String::from_utf8(log.0.lock().unwrap().clone()).unwrap();
     text.lines().map(str::to_owned).collect()
 }
