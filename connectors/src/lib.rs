@@ -79,8 +79,8 @@ pub use hermod_connectors_documents::mongodb::{
     MongodbSnapshot, MongodbSource, MongodbSourceConfig,
 };
 pub use hermod_connectors_files::file::{
-    Compression, DetectedFormat, FileAppender, FileCheckpoints, FileFormat, FilePosition,
-    FileSinkSettings, JsonLayout, LineEnd, LocalFilesConfig, LocalFilesSource,
+    Compression, DateOrder, DetectedFormat, FileAppender, FileCheckpoints, FileFormat,
+    FilePosition, FileSinkSettings, JsonLayout, LineEnd, LocalFilesConfig, LocalFilesSource,
     OversizedRecordPolicy, Quote, ReadMode, RecordFormat,
 };
 #[cfg(feature = "objects")]
@@ -89,6 +89,7 @@ pub use hermod_connectors_files::objects::{
     ObjectOrder, ObjectService, ObjectSink, ObjectSinkConfig, ObjectSource, ObjectSourceConfig,
     ObjectSourceProgress, S3,
 };
+pub use hermod_connectors_files::stdin::{StdinPosition, StdinSource, StdinSourceConfig};
 pub use hermod_connectors_files::stdout::{StdoutSink, StdoutSinkConfig};
 pub use hermod_connectors_kit::connection::{
     access::{AuthSettings, TlsSettings},
@@ -111,12 +112,12 @@ pub use hermod_connectors_postgres::source::{
     PostgresResnapshotState, PostgresSlot, PostgresSnapshot, PostgresSnapshotState,
 };
 pub use hermod_connectors_postgres::{
-    PostgresColumn, PostgresDataType, PostgresMissing, PostgresOperationMode, PostgresOptions,
-    PostgresTable, YugabyteOptions, YugabyteTables,
+    PostgresApplyMode, PostgresColumn, PostgresDataType, PostgresMissing, PostgresOperationMode,
+    PostgresOptions, PostgresTable, YugabyteOptions, YugabyteTables,
 };
 pub use hermod_connectors_sql::filter::CopiedDefinition;
 pub use hermod_connectors_sql::sink::{
-    SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
+    SqlApplyMode, SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
 };
 pub use hermod_connectors_sql::sqlite::{SqliteSink, SqliteSinkOptions};
 pub use hermod_connectors_sql::tls_mode::PostgresTlsMode;
@@ -141,6 +142,13 @@ pub use hermod_connectors_web::websocket::{
 };
 pub use resources::{sink_resources, source_resources};
 pub use sql_query::{SqlDriver, SqlQueryConfig, SqlQueryPosition, SqlQuerySource};
+
+/// Items that are public only for Hermod's other crates. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use hermod_connectors_kit::offset::OFFSET_TABLE;
+    pub use hermod_connectors_sql::{filter::TablePattern, sink::origins::COPY_SINK_ID};
+}
 
 /// All source types, sorted by name.
 pub static SOURCES: &[SourceEntry] = &[
@@ -175,6 +183,7 @@ pub static SOURCES: &[SourceEntry] = &[
     SourceEntry::of::<ObjectSource<S3>>(),
     SourceEntry::verifiable::<SqlQuerySource>(),
     SourceEntry::of::<SseSource>(),
+    SourceEntry::of::<StdinSource>(),
     SourceEntry::push::<WebhookEndpoint>(),
     SourceEntry::of::<WebSocketSource>(),
 ];

@@ -109,12 +109,13 @@ fn every_connector_has_title_and_summary() {
 
 #[test]
 fn every_schema_compiles_is_closed_and_describes_every_field() {
-    const HINTS: [&str; 8] = [
+    const HINTS: [&str; 9] = [
         "x-secret",
         "x-advanced",
         "x-group",
         "x-unit",
         "x-new",
+        "x-new-since",
         "x-multiline",
         "x-options",
         "x-refers",

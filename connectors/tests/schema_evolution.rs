@@ -1,7 +1,9 @@
 //! How the SQL sinks follow their source's schema, and handle what a target cannot hold.
 
 mod keys;
+mod many_rejections;
 mod rejections;
+mod replica;
 mod sharing;
 mod snapshots;
 

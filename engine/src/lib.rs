@@ -107,4 +107,13 @@ pub use validation::{TestOutcome, WorkflowTestResults, run_tests};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::runtime::engine::salvage::{RecordDigest, SalvageReport, SurvivingLog, salvage};
+    pub use crate::runtime::pipeline::{
+        cutover::{CutoverError, advance_sequences, copies_alike, finish_copy, wait_for_cutover},
+        tables::is_reading_snapshot,
+    };
+    pub use crate::storage::epoch::{DEFAULTS_VERSION, defaults_version};
+    pub use crate::validation::short_form::{
+        ExpandedWorkflow, NotLinear, PointerMap, expand_short_form, is_short_form, to_short_form,
+    };
+    pub use crate::validation::workflow_schema;
 }

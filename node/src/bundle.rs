@@ -1,5 +1,6 @@
 //! Reads and validates workflow files in JSON or YAML, tracking the line of each value.
 
+pub(crate) mod defaults;
 mod json;
 mod schema_files;
 mod yaml;
@@ -13,7 +14,9 @@ use std::{
 
 use hermod_api::ErrorCode;
 use hermod_engine::{
-    ConnectorCatalog, ValidatedWorkflow, WorkflowPlan, WorkflowTestResults, check, run_tests,
+    ConnectorCatalog, ValidatedWorkflow, WorkflowPlan, WorkflowTestResults, check,
+    internal::{PointerMap, expand_short_form, is_short_form},
+    run_tests,
 };
 use hermod_sdk::{ConfigProblem, ConfigProblems};
 use serde::Serialize;
@@ -101,6 +104,33 @@ impl DocumentSyntaxError {
     }
 }
 
+/// Where the values of a document are in its file.
+#[derive(Debug, Default)]
+struct ValueLocations {
+    lines: LineIndex,
+    /// Empty unless the document was expanded from the short form.
+    origins: PointerMap,
+}
+
+impl ValueLocations {
+    fn finding(
+        &self,
+        file: &Path,
+        severity: FileFindingSeverity,
+        pointer: &str,
+        message: &str,
+    ) -> FileFinding {
+        let pointer = self.origins.original(pointer);
+        FileFinding {
+            file: file.to_owned(),
+            line: line_of(&self.lines, &pointer),
+            pointer,
+            severity,
+            message: message.to_owned(),
+        }
+    }
+}
+
 /// A parsed file.
 #[derive(Debug)]
 pub(crate) struct ParsedDocument {
@@ -108,16 +138,16 @@ pub(crate) struct ParsedDocument {
     pub(crate) file: PathBuf,
     /// The parsed content.
     pub(crate) value: Value,
-    lines: LineIndex,
+    locations: ValueLocations,
 }
 
 /// A workflow document that passed validation.
 pub(crate) struct ValidatedBundle {
-    /// The document as written in the file.
+    /// The document in the long form.
     pub(crate) bundle: Value,
     /// The result of validation.
     pub(crate) checked: ValidatedWorkflow,
-    lines: LineIndex,
+    locations: ValueLocations,
 }
 
 impl ValidatedBundle {
@@ -136,24 +166,19 @@ impl ValidatedBundle {
         severity: FileFindingSeverity,
         problem: &ConfigProblem,
     ) -> FileFinding {
-        FileFinding {
-            file: file.to_owned(),
-            line: line_of(&self.lines, &problem.pointer),
-            pointer: problem.pointer.clone(),
-            severity,
-            message: problem.message.clone(),
-        }
+        self.locations
+            .finding(file, severity, &problem.pointer, &problem.message)
     }
 
-    /// Returns the plan for a new workflow, with the creation-time defaults of its sources and
-    /// sinks applied.
-    pub(crate) fn new_plan(mut self) -> WorkflowPlan {
+    /// Returns the plan, with a version of the creation-time defaults of its sources and sinks applied.
+    pub(crate) fn plan_with_defaults(mut self, version: u8) -> WorkflowPlan {
         let catalog = catalog();
         let sources = catalog.sources.iter();
         let sources = sources.map(|entry| ("sources", entry.spec.kind, entry.schema()));
         let sinks = catalog.sinks.iter();
         let sinks = sinks.map(|entry| ("sinks", entry.spec.kind, entry.schema()));
         for (section, kind, schema) in sources.chain(sinks) {
+            let schema = defaults::with_defaults_of(schema, version);
             let connectors = self.bundle.get_mut(section).and_then(Value::as_array_mut);
             let documents = connectors
                 .into_iter()
@@ -244,11 +269,40 @@ pub(crate) fn load_validated(
     Ok(report.valid)
 }
 
-fn check_file(file: &Path, report: &mut BundleValidationReport) {
-    let document = match read(file) {
-        Ok(document) => document,
-        Err(finding) => return report.findings.push(finding),
+/// Validates a document in either form that is not in a file. Errors call it `name`.
+pub(crate) fn validate_value(name: &Path, value: Value) -> Result<ValidatedBundle, CommandError> {
+    let document = ParsedDocument {
+        file: name.to_owned(),
+        value,
+        locations: ValueLocations::default(),
     };
+    let mut report = BundleValidationReport::default();
+    match document.into_long_form() {
+        Ok(document) => check_document(document, &mut report),
+        Err(findings) => report.findings = findings,
+    }
+
+    let (_, valid) = report
+        .valid
+        .pop()
+        .ok_or_else(|| invalid(&report.findings))?;
+    Ok(valid)
+}
+
+/// Returns the failure for a document with errors.
+pub(crate) fn invalid(errors: &[FileFinding]) -> CommandError {
+    CommandError::new(ErrorCode::Document, ErrorCode::Document.title())
+        .with_details(errors.iter().map(ErrorDetail::from).collect())
+}
+
+fn check_file(file: &Path, report: &mut BundleValidationReport) {
+    match read(file) {
+        Ok(document) => check_document(document, report),
+        Err(findings) => report.findings.extend(findings),
+    }
+}
+
+fn check_document(document: ParsedDocument, report: &mut BundleValidationReport) {
     match check(&document.value, &catalog()) {
         Ok(checked) => {
             let workflow = document.value["workflow"].as_object();
@@ -264,13 +318,17 @@ fn check_file(file: &Path, report: &mut BundleValidationReport) {
             report.findings.extend(
                 warnings.map(|warning| document.finding(FileFindingSeverity::Warning, warning)),
             );
-            let ParsedDocument { value, lines, .. } = document;
+            let ParsedDocument {
+                file,
+                value,
+                locations,
+            } = document;
             let valid = ValidatedBundle {
                 bundle: value,
                 checked,
-                lines,
+                locations,
             };
-            report.valid.push((file.to_owned(), valid));
+            report.valid.push((file, valid));
         }
         Err(problems) => {
             let errors = problems.iter();
@@ -299,7 +357,7 @@ fn check_duplicate_ids(report: &mut BundleValidationReport) {
             Some(first) => duplicates.push(FileFinding {
                 file: file.clone(),
                 line: None,
-                pointer: "/workflow/id".to_owned(),
+                pointer: valid.locations.origins.original("/workflow/id"),
                 severity: FileFindingSeverity::Error,
                 message: format!(
                     "workflow ID `{id}` is already used in `{}`",
@@ -315,6 +373,31 @@ fn check_duplicate_ids(report: &mut BundleValidationReport) {
 }
 
 impl ParsedDocument {
+    /// Expands a workflow in the short form, which by default is named after its file.
+    pub(crate) fn into_long_form(mut self) -> Result<Self, Vec<FileFinding>> {
+        if !is_short_form(&self.value) {
+            return Ok(self);
+        }
+
+        let stem = self.file.file_stem().and_then(|stem| stem.to_str());
+        match expand_short_form(&self.value, stem.filter(|stem| *stem != STANDARD_INPUT)) {
+            Ok(expanded) => {
+                self.value = expanded.bundle;
+                self.locations.origins = expanded.origins;
+                Ok(self)
+            }
+            Err(problems) => Err(problems
+                .iter()
+                .map(|problem| self.finding(FileFindingSeverity::Error, problem))
+                .collect()),
+        }
+    }
+
+    /// Returns whether the file has a workflow in the short form.
+    pub(crate) fn was_expanded(&self) -> bool {
+        !self.locations.origins.is_empty()
+    }
+
     fn finding(&self, severity: FileFindingSeverity, problem: &ConfigProblem) -> FileFinding {
         self.finding_at(severity, &problem.pointer, &problem.message)
     }
@@ -326,13 +409,8 @@ impl ParsedDocument {
         pointer: &str,
         message: &str,
     ) -> FileFinding {
-        FileFinding {
-            file: self.file.clone(),
-            line: line_of(&self.lines, pointer),
-            pointer: pointer.to_owned(),
-            severity,
-            message: message.to_owned(),
-        }
+        self.locations
+            .finding(&self.file, severity, pointer, message)
     }
 }
 
@@ -357,8 +435,17 @@ pub(crate) fn parse_yaml(text: &str) -> Result<(Value, LineIndex), DocumentSynta
     yaml::parse(text)
 }
 
-/// Reads and parses a file. `-` reads standard input as YAML, which is a superset of JSON.
-pub(crate) fn read(file: &Path) -> Result<ParsedDocument, FileFinding> {
+/// Reads a file, with a workflow in the long form and its schema files inlined.
+pub(crate) fn read(file: &Path) -> Result<ParsedDocument, Vec<FileFinding>> {
+    let mut document = parse(file)
+        .map_err(|finding| vec![finding])?
+        .into_long_form()?;
+    schema_files::inline(&mut document).map_err(|finding| vec![finding])?;
+    Ok(document)
+}
+
+/// Parses a file as it is written. `-` reads standard input as YAML, which is a superset of JSON.
+pub(crate) fn parse(file: &Path) -> Result<ParsedDocument, FileFinding> {
     let unreadable = |message: String| FileFinding {
         file: file.to_owned(),
         line: None,
@@ -379,19 +466,24 @@ pub(crate) fn read(file: &Path) -> Result<ParsedDocument, FileFinding> {
             ));
         }
     };
-    let (value, lines) = parsed.map_err(|syntax_error| FileFinding {
+    let (mut value, lines) = parsed.map_err(|syntax_error| FileFinding {
         line: syntax_error.line,
         pointer: syntax_error.pointer,
         ..unreadable(syntax_error.message)
     })?;
 
-    let mut document = ParsedDocument {
+    // This key only tells an editor where the document's JSON Schema is.
+    if let Some(members) = value.as_object_mut() {
+        members.shift_remove("$schema");
+    }
+    Ok(ParsedDocument {
         file: file.to_owned(),
         value,
-        lines,
-    };
-    schema_files::inline(&mut document)?;
-    Ok(document)
+        locations: ValueLocations {
+            lines,
+            origins: PointerMap::default(),
+        },
+    })
 }
 
 /// Returns a file's extension in lower case.

@@ -1,4 +1,6 @@
-//! `hermod run`: a node without a metadata store that runs one workflow to completion.
+//! A node without a metadata store that runs one workflow, for `hermod run` and `hermod copy`.
+
+mod monitor;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -22,7 +24,7 @@ use crate::{
     console::logging,
     data_dir::{DataDir, reserve},
     data_log,
-    error::{CommandError, ProcessExit},
+    error::{CommandError, ErrorDetail, ProcessExit},
     node::{
         self, GrpcIngress, NodeEndpoints, SERVER_TIMEOUT, ServerBackend, ShutdownDeadline,
         WorkerMetrics, banner, log_metrics,
@@ -33,6 +35,8 @@ use crate::{
         telemetry,
     },
 };
+use monitor::RunMonitor;
+pub(crate) use monitor::{RunSummary, is_being_copied};
 
 /// Index of the only worker, as in `--worker-id`.
 const WORKER: &str = "0";
@@ -40,15 +44,15 @@ const WORKER: &str = "0";
 /// How long an aborted workflow may take to release its connections.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The components of a running node.
-struct SingleWorkflowNode {
+/// The components of a running node. Its data directory must stay locked until it has shut down.
+pub(crate) struct SingleWorkflowNode {
+    pub(crate) workflow: Workflow,
+    pub(crate) monitor: RunMonitor,
     log: Log,
     engine: Engine,
-    workflow: Workflow,
+    backend: Arc<ServerBackend>,
     tasks: TaskGroup,
     drain_timeout: Duration,
-    // Dropped last, so that the directory stays locked until the log is closed.
-    _directory: DataDir,
 }
 
 /// Runs a workflow until it ends or a signal arrives, and returns the exit status.
@@ -57,7 +61,6 @@ pub(crate) fn serve(
     document: ValidatedBundle,
     reloads: ReloadReceiver,
 ) -> Result<ProcessExit, CommandError> {
-    logging::omit_engine_failure();
     node::block_on(run(config, document, reloads))
 }
 
@@ -69,78 +72,59 @@ async fn run(
     let mut signals = SignalListener::new()
         .map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
     let directory = DataDir::create(&config.data_dir)?;
-    reserve::release_if_disk_full(directory.path());
-    let log = data_log::open(data_log::options(config, &directory))?;
-    let plan = plan(document, &log);
-    let metrics = EngineMetrics::new();
-    log_metrics::register(
-        metrics.registry(),
-        &log,
-        directory.path(),
-        config.data_quota,
-    );
-    let worker_metrics = logging::register_metrics(metrics.registry())
-        .and_then(|()| WorkerMetrics::register(metrics.registry(), WORKER))
-        .map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
-    let engine = node::engine(config, &log, metrics, WORKER);
-    let backend = Arc::new(ServerBackend::new(engine.clone(), log.clone(), None));
-    let (server, endpoints) = bind(config, &backend, &plan).await?;
-    let control = ControlListener::bind(&directory)?;
-    let startup_banner = banner::StartupBanner::new(&[&plan]);
-    let workflow = start(&engine, &worker_metrics, plan).await?;
-    backend.add(&workflow);
+    let mut node =
+        SingleWorkflowNode::start(config, &directory, |log| plan(document, log), Some(reloads))
+            .await?;
 
-    let tasks = TaskGroup::new();
-    telemetry::start(config, engine.metrics(), &tasks)?;
-    tasks.spawn("http server", server.run(tasks.cancelled().clone()));
-    if let Some(tls) = endpoints.tls.clone() {
-        let stop = tasks.cancelled().clone();
-        tasks.spawn(
-            "TLS reload",
-            reload::reload_certificates(tls, reloads, stop),
-        );
-    }
-    let control_handler = Arc::new(RunControlHandler {
-        backend: backend.clone(),
-        dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &config.node_name()),
-        workflow: workflow.clone(),
-    });
-    let stop = tasks.cancelled().clone();
-    tasks.spawn("control socket", control.run(control_handler, stop));
-    startup_banner.print(&endpoints, directory.path());
-    tracing::info!(address = %endpoints.address, data_dir = %directory.path().display(), workflows = 1, "ready");
-
-    let node = SingleWorkflowNode {
-        log,
-        engine,
-        workflow,
-        tasks,
-        drain_timeout: config.drain_timeout,
-        _directory: directory,
-    };
     let run_error = tokio::select! {
         signal = signals.next() => {
             tracing::info!(signal = signal.name(), "stopping");
-            None
+            node.monitor.start_failure().map(|reason| never_started(node.workflow.id(), &reason))
         }
-        outcome = node.workflow.ended() => report_end(&node.workflow, outcome),
+        outcome = node.monitor.ended() => report_end(&node.workflow, outcome),
         () = node.tasks.cancelled().cancelled() => {
             Some(CommandError::new(ErrorCode::WorkflowFailed, "a node task exited unexpectedly; see the log for details"))
         }
     };
-    backend.stop();
-    node.shut_down(&mut signals, run_error).await
+    let plan = node.workflow.plan().clone();
+    let (summary, exit) = node.shut_down(&mut signals, run_error).await;
+    summary.explain(directory.path());
+    summary.print_totals();
+
+    let omissions: Vec<_> = summary
+        .omissions()
+        .map(|text| ErrorDetail::at("", text))
+        .collect();
+    if summary.is_complete && !omissions.is_empty() {
+        return Err(
+            CommandError::new(ErrorCode::WorkflowFailed, "not every table was copied")
+                .with_details(omissions),
+        );
+    }
+    if summary.is_complete && !summary.tables.is_empty() {
+        hermod_engine::internal::advance_sequences(&plan)
+            .await
+            .map_err(|error| {
+                let message = format!("cannot advance the target's sequences: {}", error.report());
+                CommandError::new(ErrorCode::WorkflowFailed, message)
+            })?;
+    }
+    exit
+}
+
+fn never_started(id: &str, reason: &str) -> CommandError {
+    CommandError::new(
+        ErrorCode::WorkflowStart,
+        format!("workflow `{id}` never started: {reason}"),
+    )
+    .with_hint("fix the cause and run it again")
 }
 
 /// Returns the plan to run. The document is not stored anywhere, so the log determines whether the
 /// workflow is new.
 fn plan(bundle: ValidatedBundle, log: &Log) -> WorkflowPlan {
-    let ran_before = hermod_engine::ran_before_defaults(log, &bundle.checked.plan.id);
-    let mut plan = if ran_before {
-        bundle.checked.plan
-    } else {
-        bundle.new_plan()
-    };
+    let version = hermod_engine::internal::defaults_version(log, &bundle.checked.plan.id);
+    let mut plan = bundle.plan_with_defaults(version);
     // Passing a workflow on the command line runs it, even if the document marks it inactive.
     plan.active = true;
     plan
@@ -210,7 +194,7 @@ fn workflow_failure(id: &str, error: &str) -> CommandError {
 fn log_unreported_failure(workflow: &Workflow, exit_error: Option<&CommandError>) {
     let status = workflow.status();
     if let (WorkflowRunState::Failed, Some(error)) = (status.state, status.reason)
-        && exit_error != Some(&workflow_failure(&status.id, &error))
+        && !exit_error.is_some_and(|exit_error| exit_error.message.ends_with(&error))
     {
         let code = ErrorCode::WorkflowFailed.text();
         tracing::error!(code, workflow = %status.id, error, "workflow failed");
@@ -218,14 +202,86 @@ fn log_unreported_failure(workflow: &Workflow, exit_error: Option<&CommandError>
 }
 
 impl SingleWorkflowNode {
+    /// Opens the log and starts the workflow. With `reloads`, the node also serves HTTP.
+    pub(crate) async fn start(
+        config: &NodeConfig,
+        directory: &DataDir,
+        plan: impl FnOnce(&Log) -> WorkflowPlan,
+        reloads: Option<ReloadReceiver>,
+    ) -> Result<Self, CommandError> {
+        logging::omit_engine_failure();
+        reserve::release_if_disk_full(directory.path());
+        let log = data_log::open(data_log::options(config, directory))?;
+        let plan = plan(&log);
+
+        let metrics = EngineMetrics::new();
+        log_metrics::register(
+            metrics.registry(),
+            &log,
+            directory.path(),
+            config.data_quota,
+        );
+        let worker_metrics = logging::register_metrics(metrics.registry())
+            .and_then(|()| WorkerMetrics::register(metrics.registry(), WORKER))
+            .map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
+        let engine = node::engine(config, &log, metrics, WORKER);
+
+        let backend = Arc::new(ServerBackend::new(engine.clone(), log.clone(), None));
+        let http = match reloads {
+            Some(reloads) => Some((bind(config, &backend, &plan).await?, reloads)),
+            None => None,
+        };
+        let control = ControlListener::bind(directory)?;
+        let startup_banner = banner::StartupBanner::new(&[&plan]);
+        let workflow = start(&engine, &worker_metrics, plan).await?;
+        backend.add(&workflow);
+
+        let tasks = TaskGroup::new();
+        let stop = tasks.cancelled().clone();
+        telemetry::start(config, engine.metrics(), &tasks)?;
+        let control_handler = Arc::new(RunControlHandler {
+            backend: backend.clone(),
+            dead_letters: LocalDeadLetters::new(
+                log.clone(),
+                Some(engine.clone()),
+                &config.node_name(),
+            ),
+            workflow: workflow.clone(),
+        });
+        tasks.spawn("control socket", control.run(control_handler, stop.clone()));
+
+        if let Some(((server, endpoints), reloads)) = http {
+            tasks.spawn("http server", server.run(stop.clone()));
+            if let Some(tls) = endpoints.tls.clone() {
+                tasks.spawn(
+                    "TLS reload",
+                    reload::reload_certificates(tls, reloads, stop),
+                );
+            }
+            startup_banner.print(&endpoints, directory.path());
+            tracing::info!(address = %endpoints.address, data_dir = %directory.path().display(), workflows = 1, "ready");
+        }
+
+        Ok(Self {
+            monitor: RunMonitor::new(workflow.clone(), engine.metrics().clone()),
+            workflow,
+            log,
+            engine,
+            backend,
+            tasks,
+            drain_timeout: config.drain_timeout,
+        })
+    }
+
     /// Shuts the node down: stops ingest, delivers and flushes in-flight messages, writes the
     /// cursors, then stops the server and closes the log. A second signal aborts the delivery.
     /// Otherwise the command fails with `run_error`, if there is one.
-    async fn shut_down(
+    pub(crate) async fn shut_down(
         self,
         signals: &mut SignalListener,
         run_error: Option<CommandError>,
-    ) -> Result<ProcessExit, CommandError> {
+    ) -> (RunSummary, Result<ProcessExit, CommandError>) {
+        self.backend.stop();
         let deadline = ShutdownDeadline::start(self.drain_timeout);
         // From here on, pushes are rejected, but probes and metrics are still served.
         let forced = tokio::select! {
@@ -255,6 +311,7 @@ impl SingleWorkflowNode {
         let Self {
             log,
             engine,
+            monitor,
             workflow,
             ..
         } = self;
@@ -263,9 +320,10 @@ impl SingleWorkflowNode {
             None => run_error.map_or(Ok(ProcessExit::Success), Err),
         };
         log_unreported_failure(&workflow, exit.as_ref().err());
+        let summary = monitor.finish();
         drop((engine, workflow));
         data_log::close(log).await;
-        exit
+        (summary, exit)
     }
 
     async fn abort(&self, signal: ShutdownSignal) {

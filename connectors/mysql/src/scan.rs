@@ -6,11 +6,14 @@ use async_trait::async_trait;
 use hermod_connectors_sql::{
     name::SqlTableName,
     query::{config::SqlReaderConfig, reader::SqlQueryOrigin},
-    scan::{STATEMENT_TIMEOUT_MS, table::SqlTableScan, target::open_target},
+    scan::{
+        STATEMENT_TIMEOUT_MS, sequences::advance_sequences, table::SqlTableScan,
+        target::open_target,
+    },
     tls_mode::PostgresTlsMode,
 };
 use hermod_sdk::{
-    ConnectorError, Dataset, Position, SourceContext,
+    ConnectorError, Dataset, Position, SourceContext, SourceSequence,
     scan::{
         SourceWatermark, TableScan, TableSource, TableTarget, TargetRequest, TargetTable,
         VerifiableSink, VerifiableSource,
@@ -22,7 +25,10 @@ use crate::{
     client::MysqlSession,
     reader::{MysqlReader, scan::MysqlScanReader},
     sink::store::MysqlSinkTarget,
-    source::{MysqlCdcConfig, MysqlCdcPosition, MysqlCdcSource, setup, stream::replica},
+    source::{
+        MysqlCdcConfig, MysqlCdcPosition, MysqlCdcSource, MysqlSnapshot, cutover, setup,
+        stream::replica,
+    },
 };
 
 /// Copies the connection settings, which have the same names in the source and in the sink.
@@ -98,23 +104,30 @@ impl TableSource for MysqlTableSource {
         Ok(Some(Box::new(scan)))
     }
 
+    async fn cutover_watermark(&self) -> Result<SourceWatermark, ConnectorError> {
+        cutover::watermark(&self.0).await
+    }
+
+    async fn sequences(&self) -> Result<Vec<SourceSequence>, ConnectorError> {
+        cutover::sequences(&self.0).await
+    }
+
     async fn watermark(&self) -> Result<SourceWatermark, ConnectorError> {
+        if self.0.snapshot == MysqlSnapshot::Only {
+            // The sinks have caught up only when the workflow has finished.
+            return Ok(SourceWatermark::Position(Box::new(|_| false)));
+        }
+
         let options = self.0.connect_options()?;
         let mut session = MysqlSession::connect(&options).await?;
         let end = replica::latest_position(&mut session).await?;
         Ok(SourceWatermark::Position(Box::new(
             move |position: &Position| {
                 let position = position.decode::<MysqlCdcPosition>();
-                position.is_ok_and(|position| has_reached(&position, &end))
+                position.is_ok_and(|position| position.has_reached(&end))
             },
         )))
     }
-}
-
-/// Offsets are comparable only on one server, and the number in a file's name may grow by a digit.
-fn has_reached(position: &MysqlCdcPosition, end: &MysqlCdcPosition) -> bool {
-    position.server == end.server
-        && (position.file.len(), &position.file, position.at) >= (end.file.len(), &end.file, end.at)
 }
 
 struct MysqlTableTarget(MysqlOptions);
@@ -127,6 +140,17 @@ impl VerifiableSink for MysqlSink {
 
 #[async_trait]
 impl TableTarget for MysqlTableTarget {
+    async fn advance_sequences(
+        &self,
+        workflow: &str,
+        sink: &str,
+        sequences: &[hermod_sdk::SourceSequence],
+    ) -> Result<u64, ConnectorError> {
+        let database = MysqlSinkTarget::new(&self.0)?;
+        let settings = self.0.write_settings()?;
+        advance_sequences(&database, &settings, workflow, sink, sequences).await
+    }
+
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {
         let options = &self.0;
         let (database, settings) = (MysqlSinkTarget::new(options)?, options.write_settings()?);

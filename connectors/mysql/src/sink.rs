@@ -7,12 +7,14 @@
 //! errors.
 
 mod alter;
+mod auto_increment;
 mod check;
 mod column_type;
 mod config;
 mod describe;
 mod error;
 mod literal;
+mod side_effects;
 mod statement;
 pub(crate) mod store;
 

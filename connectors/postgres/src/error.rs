@@ -148,6 +148,11 @@ pub(crate) fn ddl_error(error: tokio_postgres::Error) -> ConnectorError {
             "{} (SQLSTATE {code})",
             rejection_description(db, PgErrorCause::Row)
         ),
+        // The detail of these names the view, trigger or policy that depends on a column.
+        "0A" | "2B" if !is_raised(db) => match db.detail() {
+            Some(detail) => format!("{}: {detail}", format_db_error(db)),
+            None => format_db_error(db),
+        },
         "0A" | "23" | "2B" | "42" | "54" if !is_denial(code) => format_db_error(db),
         _ => return connector_error(error),
     };

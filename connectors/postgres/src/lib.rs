@@ -27,6 +27,6 @@ pub mod source;
 
 pub use config::address::connection_targets;
 pub use sink::{
-    PostgresColumn, PostgresDataType, PostgresMissing, PostgresOperationMode, PostgresOptions,
-    PostgresTable, YugabyteOptions, YugabyteTables,
+    PostgresApplyMode, PostgresColumn, PostgresDataType, PostgresMissing, PostgresOperationMode,
+    PostgresOptions, PostgresTable, YugabyteOptions, YugabyteTables,
 };

@@ -33,6 +33,6 @@ mod target;
 mod yugabyte;
 
 pub use config::{PostgresColumn, PostgresDataType, PostgresOperationMode};
-pub use options::{PostgresMissing, PostgresOptions};
+pub use options::{PostgresApplyMode, PostgresMissing, PostgresOptions};
 pub use table::PostgresTable;
 pub use yugabyte::{YugabyteOptions, YugabyteTables};

@@ -6,7 +6,9 @@
 //!   reads a database. Each database implements both.
 //! - [`scan`]: reads tables for `hermod verify`. Each database implements it too.
 //! - [`sqlite`]: their implementation for SQLite.
-//! - [`filter`]: the tables and columns that a CDC source captures.
+//! - [`filter`]: the tables and columns that a CDC source captures; [`snapshot_only`]: a CDC
+//!   source that copies them once.
+//! - [`cascade`]: which captured changes a target's foreign keys must act on.
 //! - [`name`]: table names; [`tls_mode`]: libpq's TLS modes; [`hex`]: hex decoding.
 
 #![allow(
@@ -14,6 +16,7 @@
     reason = "the docs of this internal crate are read with its source"
 )]
 
+pub mod cascade;
 pub mod filter;
 mod hex;
 pub mod managed;
@@ -21,5 +24,6 @@ pub mod name;
 pub mod query;
 pub mod scan;
 pub mod sink;
+pub mod snapshot_only;
 pub mod sqlite;
 pub mod tls_mode;

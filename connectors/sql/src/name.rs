@@ -107,7 +107,7 @@ impl TableNameTemplate {
     }
 
     /// Returns whether the name has a schema.
-    pub(crate) fn has_schema(&self) -> bool {
+    pub fn has_schema(&self) -> bool {
         self.schema.is_some()
     }
 
@@ -116,6 +116,13 @@ impl TableNameTemplate {
         self.schema
             .as_deref()
             .filter(|schema| !schema.contains('{'))
+    }
+
+    /// Returns whether some message could be written to a table, ignoring text between placeholders.
+    pub fn may_name(&self, name: &SqlTableName) -> bool {
+        let schemas = self.schema.as_deref().zip(name.schema.as_deref());
+        may_render(&self.table, &name.table)
+            && schemas.is_none_or(|(part, schema)| may_render(part, schema))
     }
 
     /// Renders the table name for a message.
@@ -140,6 +147,15 @@ impl TableNameTemplate {
             .map(render)
             .filter(|schema| !schema.is_empty());
         Ok(SqlTableName { schema, table })
+    }
+}
+
+fn may_render(part: &str, name: &str) -> bool {
+    match (part.split_once('{'), part.rsplit_once('}')) {
+        (Some((prefix, _)), Some((_, suffix))) => {
+            name.starts_with(prefix) && name.ends_with(suffix)
+        }
+        _ => part == name,
     }
 }
 

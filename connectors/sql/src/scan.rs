@@ -4,6 +4,7 @@
 //! [`target`] finds the table that a SQL sink writes.
 
 pub mod reader;
+pub mod sequences;
 pub mod table;
 pub mod target;
 

@@ -26,9 +26,10 @@ pub use backend::{offset_table, origins, read_back, store};
 pub use config::{SqlDelete, SqlMapping, SqlNewColumn, SqlUnsupportedValue};
 pub use history::SqlHistory;
 pub use model::{
-    alteration, config, epoch, error, history, notices, step, table, timestamp, value,
+    alteration, config, epoch, error, history, notices, replica, step, table, timestamp, value,
 };
-pub use rejection::{bisect, fault};
+pub use rejection::{bisect, fault, search};
+pub use replica::SqlApplyMode;
 pub use rows::documents;
 pub use schema::naming;
 pub use write::{batch_limit, fast_path, table_sink};

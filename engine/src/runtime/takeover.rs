@@ -212,7 +212,7 @@ fn record_owner(
 ) {
     batch.set(&keys::epoch(&plan.id), &epoch.to_le_bytes());
     if latest == 0 {
-        batch.set(&keys::defaults(&plan.id), epoch::DEFAULTS);
+        batch.set(&keys::defaults(&plan.id), &[epoch::DEFAULTS_VERSION]);
     }
     if let Some(ownership) = ownership {
         batch.set(&keys::store(&plan.id), ownership.store.as_bytes());
@@ -615,7 +615,7 @@ fn compile(
         .iter()
         .map(|sink| sink.factory.terms())
         .enumerate();
-    let copies = terms.filter(|(_, terms)| terms.replaces_rows || terms.keeps_history);
+    let copies = terms.filter(|(_, terms)| crate::plan::follows_row_exits(terms));
     compiled.set_row_sinks(copies.map(|(index, _)| index));
     Ok(compiled)
 }

@@ -13,14 +13,25 @@ pub(crate) fn latest(log: &Log, workflow: &str) -> u64 {
         .map_or(0, u64::from_le_bytes)
 }
 
-/// Marks a workflow that is new to a log as using the defaults of new definitions.
-pub(crate) const DEFAULTS: &[u8] = &[1];
+/// The version of the defaults that new definitions receive. It is stored when a workflow first runs
+/// on a log.
+pub const DEFAULTS_VERSION: u8 = 2;
+
+/// Returns the version of the defaults with which a workflow first ran on this log, or will.
+pub fn defaults_version(log: &Log, workflow: &str) -> u8 {
+    if latest(log, workflow) == 0 {
+        return DEFAULTS_VERSION;
+    }
+    log.register(&keys::defaults(workflow))
+        .and_then(|marker| marker.first().copied())
+        .unwrap_or(0)
+}
 
 /// Returns whether a workflow first ran on this log before new definitions received defaults that
 /// stored ones lack ([`hermod_sdk::complete_new`]). Without a metadata store, only the log records
 /// this.
 pub fn ran_before_defaults(log: &Log, workflow: &str) -> bool {
-    latest(log, workflow) > 0 && log.register(&keys::defaults(workflow)).is_none()
+    defaults_version(log, workflow) == 0
 }
 
 /// Returns the epoch for a new takeover. It exceeds the last one and is at least the current time,

@@ -6,7 +6,7 @@
 //! | `dlq/{workflow}` | stream | dead letters ([`crate::dead_letter`]) |
 //! | `buffer/{workflow}` | register | name of the workflow's current buffer stream |
 //! | `epoch/{workflow}` | register | epoch of the last owner, u64 |
-//! | `defaults/{workflow}` | register | 1 if the workflow first ran on this node after documents could get their own keys; see [`super::epoch`] |
+//! | `defaults/{workflow}` | register | the version of the defaults with which the workflow first ran on this node; see [`super::epoch`] |
 //! | `cursor/{workflow}/{sink}` | register | a sink's cursor ([`super::cursor`]) |
 //! | `closed/{workflow}/{sink}` | register | end of the buffer when a transactional sink was last closed, until it is reopened ([`crate::buffer::sink_watermark`]) |
 //! | `graph/{workflow}/{from}/{part}` | register | graph version for messages from this sequence number on |

@@ -20,11 +20,7 @@ use tokio::time::Instant;
 use super::{
     base::{assignment::ShardingStrategy, node_id::hex},
     cluster_buffer::{ClusterBuffer, placement},
-    documents::{
-        catalog,
-        compatibility::{CONNECTORS, ClusterCompatibility},
-        paths::EndpointDirectory,
-    },
+    documents::{catalog, compatibility::ClusterCompatibility, paths::EndpointDirectory},
     metadata::{NodeMetadata, leases::LeaseKeeper},
 };
 use crate::{
@@ -207,9 +203,8 @@ impl PlatformContext {
         document: &mut Map<String, Value>,
         previous: Option<&Map<String, Value>>,
     ) {
-        if self.compatibility.all_support(CONNECTORS) {
-            catalog::complete_new(direction, document, previous);
-        }
+        let version = self.compatibility.defaults_version();
+        catalog::complete_new(version, direction, document, previous);
     }
 
     /// Decrypts the secrets in a bundle.

@@ -7,6 +7,8 @@
 
 mod column_types;
 mod comparison;
+mod related_tables;
+mod same_schema;
 mod scenario;
 mod server;
 mod table;
@@ -55,12 +57,26 @@ impl SeedRun<'_> {
         self.source.server().create(&self.name);
         self.target.server().create(&self.name);
         self.execute(&scenario.setup)?;
+        self.run_workflow(&self.bundle(), |run| {
+            run.play(scenario)
+                .map_err(|problem| format!("{problem}\n{scenario}"))
+        })
+    }
+
+    /// Runs a workflow while `play` does, and then removes both databases.
+    fn run_workflow(
+        &mut self,
+        bundle: &Value,
+        play: impl FnOnce(&mut Self) -> Result<(), String>,
+    ) -> Result<(), String> {
         let canary = self.source.canary(&self.name);
-        self.platform.run(&self.bundle());
-        let result = self.play(scenario).map_err(|problem| {
+        self.platform.run(bundle);
+        let result = play(self).map_err(|problem| {
             let (tables, status, log) = (self.get("tables"), self.get("status"), self.log());
             let verification = self.get("verification");
-            format!("{problem}\ntables: {tables}\nstatus: {status}\nverification: {verification}\n{scenario}{log}")
+            format!(
+                "{problem}\ntables: {tables}\nstatus: {status}\nverification: {verification}\n{log}"
+            )
         });
         drop(canary);
         self.stop();
@@ -83,7 +99,7 @@ impl SeedRun<'_> {
             self.perform(step)?;
         }
         self.execute(&format!("INSERT INTO {MARKER_TABLE} VALUES (1)"))?;
-        self.settle(&scenario.tables)?;
+        settle(|| self.check(&scenario.tables))?;
         let copied = self.copied_tables(&scenario.tables);
         self.verify(&copied, false)?;
         if scenario.has_repair {
@@ -99,17 +115,6 @@ impl SeedRun<'_> {
             self.verify(&copied, true)?;
             let result = self.check(&scenario.tables);
             result.map_err(|problem| format!("after a repair, {problem}"))?;
-        }
-        Ok(())
-    }
-
-    fn settle(&self, tables: &[TableModel]) -> Result<(), String> {
-        let started = Instant::now();
-        while let Err(problem) = self.check(tables) {
-            if started.elapsed() > SETTLE_TIMEOUT {
-                return Err(problem);
-            }
-            std::thread::sleep(Duration::from_millis(250) + started.elapsed() / 4);
         }
         Ok(())
     }
@@ -272,7 +277,29 @@ impl SeedRun<'_> {
     }
 }
 
-fn sweep(source_dialect: Dialect, target_dialect: Dialect) {
+/// Waits until a check passes.
+fn settle(check: impl Fn() -> Result<(), String>) -> Result<(), String> {
+    let started = Instant::now();
+    while let Err(problem) = check() {
+        if started.elapsed() > SETTLE_TIMEOUT {
+            return Err(problem);
+        }
+        std::thread::sleep(Duration::from_millis(250) + started.elapsed() / 4);
+    }
+    Ok(())
+}
+
+fn sweep(source: Dialect, target: Dialect) {
+    sweep_with(source, target, |run, seed| {
+        run.run(&Scenario::generate(seed, source, target))
+    });
+}
+
+fn sweep_with(
+    source_dialect: Dialect,
+    target_dialect: Dialect,
+    run_seed: impl Fn(&mut SeedRun<'_>, u64) -> Result<(), String>,
+) {
     let mut source = TestDatabaseServer::start(source_dialect);
     let mut target = TestDatabaseServer::start(target_dialect);
     let seeds: Vec<u64> = sweep_seeds(if is_long_run() { 2 } else { 1 }).collect();
@@ -292,7 +319,7 @@ fn sweep(source_dialect: Dialect, target_dialect: Dialect) {
                 platform: &mut platform,
                 directory: directory.path(),
             };
-            match run.run(&Scenario::generate(*seed, source_dialect, target_dialect)) {
+            match run_seed(&mut run, *seed) {
                 Ok(()) => eprintln!("{pair}: seed {seed} passed in {:.1?}", started.elapsed()),
                 Err(problem) => {
                     eprintln!("{pair}: seed {seed} failed: {problem}");
@@ -324,4 +351,14 @@ fn i12_mysql_to_mysql_is_equal_or_marked() {
 #[test]
 fn i12_postgres_to_mysql_is_equal_or_marked() {
     sweep(Dialect::Postgres, Dialect::Mysql);
+}
+
+#[test]
+fn i12_same_schema_in_postgres_is_equal() {
+    sweep_with(Dialect::Postgres, Dialect::Postgres, same_schema::run);
+}
+
+#[test]
+fn i12_same_schema_in_mysql_is_equal() {
+    sweep_with(Dialect::Mysql, Dialect::Mysql, same_schema::run);
 }

@@ -2,12 +2,16 @@
 
 use hermod_connectors_kit::finding::finding;
 use hermod_connectors_sql::{
-    name::{SqlTableName, TableNameTemplate},
-    sink::table::SqlTargetTable,
+    name::SqlTableName,
+    sink::{
+        SqlApplyMode,
+        replica::{check_apply_mode, triggers_error},
+        table::SqlTargetTable,
+    },
 };
 use hermod_sdk::{ConnectorError, Dataset, ErrorKind, FindingSeverity, PreflightFinding};
 
-use super::{MysqlOptions, describe, store::connect};
+use super::{MysqlOptions, describe, side_effects::triggered_tables, store::connect};
 use crate::{
     client::{MysqlSession, quote_identifier, quote_literal},
     managed::MysqlHosting,
@@ -36,9 +40,24 @@ pub(crate) async fn check(options: &MysqlOptions) -> Result<Vec<PreflightFinding
         format!("server version is {}", session.version),
     )];
     findings.extend(check_durability(&mut session).await?);
-    findings.extend(check_privileges(&mut session, &database).await?);
-    let route = TableNameTemplate::parse(&options.table).ok();
-    if let Some(name) = route.and_then(|route| route.fixed()) {
+
+    let settings = options.write_settings()?;
+    let refuses_triggers =
+        settings.is_replica() && settings.apply_as == Some(SqlApplyMode::Replica);
+    findings.extend(check_privileges(&mut session, &database, refuses_triggers).await?);
+
+    let route = &settings.route;
+    let schema = if route.has_schema() {
+        route.schema()
+    } else {
+        Some(&*database)
+    };
+    let tables = triggered_tables(&mut session, schema).await?;
+    findings.extend(check_apply_mode(&settings, tables, |tables| {
+        Some(triggers_error(tables))
+    }));
+
+    if let Some(name) = route.fixed() {
         match describe::describe(&mut session, &name).await {
             Ok(Some(table)) => findings.extend(check_keys(&table)),
             Ok(None) if options.create_table => {}
@@ -87,6 +106,7 @@ async fn check_durability(
 async fn check_privileges(
     session: &mut MysqlSession,
     database: &str,
+    refuses_triggers: bool,
 ) -> Result<Option<PreflightFinding>, ConnectorError> {
     let query = format!(
         "SELECT PRIVILEGE_TYPE FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE <> 'USAGE' \
@@ -110,8 +130,10 @@ async fn check_privileges(
         "ALTER",
         "CREATE TEMPORARY TABLES",
     ];
+    // MySQL hides triggers from a user without the privilege to create them.
     let missing = required
         .into_iter()
+        .chain(refuses_triggers.then_some("TRIGGER"))
         .filter(|privilege| !granted.iter().any(|granted| granted == privilege));
     let missing = missing.collect::<Vec<_>>().join(", ");
     if missing.is_empty() {

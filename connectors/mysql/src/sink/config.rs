@@ -10,7 +10,7 @@ use hermod_connectors_kit::connection::{
 use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{
-        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
+        SqlApplyMode, SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
         config::{SqlDialect, SqlWriteSettings},
         history::check_history,
     },
@@ -118,6 +118,12 @@ pub struct MysqlOptions {
     /// `_deleted` column to true. Truncates are applied only with `delete`.
     #[serde(default)]
     pub on_delete: SqlDelete,
+    /// How rows from a database are applied: `replica` accepts them in any order despite foreign keys
+    /// and refuses tables with triggers, `replica_with_triggers` lets those fire, and `client` also
+    /// checks all foreign keys. A sink that was saved without this key acts as a `client`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-new" = "replica", "x-new-since" = 2))]
+    pub apply_as: Option<SqlApplyMode>,
     /// Keeps the history of each row (slowly changing dimension, type 2). An update closes the
     /// current version of the row and inserts a new one, and a delete only closes it. Set to `{}`
     /// to use the default columns `valid_from` and `valid_to`.
@@ -174,6 +180,7 @@ impl MysqlOptions {
             on_unsupported_value: SqlUnsupportedValue::default(),
             merge_tables: false,
             on_delete: SqlDelete::default(),
+            apply_as: None,
             history: None,
             timeout_ms: default_timeout_ms(),
             connect_timeout_ms: default_connect_timeout_ms(),
@@ -218,6 +225,7 @@ impl MysqlOptions {
             merge_tables: self.merge_tables,
             dialect: SqlDialect::Mysql,
             on_delete: self.on_delete,
+            apply_as: self.apply_as,
             rejects_deletes: false,
             insert_only: false,
             history: self.history.clone(),

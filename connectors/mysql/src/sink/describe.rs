@@ -11,7 +11,7 @@ use hermod_connectors_sql::{
 };
 use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind, IndexDefinition, Text};
 
-use super::column_type;
+use super::{column_type, side_effects::side_effects};
 use crate::{
     client::{MysqlSession, quote_identifier, quote_literal},
     error::MysqlSessionError,
@@ -66,7 +66,8 @@ pub(crate) async fn describe(
         schema: Some(schema.clone()),
         table,
     };
-    let table = SqlTargetTable::new(name, sql, columns);
+    let mut table = SqlTargetTable::new(name, sql, columns);
+    table.effects = side_effects(session, &table).await?;
     Ok(Some(with_keys(session, table, &condition).await?))
 }
 

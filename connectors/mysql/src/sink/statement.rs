@@ -78,6 +78,7 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
                 marks,
             } => self.delete_matching(soft_delete_column, marks),
             SqlStatementKind::Fill => self.fill(),
+            SqlStatementKind::Move => self.move_row(),
             SqlStatementKind::AddVersion | SqlStatementKind::CloseVersion => {
                 self.history_statements()
             }
@@ -130,6 +131,26 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
             statements.push(GuardedStatement::from(sql));
         }
         Ok(statements)
+    }
+
+    fn move_row(&self) -> Result<Vec<GuardedStatement>, String> {
+        let table = self.step.table;
+        let equalities = |row: usize, columns: &[usize]| -> Result<Vec<String>, String> {
+            columns
+                .iter()
+                .map(|&index| {
+                    let column = &table.columns[index];
+                    let value = literal(self.step.rows[row][index], table, column)?;
+                    Ok(format!("{} = {value}", quote_identifier(&column.spec.name)))
+                })
+                .collect()
+        };
+
+        let condition = equalities(0, &table.key)?.join(" AND ");
+        let set = equalities(1, &self.step.columns)?.join(", ");
+        Ok(vec![
+            format!("UPDATE {} SET {set} WHERE {condition}", table.sql).into(),
+        ])
     }
 
     fn fill(&self) -> Result<Vec<GuardedStatement>, String> {

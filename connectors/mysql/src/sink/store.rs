@@ -1,5 +1,7 @@
 //! The MySQL backend of the generic SQL sink.
 
+mod steps;
+
 use std::{collections::HashSet, time::Duration};
 
 use async_trait::async_trait;
@@ -11,9 +13,9 @@ use hermod_connectors_sql::{
         error::SqlTransactionError,
         offset_table::{self, SqlTextClient, SqlTextRow},
         origins::{OtherWriter, TableOriginSet},
-        step::{SqlStatementKind, SqlWriteStep},
+        step::SqlWriteStep,
         store::{SqlSinkConnection, SqlSinkDatabase},
-        table::{ColumnWritability, SqlTargetTable},
+        table::SqlTargetTable,
     },
 };
 use hermod_sdk::{
@@ -24,10 +26,10 @@ use hermod_sdk::{
 use super::{
     MysqlOptions,
     alter::{MysqlAlterBuilder, SURROGATE_KEY, SURROGATE_KEY_TYPE},
+    auto_increment,
     column_type::mysql_types,
     describe,
     error::{classify_error, ddl_error, with_hint},
-    statement::{GuardedStatement, MysqlStatementBuilder, needs_staging},
 };
 use crate::{
     client::{MysqlSession, quote_identifier, quote_literal},
@@ -81,7 +83,8 @@ pub(crate) async fn connect(
     options: &MysqlConnectOptions,
 ) -> Result<(MysqlSession, String), ConnectorError> {
     let mut session = MysqlSession::connect(options).await.map_err(with_hint)?;
-    let mode = format!("SET SESSION sql_mode = '{SQL_MODE}'");
+    let mode =
+        format!("SET SESSION sql_mode = '{SQL_MODE}', foreign_key_checks = 1, unique_checks = 1");
     session.run(&mode).await?;
     // I5: closing a suspended owner's connection rolls back its transaction, so that the next owner
     // can proceed.
@@ -217,58 +220,6 @@ impl MysqlSinkConnection {
             classify_error(error, table)
         })
     }
-
-    /// Returns whether a locking query returns no rows.
-    async fn finds_no_rows(
-        &mut self,
-        query: &str,
-        table: &SqlTargetTable,
-    ) -> Result<bool, SqlTransactionError> {
-        let rows = self.session.rows(query).await;
-        let rows = rows.map_err(|error| {
-            self.is_broken |= error.code().is_none();
-            classify_error(error, Some(table))
-        })?;
-        Ok(rows.is_empty())
-    }
-
-    /// Creates the staging table for a target table. It is dropped when the session ends.
-    async fn ensure_staging_table(
-        &mut self,
-        table: &SqlTargetTable,
-    ) -> Result<String, SqlTransactionError> {
-        let columns = table
-            .columns
-            .iter()
-            .filter(|column| column.writability != ColumnWritability::Never);
-        let columns: Vec<_> = columns
-            .map(|column| {
-                format!(
-                    "{} {} NULL",
-                    quote_identifier(&column.spec.name),
-                    column.type_name
-                )
-            })
-            .collect();
-        let columns = columns.join(", ");
-        // Adding a column requires a new staging table. Hash the definition, since table names are
-        // limited to 64 characters.
-        let definition = format!("{} ({columns})", table.sql);
-        let name = format!("hermod_{:016x}", fingerprint(definition.as_bytes()));
-        let schema = self.offset_table.trim_end_matches("hermod_tokens");
-        let staging = format!("{schema}{}", quote_identifier(&name));
-        if self.staging.contains(&name) {
-            return Ok(staging);
-        }
-        // The server may require a primary key even here.
-        let sql = format!(
-            "CREATE TEMPORARY TABLE {staging} ({columns}, _hermod_staged_row bigint unsigned NOT NULL AUTO_INCREMENT \
-             PRIMARY KEY) ENGINE = InnoDB"
-        );
-        self.write(&sql, None).await?;
-        self.staging.insert(name);
-        Ok(staging)
-    }
 }
 
 #[async_trait]
@@ -332,6 +283,20 @@ impl SqlSinkConnection for MysqlSinkConnection {
             quote_literal(name)
         );
         Ok(self.session.row(&sql).await?.is_some())
+    }
+
+    async fn advance_column_sequence(
+        &mut self,
+        table: &SqlTargetTable,
+        column: usize,
+        next: i128,
+    ) -> Result<bool, ConnectorError> {
+        let current = auto_increment::next_value(&mut self.session, table, column).await?;
+        if current.is_some_and(|current| i128::from(current) < next) {
+            self.run_ddl(&[format!("ALTER TABLE {} AUTO_INCREMENT = {next}", table.sql)])
+                .await?;
+        }
+        Ok(current.is_some())
     }
 
     async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError> {
@@ -457,28 +422,14 @@ impl SqlSinkConnection for MysqlSinkConnection {
     }
 
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
-        for step in steps {
-            let staging = if needs_staging(step) && !step.rows.is_empty() {
-                self.ensure_staging_table(step.table).await?
+        for run in steps
+            .chunk_by(|one, next| one.as_replica == next.as_replica)
+            .collect::<Vec<_>>()
+        {
+            if run[0].as_replica {
+                self.apply_unchecked(run).await?;
             } else {
-                String::new()
-            };
-            let builder = MysqlStatementBuilder::new(step, self.max_packet, &staging);
-            let statements = builder.statements();
-            let statements = statements.map_err(SqlTransactionError::rejected)?;
-            for GuardedStatement { guard, sql } in statements {
-                if let Some(query) = guard
-                    && self.finds_no_rows(&query, step.table).await?
-                {
-                    continue;
-                }
-                self.write(&sql, Some(step.table)).await?;
-                let unchanged = "SELECT 1 FROM DUAL WHERE ROW_COUNT() < 1";
-                if matches!(step.action, SqlStatementKind::DeleteMatching { .. })
-                    && !self.finds_no_rows(unchanged, step.table).await?
-                {
-                    return Err(SqlTransactionError::no_matching_row(&step.table.name));
-                }
+                self.apply_steps(run).await?;
             }
         }
         Ok(())

@@ -158,6 +158,7 @@ impl From<PostgresSinkConfig> for PostgresOptions {
             on_new_column: SqlNewColumn::default(),
             on_schema_change: hermod_sdk::SchemaChangePolicy::default(),
             on_unsupported_value: SqlUnsupportedValue::default(),
+            apply_as: None,
             merge_tables: false,
             on_delete: SqlDelete::default(),
             history: None,

@@ -7,6 +7,7 @@ use hermod_connectors_sql::{
     name::TableNameTemplate,
     query::reader::SqlQueryOrigin,
     scan::{
+        sequences::advance_sequences,
         table::SqlTableScan,
         target::{open_target, stores_documents},
     },
@@ -31,6 +32,19 @@ impl VerifiableSink for PostgresTable {
 
 #[async_trait]
 impl TableTarget for PgTableTarget {
+    async fn advance_sequences(
+        &self,
+        workflow: &str,
+        sink: &str,
+        sequences: &[hermod_sdk::SourceSequence],
+    ) -> Result<u64, ConnectorError> {
+        let Some(settings) = self.0.write_settings() else {
+            return Ok(0);
+        };
+        let database = PgSinkBackend::from_options(&self.0, &settings)?;
+        advance_sequences(&database, &settings, workflow, sink, sequences).await
+    }
+
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {
         let options = &self.0;
         let Some(settings) = options.write_settings() else {

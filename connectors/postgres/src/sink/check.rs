@@ -11,7 +11,10 @@ use hermod_sdk::{ConnectorError, Dataset, ErrorKind, FindingSeverity, PreflightF
 use tokio::time::timeout;
 use tokio_postgres::Client;
 
-use super::{PostgresMissing, PostgresOptions, store::describe};
+use super::{
+    PostgresMissing, PostgresOptions,
+    store::{describe, replica},
+};
 use crate::{
     client::{PgClientHandle, connect},
     config::address::PgConnectSettings,
@@ -76,6 +79,13 @@ async fn inspect(
         findings.push(
             PreflightFinding::new(FindingSeverity::Warning, text)
                 .with_remedy("ALTER SYSTEM SET fsync = on; SELECT pg_reload_conf()"),
+        );
+    }
+    if let Some(settings) = options.write_settings() {
+        findings.extend(
+            replica::check(&client, &settings, &user)
+                .await
+                .map_err(connector_error)?,
         );
     }
     let Ok(route) = TableNameTemplate::parse(&options.table) else {

@@ -13,6 +13,7 @@ use hermod_connectors_sql::sink::{
     error::{SqlRowRejection, SqlTransactionError},
     fast_path::FastPathBackoff,
     fault::FaultAttribution,
+    search::RejectionSearch,
 };
 use hermod_sdk::{Batch, ConnectorError, ErrorKind, Operation, SinkRecord, SinkWriteResult};
 
@@ -24,6 +25,7 @@ use crate::error::connector_error;
 pub(crate) struct PgLoadState {
     backoff: FastPathBackoff,
     fault_attribution: FaultAttribution,
+    search: RejectionSearch,
     size_limit: AdaptiveBatchLimit,
 }
 
@@ -69,13 +71,17 @@ impl PgSinkSession {
         batch: &Batch,
         state: &mut PgLoadState,
     ) -> Result<SinkWriteResult, ConnectorError> {
-        let mut strategy = self.initial_strategy(batch, &mut state.backoff);
+        let mut strategy = if state.search.is_dense() {
+            PgLoadStrategy::Narrow
+        } else {
+            self.initial_strategy(batch, &mut state.backoff)
+        };
         loop {
             let result = match strategy {
                 PgLoadStrategy::Direct => self.attempt_whole(batch, None).await,
                 PgLoadStrategy::Staged => self.attempt_whole(batch, self.staged.as_ref()).await,
                 PgLoadStrategy::Narrow => {
-                    self.attempt_narrow(batch, &mut state.fault_attribution)
+                    self.attempt_narrow(batch, &mut state.fault_attribution, state.search)
                         .await
                 }
             };
@@ -87,6 +93,7 @@ impl PgSinkSession {
                     if written == SinkWriteResult::All {
                         state.fault_attribution.record_success();
                     }
+                    state.search.record(&written);
                     return Ok(written);
                 }
                 Err(SqlTransactionError::Other(error)) => return Err(error),

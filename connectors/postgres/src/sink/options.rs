@@ -8,7 +8,7 @@ use hermod_connectors_kit::connection::{
 use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{
-        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
+        SqlApplyMode, SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
         config::{SqlDialect, SqlWriteSettings},
         history::check_history,
     },
@@ -43,6 +43,26 @@ pub enum PostgresMissing {
     /// The column is set to NULL.
     #[default]
     Null,
+}
+
+/// How rows that come from a database are applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum PostgresApplyMode {
+    /// Skip triggers, rules and foreign keys, by setting `session_replication_role`.
+    Replica,
+    /// Check foreign keys and fire triggers, as for any other client.
+    Client,
+}
+
+impl From<PostgresApplyMode> for SqlApplyMode {
+    fn from(mode: PostgresApplyMode) -> Self {
+        match mode {
+            PostgresApplyMode::Replica => Self::Replica,
+            PostgresApplyMode::Client => Self::Client,
+        }
+    }
 }
 
 /// Configuration of the `postgres` sink.
@@ -133,6 +153,12 @@ pub struct PostgresOptions {
     /// target table unchanged. Only applies with `mapping: auto`.
     #[serde(default)]
     pub on_delete: SqlDelete,
+    /// How rows from a database are applied: `replica` skips the target's triggers and foreign keys,
+    /// as logical replication does, and `client` lets them act. A sink that was saved without this key
+    /// acts as a `client`. Only applies with `mapping: auto`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-new" = "replica", "x-new-since" = 2))]
+    pub apply_as: Option<PostgresApplyMode>,
     /// Keeps the history of each row (slowly changing dimension, type 2). A change closes the row's
     /// current version and adds a new one; a delete only closes it. Set to `{}` to use the default
     /// columns `valid_from` and `valid_to`.
@@ -216,6 +242,7 @@ impl PostgresOptions {
             on_unsupported_value: SqlUnsupportedValue::default(),
             merge_tables: false,
             on_delete: SqlDelete::default(),
+            apply_as: None,
             history: None,
             format: OutputFormat::default(),
             data_type: PostgresDataType::default(),
@@ -262,6 +289,7 @@ impl PostgresOptions {
             merge_tables: self.merge_tables,
             dialect: SqlDialect::Postgres,
             on_delete: self.on_delete,
+            apply_as: self.apply_as.map(SqlApplyMode::from),
             rejects_deletes: self.operation_mode != PostgresOperationMode::Auto,
             insert_only: self.operation_mode == PostgresOperationMode::Insert,
             history: self.history.clone(),

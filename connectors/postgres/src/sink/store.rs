@@ -6,13 +6,15 @@ mod ddl;
 pub(crate) mod describe;
 mod encoding;
 mod keyless;
+pub(super) mod replica;
+mod sequence;
 mod statement;
+mod steps;
 
 use std::{collections::HashMap, pin::Pin, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures_util::{SinkExt as _, future::join_all};
 use hermod_connectors_kit::offset::LockedSqlOffset;
 use hermod_connectors_sql::{
     name::SqlTableName,
@@ -21,7 +23,7 @@ use hermod_connectors_sql::{
         config::SqlWriteSettings,
         error::SqlTransactionError,
         origins::{OtherWriter, TableOriginSet},
-        step::{SqlStatementKind, SqlWriteStep},
+        step::SqlWriteStep,
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
     },
@@ -30,34 +32,24 @@ use hermod_sdk::{
     Batch, Column, CommittedOffset, ConnectorError, ErrorKind, IndexDefinition, Position,
     SinkContext,
 };
-use tokio::{
-    task::{JoinSet, yield_now},
-    time::timeout,
-};
-use tokio_postgres::{Client, CopyInSink, Statement, error::SqlState};
+use tokio::{task::JoinSet, time::timeout};
+use tokio_postgres::{Client, CopyInSink, Statement};
 
 use super::{
     PostgresOptions,
     eviction::{EvictionScope, evict},
-    load::transaction::send_copy_data,
     offsets::{self, PgOffsetStatements},
 };
 use crate::{
-    client::connect,
+    client::{PgClient, connect},
     config::address::PgConnectSettings,
-    error::{connector_error, ddl_error, transaction_error, write_error},
+    error::{connector_error, ddl_error, transaction_error},
     name::{check_length, quoted},
 };
 use ddl::run_ddl;
-use statement::PgBoundStatement;
-
-/// Number of rows of a COPY that are encoded at a time.
-const COPY_CHUNK_ROWS: usize = 500;
 
 /// Timeout for closing a connection gracefully.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Maximum number of cached prepared statements. Each table needs a few.
-const STATEMENTS_MAX: usize = 2_000;
 
 /// Connection settings and the location of the offset table.
 pub(crate) struct PgSinkBackend {
@@ -66,6 +58,7 @@ pub(crate) struct PgSinkBackend {
     /// Schema of the offset table. Defaults to the first schema in the search path.
     pub(crate) schema: Option<String>,
     pub(crate) creates_tables: bool,
+    is_replica: bool,
     /// Whether the server is YugabyteDB. If so, COPY never replaces an upsert, and locks are
     /// neither taken nor inspected.
     pub(crate) is_yugabyte: bool,
@@ -81,6 +74,7 @@ impl PgSinkBackend {
             timeout: Duration::from_millis(options.timeout_ms),
             schema: write_settings.route.schema().map(str::to_owned),
             creates_tables: options.create_table,
+            is_replica: write_settings.is_replica(),
             is_yugabyte: false,
         })
     }
@@ -88,7 +82,7 @@ impl PgSinkBackend {
 
 /// A connection with its prepared statements.
 pub(crate) struct PgStoreConnection {
-    pub(crate) client: Client,
+    pub(crate) client: PgClient,
     /// The current user, quoted.
     user: String,
     timeout: Duration,
@@ -98,6 +92,8 @@ pub(crate) struct PgStoreConnection {
     /// A COPY that awaits more rows. Dropping it aborts it.
     open_copy: Option<Pin<Box<CopyInSink<Bytes>>>>,
     driver: JoinSet<()>,
+    /// Whether the sink acts as a replica, and its user is allowed to.
+    sets_role: bool,
     is_yugabyte: bool,
 }
 
@@ -107,13 +103,13 @@ impl SqlSinkDatabase for PgSinkBackend {
 
     async fn connect(&self) -> Result<PgStoreConnection, ConnectorError> {
         let timeout_ms = self.timeout.as_millis() as u64;
-        let (client, connection) = connect(&self.settings, timeout_ms).await?;
+        let (mut client, connection) = connect(&self.settings, timeout_ms).await?;
         // Replan every time, so that rows are looked up by key even if the table was empty when the
         // statement was prepared.
-        let setting = "SET plan_cache_mode = force_custom_plan";
-        if let Err(error) = client.batch_execute(setting).await {
-            tracing::debug!(%error, "the server does not support `plan_cache_mode`");
-        }
+        client
+            .configure(&[("plan_cache_mode", "force_custom_plan")])
+            .await
+            .map_err(connector_error)?;
         let row = client
             .query_one(
                 "SELECT COALESCE($1, current_schema(), 'public'), quote_ident(current_user)",
@@ -125,7 +121,12 @@ impl SqlSinkDatabase for PgSinkBackend {
         let offset_table = format!("{}.hermod_tokens", quoted(&schema));
         ensure_offset_table(&client, &schema, &offset_table, self).await?;
         let offset_statements = PgOffsetStatements::prepare(&client, &offset_table).await;
+        let sets_role = self.is_replica
+            && replica::may_set_role(&client)
+                .await
+                .map_err(connector_error)?;
         Ok(PgStoreConnection {
+            sets_role,
             offset_statements: offset_statements.map_err(connector_error)?,
             client,
             user: row.try_get(1).map_err(connector_error)?,
@@ -177,33 +178,6 @@ async fn ensure_offset_table(
     .await
 }
 
-fn grant_sql(table: &SqlTargetTable, user: &str) -> String {
-    format!(
-        "GRANT SELECT, INSERT, UPDATE, DELETE ON {} TO {user}",
-        table.sql
-    )
-}
-
-/// Converts the error of a statement that writes rows, and suggests the privileges that it lacks.
-fn statement_error(
-    error: tokio_postgres::Error,
-    table: &SqlTargetTable,
-    columns: &[usize],
-    user: &str,
-) -> SqlTransactionError {
-    // Row-level security and triggers report the same SQLSTATE.
-    let lacks_privilege = error
-        .as_db_error()
-        .is_some_and(|db| db.routine() == Some("aclcheck_error") && db.where_().is_none());
-    let mut error = write_error(error, table, columns);
-    if let SqlTransactionError::Rejected(rejection) = &mut error
-        && let Some(ambiguous) = rejection.ambiguous.as_mut().filter(|_| lacks_privilege)
-    {
-        ambiguous.remedy = Some(grant_sql(table, user));
-    }
-    error
-}
-
 impl PgStoreConnection {
     /// Terminates a former owner's session that keeps the sink's offset rows locked for too long.
     async fn evict(&self, cx: &SinkContext, scope: EvictionScope) -> Result<(), ConnectorError> {
@@ -211,95 +185,6 @@ impl PgStoreConnection {
             return Ok(());
         }
         evict(&self.client, &self.offset_table, cx, scope, self.timeout).await
-    }
-
-    async fn prepared(&mut self, sql: &str) -> Result<Statement, SqlTransactionError> {
-        if let Some(statement) = self.statements.get(sql) {
-            return Ok(statement.clone());
-        }
-        let statement = self.client.prepare(sql).await.map_err(transaction_error)?;
-        if self.statements.len() >= STATEMENTS_MAX {
-            self.statements.clear();
-        }
-        self.statements.insert(sql.to_owned(), statement.clone());
-        Ok(statement)
-    }
-
-    /// Sends rows with COPY, continuing the open one if there is one.
-    async fn copy(
-        &mut self,
-        step: &SqlWriteStep<'_>,
-        is_last: bool,
-    ) -> Result<(), SqlTransactionError> {
-        let open_copy = self.open_copy.take();
-        let encode = |first| encoding::copy_rows(step, first..first + COPY_CHUNK_ROWS);
-        let mut text = encode(0).map_err(SqlTransactionError::rejected)?;
-        let mut copy = if let Some(copy) = open_copy {
-            copy
-        } else {
-            let statement = self.prepared(&statement::copy_sql(step)).await?;
-            let started = self.client.copy_in(&statement).await;
-            Box::pin(started.map_err(|error| self.copy_start_error(error, step))?)
-        };
-        let failed = |error| write_error(error, step.table, &step.columns);
-        for first in (COPY_CHUNK_ROWS..step.rows.len()).step_by(COPY_CHUNK_ROWS) {
-            copy.send(text).await.map_err(failed)?;
-            // Lets the driver send the chunk, so that the server loads it meanwhile.
-            yield_now().await;
-            text = encode(first).map_err(SqlTransactionError::rejected)?;
-        }
-        if is_last {
-            return send_copy_data(copy.as_mut(), text).await.map_err(failed);
-        }
-        copy.send(text).await.map_err(failed)?;
-        yield_now().await;
-        self.open_copy = Some(copy);
-        Ok(())
-    }
-
-    /// Converts the error of a COPY that failed to start. No row has been sent yet, so it concerns
-    /// the table. The driver is then out of sync with the server, so no further queries can run on
-    /// this connection.
-    fn copy_start_error(
-        &self,
-        error: tokio_postgres::Error,
-        step: &SqlWriteStep<'_>,
-    ) -> ConnectorError {
-        let lacks_privilege = error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE);
-        let error = connector_error(error);
-        if !lacks_privilege {
-            return error;
-        }
-        error.with_remedy(grant_sql(step.table, &self.user))
-    }
-
-    /// Pipelines statements. If one fails, the rest fail too.
-    async fn run(
-        &mut self,
-        pending: &mut Vec<PgBoundStatement<'_>>,
-    ) -> Result<(), SqlTransactionError> {
-        let mut ready = Vec::with_capacity(pending.len());
-        for bound in pending.drain(..) {
-            ready.push((self.prepared(&bound.sql).await?, bound));
-        }
-        let (client, user) = (&self.client, &self.user);
-        let executions = ready.iter().map(|(statement, bound)| async move {
-            let result = client.execute_raw(statement, &bound.values).await;
-            match (result, bound.target) {
-                (Ok(count), Some((table, _))) if count < bound.rows_min => {
-                    Err(SqlTransactionError::no_matching_row(&table.name))
-                }
-                (Ok(_), _) => Ok(()),
-                (Err(error), Some((table, columns))) => {
-                    Err(statement_error(error, table, columns, user))
-                }
-                (Err(error), None) => Err(transaction_error(error)),
-            }
-        });
-        for result in join_all(executions).await {
-            result?;
-        }
-        Ok(())
     }
 }
 
@@ -340,6 +225,28 @@ impl SqlSinkConnection for PgStoreConnection {
         let query = "SELECT to_regnamespace($1) IS NOT NULL";
         let row = self.client.query_one(query, &[&quoted(name)]).await;
         row.and_then(|row| row.try_get(0)).map_err(connector_error)
+    }
+
+    fn replica_refusal(&self, table: &SqlTargetTable) -> Option<ConnectorError> {
+        (!self.sets_role)
+            .then(|| replica::privilege_error(std::slice::from_ref(&table.name), &self.user))
+    }
+
+    async fn advance_column_sequence(
+        &mut self,
+        table: &SqlTargetTable,
+        column: usize,
+        next: i128,
+    ) -> Result<bool, ConnectorError> {
+        sequence::advance_column(&self.client, table, column, next, &self.user).await
+    }
+
+    async fn advance_sequence(
+        &mut self,
+        name: &SqlTableName,
+        next: i128,
+    ) -> Result<bool, ConnectorError> {
+        sequence::advance_named(&self.client, name, next, &self.user).await
     }
 
     async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError> {
@@ -451,41 +358,15 @@ impl SqlSinkConnection for PgStoreConnection {
     }
 
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
-        let mut pending = Vec::new();
-        let mut truncates: Vec<&SqlWriteStep<'_>> = Vec::new();
-        for step in steps {
-            if matches!(step.action, SqlStatementKind::Truncate { .. }) {
-                truncates.push(step);
-                continue;
-            }
-            // Tables that reference each other can only be truncated together.
-            if !truncates.is_empty() {
-                pending.push(statement::truncate(&truncates));
-                truncates.clear();
-            }
-            if step.action == SqlStatementKind::Insert && step.table.allows_bulk_load {
-                self.run(&mut pending).await?;
-                self.copy(step, true).await?;
-            } else {
-                if step.action == SqlStatementKind::Fill {
-                    let settings = ddl::lift_timeout_sql(self.timeout);
-                    self.execute(&settings).await?;
-                }
-                let statements = statement::step_statements(step);
-                pending.extend(statements.map_err(SqlTransactionError::rejected)?);
-            }
-            pending.extend(statement::advance_sequences(step));
-        }
-        if !truncates.is_empty() {
-            pending.push(statement::truncate(&truncates));
-        }
-        self.run(&mut pending).await
+        self.apply_steps(steps).await
     }
 
     fn can_stream_into(&self, table: &SqlTargetTable) -> bool {
         // No statement can advance a sequence while a COPY is open.
         let mut columns = table.columns.iter();
-        table.allows_bulk_load && !columns.any(|column| column.has_copied_sequence)
+        table.allows_bulk_load
+            && !table.has_deferrable_key
+            && !columns.any(|column| column.has_copied_sequence)
     }
 
     async fn stream_insert(
@@ -493,6 +374,9 @@ impl SqlSinkConnection for PgStoreConnection {
         part: &SqlWriteStep<'_>,
         is_last: bool,
     ) -> Result<(), SqlTransactionError> {
+        if self.sets_role && self.open_copy.is_none() {
+            self.execute(replica::set_role_sql(part.as_replica)).await?;
+        }
         self.copy(part, is_last).await
     }
 

@@ -173,6 +173,7 @@ impl YugabyteOptions {
             on_unsupported_value: self.on_unsupported_value,
             merge_tables: self.merge_tables,
             on_delete: self.on_delete,
+            apply_as: Some(super::PostgresApplyMode::Client),
             history: self.history.clone(),
             timeout_ms: self.timeout_ms,
             connect_timeout_ms: self.connect_timeout_ms,

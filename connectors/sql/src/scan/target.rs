@@ -18,7 +18,7 @@ use crate::{
         },
         naming::{TargetChoice, column_names, find_target},
         origins::{TableOriginSet, origin},
-        store::{SqlSinkConnection as _, SqlSinkDatabase},
+        store::{SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
     },
 };
@@ -72,21 +72,27 @@ async fn locate(
     settings: &SqlWriteSettings,
     request: TargetRequest<'_>,
 ) -> Result<(TargetChoice, TableOriginSet), ConnectorError> {
+    let mut store = database.connect().await?;
+    let origins = read_origins(&mut store, request.workflow, request.sink).await?;
+    let choice = find_target(&mut store, settings, &origins, request.message).await?;
+    store.close().await;
+    Ok((choice, origins))
+}
+
+pub(super) async fn read_origins(
+    store: &mut impl SqlSinkConnection,
+    workflow: &str,
+    sink: &str,
+) -> Result<TableOriginSet, ConnectorError> {
     // Reading the origins needs no lease, and adding none writes nothing.
     let cx = SinkContext {
-        workflow: request.workflow.into(),
-        sink: request.sink.into(),
+        workflow: workflow.into(),
+        sink: sink.into(),
         stream: Text::new(),
         epoch: 0,
         tenure: SinkOwnership::Drain,
     };
-    let mut store = database.connect().await?;
-    let origins = store
-        .record_origins(&cx, &TableOriginSet::default())
-        .await?;
-    let choice = find_target(&mut store, settings, &origins, request.message).await?;
-    store.close().await;
-    Ok((choice, origins))
+    store.record_origins(&cx, &TableOriginSet::default()).await
 }
 
 /// Hides soft-deleted rows, closed versions and the columns that mark them, and identifies rows by

@@ -6,6 +6,7 @@ pub mod epoch;
 pub mod error;
 pub mod history;
 pub mod notices;
+pub mod replica;
 pub mod step;
 pub mod table;
 pub mod timestamp;

@@ -3,4 +3,6 @@
 pub mod bisect;
 pub(crate) mod deferred;
 pub mod fault;
+pub mod search;
+pub(crate) mod streak;
 pub(crate) mod transaction;

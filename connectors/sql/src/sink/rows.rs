@@ -1,8 +1,10 @@
 //! Turns messages into row changes, and those into write steps.
 
+pub(crate) mod apply;
 pub(crate) mod change;
 pub(crate) mod coalesce;
 pub mod documents;
+pub(crate) mod key_change;
 mod key_normalization;
 pub(crate) mod mapping;
 mod payload;

@@ -1,5 +1,6 @@
 //! Finds, creates and alters the target tables, so that they follow the source's schema.
 
+mod admission;
 pub(crate) mod catalog;
 pub(crate) mod deadline;
 mod definition;

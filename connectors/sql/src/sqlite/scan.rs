@@ -13,7 +13,10 @@ use super::{
     reader::{SqliteReader, scan::SqliteScanReader},
     sink::store::SqliteDatabaseFile,
 };
-use crate::{query::config::SqlReaderConfig, scan::target::open_target};
+use crate::{
+    query::config::SqlReaderConfig,
+    scan::{sequences::advance_sequences, target::open_target},
+};
 
 struct SqliteTableTarget(SqliteSinkOptions);
 
@@ -25,6 +28,17 @@ impl VerifiableSink for SqliteSink {
 
 #[async_trait]
 impl TableTarget for SqliteTableTarget {
+    async fn advance_sequences(
+        &self,
+        workflow: &str,
+        sink: &str,
+        sequences: &[hermod_sdk::SourceSequence],
+    ) -> Result<u64, ConnectorError> {
+        let database = SqliteDatabaseFile::new(&self.0);
+        let settings = self.0.write_settings()?;
+        advance_sequences(&database, &settings, workflow, sink, sequences).await
+    }
+
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {
         let options = &self.0;
         let config = SqlReaderConfig {

@@ -58,6 +58,7 @@ pub(crate) fn build_statements(
             soft_delete_column,
             marks,
         } => delete_matching(step, soft_delete_column, marks),
+        SqlStatementKind::Move => Err("SQLite does not run a source's cascades".to_owned()),
         SqlStatementKind::Fill => chunk(
             &format!("UPDATE {table} SET ({names}) = "),
             &step.fill_filter(quote_identifier),

@@ -20,16 +20,23 @@ const CATALOG: ConnectorCatalog = ConnectorCatalog {
     sinks: SINKS,
 };
 
-/// Returns all connectors as the API lists them while an older member is in the cluster: without
-/// the keys added to new documents, which that member would reject.
-pub(crate) fn compatible_connectors() -> &'static [ConnectorDescriptor] {
-    static COMPATIBLE: OnceLock<Vec<ConnectorDescriptor>> = OnceLock::new();
-    COMPATIBLE.get_or_init(|| {
-        let mut compatible = connectors().to_vec();
-        for connector in &mut compatible {
-            hermod_sdk::remove_new_defaults(&mut connector.schema);
+/// Returns all connectors with one version of the defaults for new documents. An older member would
+/// reject the keys that later versions add.
+pub(crate) fn connectors_with_defaults(version: u8) -> &'static [ConnectorDescriptor] {
+    const VERSIONS: usize = hermod_engine::internal::DEFAULTS_VERSION as usize;
+    static EARLIER: [OnceLock<Vec<ConnectorDescriptor>>; VERSIONS] =
+        [const { OnceLock::new() }; VERSIONS];
+
+    let Some(earlier) = EARLIER.get(usize::from(version)) else {
+        return connectors();
+    };
+    earlier.get_or_init(|| {
+        let mut all = connectors().to_vec();
+        for connector in &mut all {
+            connector.schema =
+                crate::bundle::defaults::with_defaults_of(connector.schema.take(), version);
         }
-        compatible
+        all
     })
 }
 
@@ -311,13 +318,17 @@ pub(crate) fn stream(sink: &Map<String, Value>) -> Option<String> {
 /// Adds the default keys for new documents to a source or sink; see
 /// [`hermod_sdk::apply_new_defaults`].
 pub(crate) fn complete_new(
+    version: u8,
     direction: ConnectorDirection,
     document: &mut Map<String, Value>,
     previous: Option<&Map<String, Value>>,
 ) {
     let kind = document.get("type").and_then(Value::as_str);
-    if let Some(schema) = kind.and_then(|kind| schema(direction, kind)) {
-        hermod_sdk::apply_new_defaults(document, schema, previous);
+    let connector = connectors_with_defaults(version).iter().find(|connector| {
+        connector.direction == direction && kind.is_some_and(|kind| connector.kind == kind)
+    });
+    if let Some(connector) = connector {
+        hermod_sdk::apply_new_defaults(document, &connector.schema, previous);
     }
 }
 

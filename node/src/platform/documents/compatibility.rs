@@ -38,6 +38,9 @@ pub(crate) const NEWEST: u32 = 8;
 /// First level that supports the current source, sink and condition keys.
 pub(crate) const CONNECTORS: u32 = 2;
 
+/// First level that supports version 2 of the defaults, which adds the SQL sinks' `apply_as`.
+const REPLICA_DEFAULTS: u32 = 8;
+
 /// First level that supports schemas.
 const SCHEMAS: u32 = 3;
 
@@ -116,6 +119,15 @@ impl ClusterCompatibility {
         let outdated = self.outdated.read().unwrap_or_else(PoisonError::into_inner);
         let outdated = outdated.as_ref().map(|outdated| outdated.iter());
         outdated.is_some_and(|mut outdated| outdated.all(|member| member.level >= level))
+    }
+
+    /// Returns the newest version of the defaults for new sources and sinks that all members support.
+    pub(crate) fn defaults_version(&self) -> u8 {
+        if self.all_support(REPLICA_DEFAULTS) {
+            2
+        } else {
+            u8::from(self.all_support(CONNECTORS))
+        }
     }
 
     /// Returns the member with the lowest level, if that is known to be below `level`.

@@ -3,6 +3,7 @@
 use std::{io::Write as _, ops::Range};
 
 use bytes::Bytes;
+use hermod_connectors_sql::cascade::CascadeMark;
 use hermod_sdk::{Message, Operation, Payload, RowMetadata, TableEvent, Text};
 
 use super::{
@@ -60,6 +61,7 @@ struct SerializedRowParts {
     before: JsonValueSpan,
     row: Option<RowMetadata>,
     before_json_nulls: Vec<u16>,
+    cascade: Option<CascadeMark>,
 }
 
 impl RowMessageBuilder {
@@ -74,26 +76,28 @@ impl RowMessageBuilder {
         self.out
             .reserve(self.last_length.min(MAX_PREALLOCATED_BYTES));
         let mut reader = BinlogCursor::new(images, "a row");
+        let skipped = rows.skips_foreign_keys.then_some(CascadeMark::Skipped);
         while !reader.rest.is_empty() {
             let (out, before, after) = (&mut self.out, &mut self.before, &mut self.after);
             match rows.change {
                 RowsEventKind::Write => {
                     table.write(out, after, &mut reader, rows.present, None)?;
-                    self.add_pending(table, Operation::Create, ids);
+                    self.add_pending(table, Operation::Create, None, ids);
                 }
                 RowsEventKind::Delete => {
                     table.write(out, before, &mut reader, rows.present, None)?;
-                    self.add_pending(table, Operation::Delete, ids);
+                    self.add_pending(table, Operation::Delete, skipped, ids);
                 }
                 RowsEventKind::Update => {
                     table.write(out, before, &mut reader, rows.present, None)?;
                     table.write(out, after, &mut reader, rows.present_after, Some(before))?;
                     if table.key_differs(out, before, after) {
                         // Consumers that store rows by key need a delete for the old key.
-                        self.add_pending(table, Operation::Delete, ids);
-                        self.add_pending(table, Operation::Create, ids);
+                        let mark = skipped.or(Some(CascadeMark::KeyChange));
+                        self.add_pending(table, Operation::Delete, mark, ids);
+                        self.add_pending(table, Operation::Create, mark, ids);
                     } else {
-                        self.add_pending(table, Operation::Update, ids);
+                        self.add_pending(table, Operation::Update, skipped, ids);
                     }
                 }
             }
@@ -109,7 +113,7 @@ impl RowMessageBuilder {
         ids: &mut MessageIds<'_>,
     ) -> Result<(), BinlogParseError> {
         table.write_text(&mut self.out, &mut self.after, fields)?;
-        self.add_pending(table, Operation::Snapshot, ids);
+        self.add_pending(table, Operation::Snapshot, None, ids);
         Ok(())
     }
 
@@ -117,6 +121,7 @@ impl RowMessageBuilder {
         &mut self,
         table: &MysqlCapturedTable,
         operation: Operation,
+        cascade: Option<CascadeMark>,
         ids: &mut MessageIds<'_>,
     ) {
         let image = match operation {
@@ -129,6 +134,7 @@ impl RowMessageBuilder {
         write!(self.out, "{}:{}", ids.prefix, ids.next_index).ok();
         *ids.next_index += 1;
         self.pending.push(SerializedRowParts {
+            cascade,
             operation,
             id: start..self.out.len(),
             key,
@@ -165,6 +171,9 @@ impl RowMessageBuilder {
                 message.set_row(parts.row);
             }
             message.set_before_json_nulls(&parts.before_json_nulls);
+            if let Some(mark) = parts.cascade {
+                mark.set(&mut message);
+            }
             message
         })
     }

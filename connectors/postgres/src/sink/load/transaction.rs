@@ -15,7 +15,7 @@ use hermod_connectors_kit::{
     },
 };
 use hermod_connectors_sql::sink::{
-    bisect::bisect, error::SqlTransactionError, fault::FaultAttribution,
+    bisect::bisect, error::SqlTransactionError, fault::FaultAttribution, search::RejectionSearch,
 };
 use hermod_sdk::{Batch, ConnectorError, Position, SinkRecord, SinkWriteResult};
 use tokio::task::yield_now;
@@ -101,6 +101,7 @@ impl PgSinkSession {
         &self,
         batch: &Batch,
         fault_attribution: &mut FaultAttribution,
+        search: RejectionSearch,
     ) -> Result<SinkWriteResult, SqlTransactionError> {
         let offset = self.begin(batch).await?;
         let unwritten = offset.unwritten(batch);
@@ -117,7 +118,7 @@ impl PgSinkSession {
             rows: &rows,
             staged,
         };
-        let progress = match bisect(&mut parts, &unwritten, fault_attribution).await? {
+        let progress = match bisect(&mut parts, &unwritten, fault_attribution, search).await? {
             Some(progress) => progress,
             None => TransactionProgress {
                 count: rows.len(),

@@ -7,7 +7,7 @@ use hermod_sdk::{ColumnDefault, ColumnKind, ConnectorError, ErrorKind, fingerpri
 use tokio_postgres::Client;
 
 use super::{column_type::target_type, encoding::encode_cell};
-use crate::{error::connector_error, name::quoted, quote::literal};
+use crate::{name::quoted, quote::literal};
 
 /// Returns the statements for a change, which must run in one transaction.
 pub(super) async fn alter_table_sql(
@@ -146,12 +146,7 @@ async fn sequence_sql(
     next: u64,
 ) -> Result<Vec<String>, ConnectorError> {
     let (sql, column) = (&table.sql, &*table.columns[index].spec.name);
-    let row = client
-        .query_one("SELECT pg_get_serial_sequence($1, $2)", &[sql, &column])
-        .await;
-    let existing: Option<String> = row
-        .and_then(|row| row.try_get(0))
-        .map_err(connector_error)?;
+    let existing = super::sequence::of_column(client, table, index).await?;
     let (name, mut statements) = (quoted(column), Vec::new());
     let sequence = existing.unwrap_or_else(|| {
         let stem = format!("{}_{column}_seq", table.name.table);

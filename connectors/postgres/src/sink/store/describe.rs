@@ -10,7 +10,7 @@ use hermod_connectors_sql::{
 use hermod_sdk::{Column, ConnectorError, ErrorKind, IndexDefinition, Text, nearest};
 use tokio_postgres::{Client, Row};
 
-use super::column_type;
+use super::{column_type, replica::describe_side_effects};
 use crate::{error::connector_error, name::quoted};
 
 /// Queries a table's columns in order. Domains resolve to their base type. Catalog columns that
@@ -35,16 +35,18 @@ const COLUMNS: &str = "\
     LEFT JOIN pg_type e ON e.oid = t.typelem AND t.typcategory = 'A' \
     WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
 
-/// Queries the unique indexes, primary key first. A deferrable index cannot serve as the key.
+/// Queries the unique indexes, primary key first. A deferrable one is the key only if it is the
+/// primary key and no other can be.
 const KEYS: &str = "\
-    SELECT c.relname::text AS name, bool_and(a.attnotnull) AND i.indimmediate AS is_key, \
+    SELECT c.relname::text AS name, bool_and(a.attnotnull) AND (i.indimmediate OR i.indisprimary) AS is_key, \
+    NOT i.indimmediate AS is_deferrable, \
     array_agg(a.attname::text ORDER BY k.at) AS columns \
     FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid \
     CROSS JOIN LATERAL unnest(i.indkey::int2[]) WITH ORDINALITY AS k (number, at) \
     JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.number \
     WHERE i.indrelid = $1::oid AND i.indisunique AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL \
     AND k.at <= COALESCE((to_jsonb(i)->>'indnkeyatts')::int, i.indnatts) \
-    GROUP BY i.indexrelid, c.relname, i.indisprimary, i.indimmediate ORDER BY i.indisprimary DESC, i.indexrelid";
+    GROUP BY i.indexrelid, c.relname, i.indisprimary, i.indimmediate ORDER BY i.indimmediate DESC, i.indisprimary DESC, i.indexrelid";
 
 const PARENTS: &str = "\
     SELECT n.nspname::text, c.relname::text FROM pg_constraint f JOIN pg_class c ON c.oid = f.confrelid \
@@ -115,6 +117,7 @@ pub(crate) async fn describe(
     for row in client.query(KEYS, &[&id]).await.map_err(connector_error)? {
         if row.get("is_key") && !has_key {
             has_key = true;
+            table.has_deferrable_key = row.get("is_deferrable");
             table.key_index = Some(row.get("name"));
             table = table.with_key(&row.get::<_, Vec<String>>("columns"));
         } else {
@@ -128,6 +131,9 @@ pub(crate) async fn describe(
             .parents
             .push(format!("{}.{}", quoted(&schema), quoted(&name)));
     }
+    describe_side_effects(client, id, &mut table)
+        .await
+        .map_err(connector_error)?;
     Ok(Some(table))
 }
 

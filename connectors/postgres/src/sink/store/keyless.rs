@@ -3,6 +3,7 @@
 use hermod_connectors_sql::sink::{step::SqlWriteStep, value::SqlRowCell};
 use hermod_sdk::ColumnKind;
 
+use super::statement::own_rows;
 use crate::name::quoted;
 
 /// Returns a statement that deletes or marks one matching row for each row of `from`, in one scan.
@@ -15,7 +16,8 @@ pub(super) fn delete_matching_sql(
     soft_delete_column: Option<usize>,
     marks: bool,
 ) -> String {
-    let (table, columns) = (&step.table.sql, &step.table.columns);
+    let table = own_rows(step);
+    let columns = &step.table.columns;
     let (mut stored, mut wanted, mut filters) = (Vec::new(), Vec::new(), String::new());
     for (position, index) in step.columns.iter().copied().enumerate() {
         let (column, name) = (&columns[index], quoted(&columns[index].spec.name));

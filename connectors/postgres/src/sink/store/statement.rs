@@ -25,6 +25,18 @@ pub(crate) struct PgBoundStatement<'a> {
     pub(crate) rows_min: u64,
 }
 
+impl PgBoundStatement<'_> {
+    /// Creates a statement without parameters.
+    pub(crate) fn plain(sql: String) -> Self {
+        Self {
+            sql,
+            values: Vec::new(),
+            target: None,
+            rows_min: 0,
+        }
+    }
+}
+
 /// A parameter in text format.
 #[derive(Debug)]
 pub(crate) struct PgTextParam(String);
@@ -56,19 +68,38 @@ pub(crate) fn copy_sql(step: &SqlWriteStep<'_>) -> String {
     format!("COPY {} ({names}) FROM STDIN", step.table.sql)
 }
 
+/// Names a step's table in a statement on existing rows. A source captures the tables that inherit
+/// from it separately.
+pub(crate) fn own_rows(step: &SqlWriteStep<'_>) -> String {
+    let only = if step.as_replica && step.table.has_inheritors {
+        "ONLY "
+    } else {
+        ""
+    };
+    format!("{only}{}", step.table.sql)
+}
+
+/// Returns what a step does in PostgreSQL. `ON CONFLICT` cannot use a deferrable key, and a replica
+/// does not check one.
+pub(crate) fn action(step: &SqlWriteStep<'_>) -> SqlStatementKind {
+    let table = step.table;
+    let must_look_up =
+        table.has_deferrable_key && table.key.iter().all(|index| step.columns.contains(index));
+    match step.action {
+        SqlStatementKind::Upsert if must_look_up => SqlStatementKind::Patch,
+        SqlStatementKind::Insert if must_look_up && step.as_replica => SqlStatementKind::Patch,
+        action => action,
+    }
+}
+
 /// Returns one TRUNCATE for several tables.
-pub(crate) fn truncate(steps: &[&SqlWriteStep<'_>]) -> PgBoundStatement<'static> {
-    let tables: Vec<_> = steps.iter().map(|step| &*step.table.sql).collect();
+pub(crate) fn truncate_sql(steps: &[SqlWriteStep<'_>]) -> String {
+    let tables: Vec<_> = steps.iter().map(own_rows).collect();
     let restarts = steps
         .iter()
         .any(|step| step.action == SqlStatementKind::Truncate { restart: true });
     let restart_clause = if restarts { " RESTART IDENTITY" } else { "" };
-    PgBoundStatement {
-        sql: format!("TRUNCATE {}{restart_clause}", tables.join(", ")),
-        values: Vec::new(),
-        target: None,
-        rows_min: 0,
-    }
+    format!("TRUNCATE {}{restart_clause}", tables.join(", "))
 }
 
 /// Returns the statements that keep copied sequences ahead of the values that a step writes.
@@ -102,7 +133,7 @@ pub(crate) fn advance_sequences(step: &SqlWriteStep<'_>) -> Vec<PgBoundStatement
 pub(crate) fn step_statements<'a>(
     step: &'a SqlWriteStep<'_>,
 ) -> Result<Vec<PgBoundStatement<'a>>, String> {
-    let table = &step.table.sql;
+    let table = own_rows(step);
     let from = unnest_sql(step);
     let join_condition = join_columns(step, " AND ", is_key, |index, name, _| {
         format!("t.{name} = {}", value(step, index))
@@ -112,7 +143,7 @@ pub(crate) fn step_statements<'a>(
     });
     let update = format!("UPDATE {table} t SET {set} FROM {from} WHERE {join_condition}");
     let insert = insert(step, &from);
-    let sql = match step.action {
+    let sql = match action(step) {
         SqlStatementKind::Truncate { .. } => Vec::new(),
         SqlStatementKind::Delete => vec![format!(
             "DELETE FROM {table} t USING {from} WHERE {join_condition}"
@@ -124,6 +155,7 @@ pub(crate) fn step_statements<'a>(
             vec![delete_matching_sql(step, &from, soft_delete_column, marks)]
         }
         SqlStatementKind::Fill => vec![fill_sql(step, &from)],
+        SqlStatementKind::Move => vec![move_sql(step, &from)],
         SqlStatementKind::Insert => vec![insert],
         SqlStatementKind::Upsert => {
             let set = join_columns(step, ", ", is_updatable, |_, name, _| {
@@ -136,7 +168,11 @@ pub(crate) fn step_statements<'a>(
             // Only the configured key is a conflict target. A row that violates another unique
             // constraint is rejected.
             let keys = names(step, is_key);
-            vec![format!("{insert} ON CONFLICT ({keys}) {action}")]
+            let upsert = format!("{insert} ON CONFLICT ({keys}) {action}");
+            changed_identity_sql(step, &from, &join_condition)
+                .into_iter()
+                .chain([upsert])
+                .collect()
         }
         // `ON CONFLICT` requires a value for every NOT NULL column, even when it only updates.
         SqlStatementKind::Patch => {
@@ -152,6 +188,41 @@ pub(crate) fn step_statements<'a>(
         SqlStatementKind::Update => vec![update],
     };
     bind(step, sql)
+}
+
+/// Returns the statement that deletes the rows whose `GENERATED ALWAYS` identity has changed outside
+/// the key, because only an insert can set it.
+fn changed_identity_sql(
+    step: &SqlWriteStep<'_>,
+    from: &str,
+    join_condition: &str,
+) -> Option<String> {
+    let differs = join_columns(
+        step,
+        " OR ",
+        |column| !column.spec.key && column.writability == ColumnWritability::Once,
+        |index, name, _| format!("t.{name} <> {}", value(step, index)),
+    );
+    let table = own_rows(step);
+    (step.as_replica && !differs.is_empty()).then(|| {
+        format!("DELETE FROM {table} t USING {from} WHERE {join_condition} AND ({differs})")
+    })
+}
+
+fn move_sql(step: &SqlWriteStep<'_>, from: &str) -> String {
+    let set = join_columns(
+        step,
+        ", ",
+        |_| true,
+        |index, name, _| format!("{name} = {}", value(step, index)),
+    );
+    let old_key = join_columns(step, ", ", is_key, |index, _, _| value(step, index));
+    let key = join_columns(step, ", ", is_key, |_, name, _| format!("t.{name}"));
+    format!(
+        "UPDATE {} t SET {set} FROM (SELECT * FROM {from} OFFSET 1) s \
+         WHERE ({key}) = (SELECT {old_key} FROM {from} LIMIT 1)",
+        step.table.sql
+    )
 }
 
 fn fill_sql(step: &SqlWriteStep<'_>, from: &str) -> String {

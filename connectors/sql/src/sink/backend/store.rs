@@ -8,8 +8,8 @@ use super::origins::{OtherWriter, TableOriginSet};
 use crate::{
     name::SqlTableName,
     sink::model::{
-        alteration::TableAlteration, error::SqlTransactionError, step::SqlWriteStep,
-        table::SqlTargetTable,
+        alteration::TableAlteration, error::SqlTransactionError, replica::triggers_error,
+        step::SqlWriteStep, table::SqlTargetTable,
     },
 };
 
@@ -63,6 +63,32 @@ pub trait SqlSinkConnection: Send + 'static {
 
     /// Returns whether a schema exists.
     async fn has_schema(&mut self, name: &str) -> Result<bool, ConnectorError>;
+
+    /// Returns the reason that a table cannot be written as by a replica, if there is one.
+    fn replica_refusal(&self, table: &SqlTargetTable) -> Option<ConnectorError> {
+        table
+            .effects
+            .has_triggers
+            .then(|| triggers_error(std::slice::from_ref(&table.name)))
+    }
+
+    /// Makes the sequence or counter behind a column continue at `next` or later, and after the
+    /// column's values. Returns whether there is one.
+    async fn advance_column_sequence(
+        &mut self,
+        table: &SqlTargetTable,
+        column: usize,
+        next: i128,
+    ) -> Result<bool, ConnectorError>;
+
+    /// Makes a sequence continue at `next` or later. Returns whether it exists.
+    async fn advance_sequence(
+        &mut self,
+        _name: &SqlTableName,
+        _next: i128,
+    ) -> Result<bool, ConnectorError> {
+        Ok(false)
+    }
 
     /// Returns whether a table has no rows.
     async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError>;

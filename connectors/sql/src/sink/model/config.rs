@@ -6,7 +6,7 @@ use hermod_sdk::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::history::SqlHistory;
+use super::{history::SqlHistory, replica::SqlApplyMode};
 use crate::name::TableNameTemplate;
 
 /// Name of the soft-delete column.
@@ -99,6 +99,8 @@ pub enum SqlDialect {
 pub struct SqlWriteSettings {
     /// The kind of database.
     pub dialect: SqlDialect,
+    /// How captured rows are applied. `None` is like `Client`, with a warning.
+    pub apply_as: Option<SqlApplyMode>,
     /// Whether the source's schema changes are applied to existing tables.
     pub on_schema_change: SchemaChangePolicy,
     /// What to do with a value that its column cannot hold.
@@ -158,6 +160,19 @@ impl SqlWriteSettings {
     /// Returns whether a truncate at the source truncates the target table.
     pub(crate) fn applies_truncate(&self) -> bool {
         self.supports_truncate() && self.on_delete == SqlDelete::Delete
+    }
+
+    /// Returns whether a target table gets one row for each row of its source.
+    pub(crate) fn copies_tables(&self) -> bool {
+        self.mapping == SqlMapping::Auto && self.history.is_none() && !self.insert_only
+    }
+
+    /// Returns whether captured rows are applied as by a replica.
+    pub fn is_replica(&self) -> bool {
+        self.copies_tables()
+            && self
+                .apply_as
+                .is_some_and(|mode| mode != SqlApplyMode::Client)
     }
 
     /// Returns whether existing tables are left as they are.

@@ -55,6 +55,14 @@ impl TableNotices {
         }
     }
 
+    /// Reports a change in the state of a message's table.
+    pub(crate) fn report(&mut self, source: &Message, kind: TableNoticeKind, detail: String) {
+        let table = source.qualified_table();
+        if !table.is_empty() {
+            self.push(table, kind, detail);
+        }
+    }
+
     /// Reports that the target no longer has transactions that it had committed.
     pub(crate) fn rolled_back(&mut self) {
         let detail = "the target lacks changes that it had committed, so it was restored from a \

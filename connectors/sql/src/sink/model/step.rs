@@ -32,6 +32,9 @@ pub enum SqlStatementKind {
     Patch,
     /// Updates existing rows.
     Update,
+    /// Gives the row that has the key of the step's first row the values of its second, including
+    /// the key.
+    Move,
     /// Inserts new row versions and closes the previous ones.
     AddVersion,
     /// Closes the current row versions.
@@ -45,6 +48,8 @@ pub struct SqlWriteStep<'a> {
     pub table: &'a SqlTargetTable,
     /// What the statement does with the rows.
     pub action: SqlStatementKind,
+    /// Whether foreign keys and, where the database allows it, triggers are skipped.
+    pub as_replica: bool,
     /// Indexes of the columns that the rows have values for.
     pub columns: Vec<usize>,
     /// Indexes of the columns that a new version inherits from the previous one.

@@ -77,6 +77,23 @@ pub struct SqlTargetTable {
     pub versions: Option<HistoryColumns>,
     /// Whether rows may be bulk loaded, which bypasses rules that apply to statements.
     pub allows_bulk_load: bool,
+    /// Whether the key's constraint is deferrable, so that an upsert cannot use it.
+    pub has_deferrable_key: bool,
+    /// Whether other tables, which are not its partitions, inherit from it.
+    pub has_inheritors: bool,
+    /// What else happens when its rows change.
+    pub effects: TableSideEffects,
+}
+
+/// The triggers of a table, and the foreign keys that reference it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TableSideEffects {
+    /// Whether it has triggers or rules that the database's own replication would skip.
+    pub has_triggers: bool,
+    /// Whether a foreign key references it.
+    pub is_referenced: bool,
+    /// Indexes of the referenced columns, if a foreign key has an action that a replica can run.
+    pub cascading_columns: Vec<usize>,
 }
 
 impl SqlTargetTable {
@@ -92,6 +109,9 @@ impl SqlTargetTable {
             parents: Vec::new(),
             versions: None,
             allows_bulk_load: true,
+            has_deferrable_key: false,
+            has_inheritors: false,
+            effects: TableSideEffects::default(),
         }
     }
 
@@ -105,6 +125,11 @@ impl SqlTargetTable {
             }
         }
         self
+    }
+
+    /// Returns whether the table has a trigger, or is on either side of a foreign key.
+    pub fn has_triggers_or_foreign_keys(&self) -> bool {
+        self.effects.has_triggers || self.effects.is_referenced || !self.parents.is_empty()
     }
 
     /// Returns the names of the columns, in table order.
@@ -121,7 +146,7 @@ impl SqlTargetTable {
 
     /// Returns the index of the column with this exact name or, failing that, of the only
     /// case-insensitive match.
-    pub(crate) fn column_index(&self, name: &str) -> Option<usize> {
+    pub fn column_index(&self, name: &str) -> Option<usize> {
         let columns = || self.columns.iter().enumerate();
         if let Some((index, _)) = columns().find(|(_, column)| column.spec.name == name) {
             return Some(index);

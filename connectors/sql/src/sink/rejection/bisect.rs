@@ -8,7 +8,7 @@ use hermod_connectors_kit::outcome::{
 };
 use hermod_sdk::SinkRecord;
 
-use super::fault::FaultAttribution;
+use super::{fault::FaultAttribution, search::RejectionSearch};
 use crate::sink::model::error::{
     AmbiguousSqlError, SqlRowRejection, SqlTransactionError, TableWriteFault,
 };
@@ -79,6 +79,7 @@ pub async fn bisect(
     transaction: &mut dyn BisectTransaction,
     records: &[&SinkRecord],
     attribution: &mut FaultAttribution,
+    search: RejectionSearch,
 ) -> Result<Option<TransactionProgress>, SqlTransactionError> {
     let (mut written, mut suspect_end) = (0, transaction.row_count());
     while written < transaction.row_count() {
@@ -86,7 +87,13 @@ pub async fn bisect(
             suspect_end = transaction.row_count();
         }
         let first_group_end = seq_group_end(records, written);
-        let middle = seq_group_end(records, written + (suspect_end - written - 1) / 2);
+        let half = (suspect_end - written - 1) / 2;
+        let reach = if search.is_dense() {
+            half.min(written)
+        } else {
+            half
+        };
+        let middle = seq_group_end(records, written + reach);
         let end = if middle < suspect_end {
             middle
         } else {

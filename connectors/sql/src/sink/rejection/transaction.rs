@@ -15,6 +15,7 @@ use crate::sink::{
         value::SqlRowCell,
     },
     rows::{
+        apply::apply_changes,
         change::{RowOperation, SqlRowChange},
         coalesce::coalesce,
     },
@@ -56,8 +57,7 @@ impl<S: SqlSinkConnection> OpenBatchTransaction<'_, S> {
                     self.store.execute(&format!("SAVEPOINT {name}")).await?;
                 }
                 TransactionOperation::Write(range) => {
-                    let steps = coalesce(&self.changes[range], false);
-                    self.store.apply(&steps).await?;
+                    apply_changes(&mut *self.store, &self.changes[range], false).await?;
                 }
             }
         }
@@ -121,8 +121,7 @@ impl<S: SqlSinkConnection> BisectTransaction for OpenBatchTransaction<'_, S> {
             let following = self.changes[range.end..].iter();
             range.end += following.take_while(|change| is_truncate(change)).count();
         }
-        let steps = coalesce(&self.changes[range.clone()], false);
-        self.store.apply(&steps).await?;
+        apply_changes(&mut *self.store, &self.changes[range.clone()], false).await?;
         self.performed.push(TransactionOperation::Write(range));
         Ok(())
     }
@@ -132,6 +131,9 @@ impl<S: SqlSinkConnection> BisectTransaction for OpenBatchTransaction<'_, S> {
         steps.retain(|step| !matches!(step.action, SqlStatementKind::Truncate { .. }));
         for step in &mut steps {
             step.rows.clear();
+            step.as_replica = self.changes[template_row]
+                .as_ref()
+                .is_some_and(|change| change.mapping.is_replica);
         }
         self.store.apply(&steps).await
     }

@@ -27,8 +27,24 @@ pub(crate) enum RowOperation {
 pub(crate) struct SqlRowChange<'a> {
     pub(crate) mapping: &'a SqlTableMapping,
     pub(crate) operation: RowOperation,
+    pub(crate) role: ApplyRole<'a>,
     /// One cell per table column.
     pub(crate) cells: Vec<SqlRowCell<'a>>,
     /// The whole old row, if that is what identifies the row because the table has no key.
     pub(crate) old_row: Option<Vec<SqlRowCell<'a>>>,
+}
+
+/// Whether the target's foreign keys and triggers act on a change.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum ApplyRole<'a> {
+    /// They act on it.
+    Client,
+    /// They are skipped.
+    Replica,
+    /// The table is not known to have any, so the change is applied like those around it.
+    Either,
+    /// A delete that the target's foreign keys pass on to the referencing rows.
+    CascadingDelete,
+    /// An update that they pass on. Holds the row with its old key and referenced values.
+    CascadingUpdate(Vec<SqlRowCell<'a>>),
 }

@@ -13,7 +13,7 @@
 use std::{borrow::Cow, collections::HashMap, ptr};
 
 use super::{
-    change::{RowOperation, SqlRowChange},
+    change::{ApplyRole, RowOperation, SqlRowChange},
     key_normalization,
     mapping::SqlTableMapping,
 };
@@ -48,6 +48,7 @@ pub(crate) fn plain_insert<'a>(
         rows.push(Cow::Borrowed(&change.cells[..]));
     }
     Some(SqlWriteStep {
+        as_replica: first.role == ApplyRole::Replica,
         table,
         action: SqlStatementKind::Insert,
         columns: present_columns(&first.cells),
@@ -92,6 +93,7 @@ pub(crate) fn coalesce<'a>(
 fn truncate_step<'a>(change: &'a SqlRowChange<'a>, restart: bool) -> SqlWriteStep<'a> {
     let table: &SqlTargetTable = &change.mapping.table;
     let mut step = SqlWriteStep {
+        as_replica: false,
         table,
         action: SqlStatementKind::Truncate { restart },
         columns: Vec::new(),
@@ -235,6 +237,7 @@ impl<'a> TableChangeGroup<'a> {
         match removals.find(|step| step.action == action && step.columns == columns) {
             Some(step) => step.rows.push(Cow::Borrowed(old_row)),
             None => self.removals.push(SqlWriteStep {
+                as_replica: false,
                 table: self.table,
                 action,
                 columns,
@@ -313,6 +316,7 @@ impl<'a> TableChangeGroup<'a> {
                 columns.extend(has_to.then_some(versions.to));
             }
             steps.push(SqlWriteStep {
+                as_replica: false,
                 table: self.table,
                 action,
                 columns,
@@ -358,6 +362,7 @@ impl<'a> TableChangeGroup<'a> {
                 continue;
             }
             steps.push(SqlWriteStep {
+                as_replica: false,
                 table: self.table,
                 action,
                 columns: present_columns(&row.cells),

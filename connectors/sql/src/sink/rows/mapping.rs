@@ -1,6 +1,7 @@
 //! Maps message fields to table columns.
 
 mod conform;
+mod role;
 
 use std::{borrow::Cow, sync::Arc};
 
@@ -25,6 +26,7 @@ use crate::{
             },
             history,
             notices::TableNotices,
+            replica::is_captured,
             table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
             value::SqlRowCell,
         },
@@ -72,6 +74,10 @@ pub(crate) struct SqlTableMapping {
     is_keyless: bool,
     /// Whether the table's key has a column that an update at the source can change.
     has_mutable_key: bool,
+    /// Whether the rows are captured ones, which the sink applies as a replica.
+    pub(crate) is_replica: bool,
+    /// Whether changes are checked anyway, because they reference a table that is not a copy.
+    pub(crate) checks_references: bool,
 }
 
 /// A change that a table needs before a row can be written.
@@ -213,6 +219,8 @@ impl SqlTableMapping {
             alters_columns: row_schema.is_some() && !settings.ignores_schema_changes(),
             is_keyless,
             has_mutable_key,
+            is_replica: settings.is_replica() && is_captured(message),
+            checks_references: false,
             table,
         }
     }
@@ -316,6 +324,7 @@ impl SqlTableMapping {
         Ok(Some(SqlRowChange {
             mapping: self,
             operation,
+            role: self.role(message, operation, &cells),
             cells,
             old_row,
         }))
@@ -323,7 +332,7 @@ impl SqlTableMapping {
 
     fn decode_event<'a>(
         &'a self,
-        message: &Message,
+        message: &'a Message,
         event: &TableEvent,
     ) -> Option<SqlRowChange<'a>> {
         let TableEvent::Truncate {
@@ -334,11 +343,13 @@ impl SqlTableMapping {
         };
         let mut cells = vec![SqlRowCell::Absent; self.table.columns.len()];
         self.set_validity(message, &mut cells);
+        let operation = RowOperation::Truncate {
+            restart: *restart_identity,
+        };
         Some(SqlRowChange {
             mapping: self,
-            operation: RowOperation::Truncate {
-                restart: *restart_identity,
-            },
+            operation,
+            role: self.role(message, operation, &cells),
             cells,
             old_row: None,
         })

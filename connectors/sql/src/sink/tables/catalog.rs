@@ -108,12 +108,20 @@ impl SqlTableCatalog {
         });
     }
 
+    /// Removes the mappings that rely on a referenced table not being a copy.
+    fn forget_checked_mappings(&mut self) {
+        self.mappings.retain(
+            |_, resolved| !matches!(resolved, Ok(Some(mapping)) if mapping.checks_references),
+        );
+    }
+
     /// Adds an origin, and returns whether it is new.
     pub(crate) fn add_origin(&mut self, pair: TableOrigin) -> bool {
         let is_new = !self.origins.contains(pair);
         if is_new {
             self.origins.insert(pair);
             self.unrecorded_origins.insert(pair);
+            self.forget_checked_mappings();
         }
         is_new
     }
@@ -319,9 +327,11 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             self.follow_schema(&mut known, message, columns, is_first)
                 .await?;
         }
-        Ok(Some(Arc::new(SqlTableMapping::new(
-            &known, message, settings,
-        ))))
+
+        let mut mapping = SqlTableMapping::new(&known, message, settings);
+        mapping.checks_references =
+            mapping.is_replica && self.checks_references(&known.table, message).await?;
+        Ok(Some(Arc::new(mapping)))
     }
 
     async fn resolve_truncate(
@@ -331,6 +341,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
     ) -> Result<Option<Arc<SqlTableMapping>>, TableResolveError> {
         // A change that the table's rows prevented may be possible afterward.
         self.catalog.forget_source(message);
+        self.catalog.forget_checked_mappings();
         self.notices.forget(message);
         // Other nodes may have recorded more origins in the meantime.
         self.sync_origins().await?;
@@ -341,6 +352,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             self.clear_state(&name).await?;
             return Ok(None);
         };
+        self.admit(&known.table, message)?;
         self.record_source(&mut known, message).await?;
         let obstacle = if !self.settings.applies_truncate() {
             "`on_delete` is not `delete`"

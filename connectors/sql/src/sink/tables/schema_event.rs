@@ -320,6 +320,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         let step = SqlWriteStep {
             table,
             action: SqlStatementKind::Fill,
+            as_replica: self.settings.is_replica(),
             columns: present_columns(&cells),
             inherited: Vec::new(),
             rows: vec![cells.into()],

@@ -119,6 +119,8 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         known: &mut KnownTable,
         source: &Message,
     ) -> Result<(), ConnectorError> {
+        self.admit(&known.table, source)?;
+        self.report_existing_rows(&known.table, source).await?;
         self.record_source(known, source).await?;
         let pair = origin(&known.table.sql, source);
         let had_other_target = self.catalog.origins.has_source(source);

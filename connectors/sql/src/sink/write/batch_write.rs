@@ -3,29 +3,40 @@
 //! A batch is normally one transaction. A schema change splits it into segments, because the
 //! messages before the change must be committed before the table is altered.
 
+mod alike;
 mod decoding;
+mod segment;
 mod streaming;
 
 use hermod_connectors_kit::outcome::{TransactionProgress, batch_outcome, offset_to_commit};
 use hermod_sdk::{
-    Batch, ConnectorError, ErrorKind, Message, Operation, RecordOutcome, SinkContext, SinkRecord,
+    Batch, ConnectorError, ErrorKind, Operation, RecordOutcome, SinkContext, SinkRecord,
     SinkWriteResult, TableEvent,
 };
 
-use self::decoding::{bodies, decode_changes};
+use self::{
+    decoding::{bodies, decode_changes},
+    segment::{reject_following, resolve_tables},
+};
 use super::{
     batch_limit::{self, AdaptiveBatchLimit},
     fast_path::FastPathBackoff,
 };
 use crate::sink::{
     backend::store::SqlSinkConnection,
-    model::{config::SqlWriteSettings, error::SqlTransactionError, notices::TableNotices},
+    model::{
+        config::{SqlDialect, SqlWriteSettings},
+        error::SqlTransactionError,
+        notices::TableNotices,
+    },
     rejection::{
         bisect::bisect, deferred::DeferredViolations, fault::FaultAttribution,
-        transaction::OpenBatchTransaction,
+        search::RejectionSearch, streak::RejectionStreaks, transaction::OpenBatchTransaction,
     },
     rows::{
-        coalesce::{coalesce, plain_insert},
+        apply::apply_changes,
+        change::{RowOperation, SqlRowChange},
+        coalesce::plain_insert,
         unmatched::DroppedFieldLog,
     },
     tables::{
@@ -41,6 +52,8 @@ use crate::sink::{
 const DEADLOCK_RETRIES_MAX: u32 = 3;
 /// I9: maximum number of times that tables are altered for the values of one segment.
 const ALTERATION_ROUNDS_MAX: u32 = 32;
+/// Number of records that are decoded at a time while a batch has many rejections.
+const DENSE_SEGMENT_RECORDS: usize = 128;
 
 /// State that persists across batches and reconnects.
 #[derive(Debug, Default)]
@@ -48,6 +61,8 @@ pub(crate) struct SqlSinkState {
     fast_path: FastPathBackoff,
     fault_attribution: FaultAttribution,
     failing_tables: FailingTables,
+    pub(crate) search: RejectionSearch,
+    streaks: RejectionStreaks,
     pub(crate) batch_limit: AdaptiveBatchLimit,
     dropped_fields: DroppedFieldLog,
     pub(crate) notices: TableNotices,
@@ -115,9 +130,13 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         let mut start = self.count_committed(batch).await?;
         loop {
             let notice_position = self.state.notices.position();
-            let (count, result) = self.write_segment(batch, start).await?;
+            let (mappings, result) = self.write_segment(batch, start).await?;
+            let count = mappings.len();
             let records = &batch.records[start..start + count];
             self.report_truncates(records, &result, notice_position);
+            self.state
+                .streaks
+                .end(records, &result, &mut self.state.notices);
             if let SinkWriteResult::Each(segment_outcomes) = result {
                 self.catalog.has_failure = true;
                 let mut outcomes = vec![RecordOutcome::Written; start];
@@ -127,6 +146,13 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                     after: None,
                 };
                 outcomes.resize(total, rest);
+
+                let written =
+                    outcomes.partition_point(|outcome| *outcome == RecordOutcome::Written);
+                if let Some(mapping) = mappings.get(written - start) {
+                    self.reject_alike(batch, written, mapping, &mut outcomes)
+                        .await?;
+                }
                 return Ok(SinkWriteResult::Each(outcomes));
             }
             for record in records {
@@ -200,13 +226,21 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
     }
 
     /// Writes the records from `start` up to the next schema change in one transaction. Returns
-    /// their number and outcomes.
+    /// their mappings and outcomes.
     async fn write_segment(
         &mut self,
         batch: &Batch,
         start: usize,
-    ) -> Result<(usize, SinkWriteResult), ConnectorError> {
-        let records = &batch.records[start..];
+    ) -> Result<(Vec<ResolvedTableMapping>, SinkWriteResult), ConnectorError> {
+        let mut records = &batch.records[start..];
+        // SQLite keeps deferring constraints during the search, so a row may need any later one.
+        if self.state.search.is_dense()
+            && self.settings.dialect != SqlDialect::Sqlite
+            && let Some(last) = records.get(DENSE_SEGMENT_RECORDS)
+        {
+            records = &records[..records.partition_point(|record| record.seq <= last.seq)];
+        }
+
         for record in records {
             if record.seq != records[0].seq {
                 break;
@@ -218,7 +252,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             let segment = batch_limit::part(batch, start..start + mappings.len());
             if let Some(mut result) = self.write_rows(&segment, &mappings).await? {
                 reject_following(&mut result, &mappings);
-                return Ok((mappings.len(), result));
+                return Ok((mappings, result));
             }
             for need in std::mem::take(&mut self.needs) {
                 self.tables(batch).meet_need(need).await?;
@@ -235,7 +269,9 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         batch: &Batch,
         mappings: &[ResolvedTableMapping],
     ) -> Result<Option<SinkWriteResult>, ConnectorError> {
-        let mut strategy = if !self.state.fast_path.should_try() {
+        let mut strategy = if self.state.search.is_dense() {
+            SqlWriteStrategy::Bisect
+        } else if !self.state.fast_path.should_try() {
             SqlWriteStrategy::Coalesced
         } else if self.can_stream(batch, mappings) {
             SqlWriteStrategy::Streamed
@@ -322,11 +358,15 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         let progress = if is_direct || strategy == SqlWriteStrategy::Coalesced {
             // A snapshot has each key only once, so there is nothing to coalesce.
             let insert = (is_direct && is_snapshot(batch)).then(|| plain_insert(&changes));
-            let steps = match insert.flatten() {
-                Some(insert) => vec![insert],
-                None => coalesce(&changes, is_direct),
-            };
-            store.apply(&steps).await?;
+            if let Some(insert) = insert.flatten() {
+                store.apply(&[insert]).await?;
+            } else if changes.iter().flatten().any(deletes_all_rows) {
+                self.deadline
+                    .suspend(apply_changes(&mut *store, &changes, is_direct))
+                    .await?;
+            } else {
+                apply_changes(&mut *store, &changes, is_direct).await?;
+            }
             progress
         } else {
             store.check_constraints_immediately().await?;
@@ -347,8 +387,16 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             };
             let is_deferred = strategy == SqlWriteStrategy::BisectDeferred;
             let deferred_reason = is_deferred.then_some(&*self.rejection_reason);
+            let search = self.state.search;
             let attribution = &mut self.state.fault_attribution;
-            write_until_rejection(&mut transaction, progress, attribution, deferred_reason).await?
+            write_until_rejection(
+                &mut transaction,
+                progress,
+                attribution,
+                search,
+                deferred_reason,
+            )
+            .await?
         };
         match offset_to_commit(batch, offset.last, &unwritten, &progress) {
             Some((last, position)) => store.commit(self.cx, batch, last, position).await?,
@@ -367,6 +415,7 @@ async fn write_until_rejection<S: SqlSinkConnection>(
     transaction: &mut OpenBatchTransaction<'_, S>,
     decoded: TransactionProgress,
     attribution: &mut FaultAttribution,
+    search: RejectionSearch,
     deferred_reason: Option<&str>,
 ) -> Result<TransactionProgress, SqlTransactionError> {
     let records = transaction.records;
@@ -374,7 +423,7 @@ async fn write_until_rejection<S: SqlSinkConnection>(
         Some(reason) => Some((DeferredViolations::baseline(transaction).await?, reason)),
         None => None,
     };
-    let bisected = bisect(transaction, records, attribution).await?;
+    let bisected = bisect(transaction, records, attribution, search).await?;
     let progress = bisected.unwrap_or(decoded);
     let Some((violations, reason)) = deferred else {
         return Ok(progress);
@@ -384,6 +433,13 @@ async fn write_until_rejection<S: SqlSinkConnection>(
         .await
 }
 
+/// Returns whether a change empties a referenced table, which takes time for each of its rows.
+fn deletes_all_rows(change: &SqlRowChange<'_>) -> bool {
+    matches!(change.operation, RowOperation::Truncate { .. })
+        && change.mapping.is_replica
+        && change.mapping.table.effects.is_referenced
+}
+
 fn unavailable(message: &str) -> ConnectorError {
     ConnectorError::new(ErrorKind::Unavailable, message)
 }
@@ -391,59 +447,4 @@ fn unavailable(message: &str) -> ConnectorError {
 fn is_snapshot(batch: &Batch) -> bool {
     let mut records = batch.records.iter();
     records.all(|record| record.message.operation == Operation::Snapshot)
-}
-
-/// Returns whether two messages are rows with the same source table and schema.
-fn has_same_mapping(one: &Message, other: &Message) -> bool {
-    let schema_id = |message: &Message| message.row().map(|row| row.shape().id());
-    one.table_event().is_none()
-        && other.table_event().is_none()
-        && schema_id(one) == schema_id(other)
-        && one.has_same_table(other)
-        && one.metadata.source() == other.metadata.source()
-}
-
-/// Resolves the tables of the records that can be written in one transaction. These include at least
-/// the ones with the first sequence number.
-async fn resolve_tables<S: SqlSinkConnection>(
-    mut tables: TableManager<'_, S>,
-    records: &[SinkRecord],
-) -> Result<Vec<ResolvedTableMapping>, ConnectorError> {
-    loop {
-        let version = tables.catalog.version;
-        let mut mappings: Vec<ResolvedTableMapping> = Vec::with_capacity(records.len());
-        for (index, record) in records.iter().enumerate() {
-            if index > 0 && has_same_mapping(&records[index - 1].message, &record.message) {
-                mappings.push(mappings[index - 1].clone());
-                continue;
-            }
-            let is_first = record.seq == records[0].seq;
-            let Some(mapping) = tables.resolve(&record.message, is_first).await? else {
-                // Records that share a sequence number are never split.
-                mappings.truncate(records.partition_point(|other| other.seq < record.seq));
-                break;
-            };
-            mappings.push(mapping);
-        }
-        if tables.catalog.version == version {
-            tables.record_origins().await?;
-            return Ok(mappings);
-        }
-    }
-}
-
-/// I13: also rejects the records that directly follow a rejected one and have no usable table, so
-/// that they do not cost a transaction each.
-fn reject_following(result: &mut SinkWriteResult, mappings: &[ResolvedTableMapping]) {
-    let SinkWriteResult::Each(outcomes) = result else {
-        return;
-    };
-    let pairs = outcomes.iter_mut().zip(mappings);
-    let rest = pairs.skip_while(|(outcome, _)| !matches!(outcome, RecordOutcome::Rejected { .. }));
-    for (outcome, mapping) in rest.skip(1) {
-        let Err(reason) = mapping else { break };
-        *outcome = RecordOutcome::Rejected {
-            reason: reason.clone(),
-        };
-    }
 }

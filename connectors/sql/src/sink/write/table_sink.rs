@@ -11,7 +11,7 @@ use super::batch_write::{SqlBatchWrite, SqlSinkState};
 use crate::sink::{
     backend::store::{SqlSinkConnection, SqlSinkDatabase},
     model::config::{SqlMapping, SqlWriteSettings},
-    rows::documents::identify_documents,
+    rows::{documents::identify_documents, key_change::KeyChanges},
     tables::{catalog::SqlTableCatalog, deadline::WriteDeadline},
 };
 
@@ -34,6 +34,7 @@ pub struct SqlTableSink<D: SqlSinkDatabase> {
     /// `None` after a failure, in which case the next write reconnects.
     session: Option<SqlSinkSession<D::Store>>,
     state: SqlSinkState,
+    key_changes: KeyChanges,
     committed: Vec<CommittedOffset>,
 }
 
@@ -88,6 +89,7 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
             timeout: limit,
             session: Some(SqlSinkSession::new(store)),
             state: SqlSinkState::default(),
+            key_changes: KeyChanges::default(),
             committed,
         })
     }
@@ -116,6 +118,8 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         let settings = &self.settings;
         let batch = if settings.mapping == SqlMapping::Document && !settings.insert_only {
             identify_documents(batch, settings.format, &mut self.state.notices)
+        } else if settings.is_replica() {
+            self.key_changes.join(batch)
         } else {
             Cow::Borrowed(batch)
         };
@@ -137,6 +141,7 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
             return Err(timed_out("writing a batch", self.timeout));
         };
         let result = result?;
+        self.state.search.record(&result);
         session.catalog.schedule_expiry(started.elapsed());
         session.last_used = Instant::now();
         self.session = Some(session);

@@ -7,8 +7,11 @@ use hermod_sdk::{
 
 use super::{describe, store::SqliteDatabaseFile};
 use crate::{
-    name::{SqlTableName, TableNameTemplate},
-    sink::table::SqlTargetTable,
+    name::SqlTableName,
+    sink::{
+        replica::{check_apply_mode, triggers_error},
+        table::SqlTargetTable,
+    },
     sqlite::{SqliteSinkOptions, error::connector_error, file},
 };
 
@@ -38,19 +41,27 @@ pub(crate) async fn check(
     if let Err(error) = file::check_writable(&options.path, options.create_table) {
         return Ok(vec![finding(FindingSeverity::Fault, &error)]);
     }
-    let template = TableNameTemplate::parse(&options.table).ok();
-    let Some(name) = template.and_then(|template| template.fixed()) else {
-        return Ok(Vec::new());
-    };
     if !options.path.exists() {
         return Ok(Vec::new());
     }
+
+    let settings = options.write_settings()?;
     let mut connection = SqliteDatabaseFile::new(options).open(false).await?;
-    let described = describe::describe(&mut connection, &name).await;
-    Ok(match described.map_err(connector_error)? {
-        Some(table) => table_findings(&table),
-        None => Vec::new(),
-    })
+    let mut findings = Vec::new();
+    if let Some(name) = settings.route.fixed() {
+        let table = describe::describe(&mut connection, &name)
+            .await
+            .map_err(connector_error)?;
+        findings.extend(table.iter().flat_map(table_findings));
+    }
+
+    let tables = describe::triggered_tables(&mut connection)
+        .await
+        .map_err(connector_error)?;
+    findings.extend(check_apply_mode(&settings, tables, |tables| {
+        Some(triggers_error(tables))
+    }));
+    Ok(findings)
 }
 
 /// Reports problems with a table's columns and keys.

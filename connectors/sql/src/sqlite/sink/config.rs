@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::{
     name::TableNameTemplate,
     sink::{
-        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
+        SqlApplyMode, SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
         config::{SqlDialect, SqlWriteSettings},
         history::check_history,
     },
@@ -71,6 +71,12 @@ pub struct SqliteSinkOptions {
     /// column to 1. With any value other than `delete`, truncates at the source are not applied.
     #[serde(default)]
     pub on_delete: SqlDelete,
+    /// How rows from a database are applied: `replica` accepts them in any order despite foreign keys
+    /// and refuses tables with triggers, `replica_with_triggers` lets those fire, and `client` also
+    /// checks all foreign keys. A sink that was saved without this key acts as a `client`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-new" = "replica", "x-new-since" = 2))]
+    pub apply_as: Option<SqlApplyMode>,
     /// Keeps row history (slowly changing dimensions, type 2). A change closes the current version
     /// of a row and inserts a new one, and a delete only closes it. Set to `{}` to use the default
     /// columns, `valid_from` and `valid_to`.
@@ -109,6 +115,7 @@ impl SqliteSinkOptions {
             on_unsupported_value: SqlUnsupportedValue::default(),
             merge_tables: false,
             on_delete: SqlDelete::default(),
+            apply_as: None,
             history: None,
             timeout_ms: default_timeout_ms(),
         }
@@ -130,6 +137,7 @@ impl SqliteSinkOptions {
             merge_tables: self.merge_tables,
             dialect: SqlDialect::Sqlite,
             on_delete: self.on_delete,
+            apply_as: self.apply_as,
             rejects_deletes: false,
             insert_only: false,
             history: self.history.clone(),

@@ -96,7 +96,24 @@ pub(crate) async fn describe(
     let mut table =
         SqlTargetTable::new(name, quote_identifier(&table_name), described).with_key(&key);
     (table.unique_indexes, table.parents) = (unique_indexes, parents);
+    table.effects.has_triggers = triggered_tables(connection).await?.contains(&table.name);
     Ok(Some(table))
+}
+
+/// Lists the tables that have triggers.
+pub(crate) async fn triggered_tables(
+    connection: &mut SqliteConnection,
+) -> sqlx::Result<Vec<SqlTableName>> {
+    let query = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name COLLATE NOCASE IN \
+                 (SELECT tbl_name FROM sqlite_schema WHERE type = 'trigger') ORDER BY name";
+    let names: Vec<String> = sqlx::query_scalar(query).fetch_all(connection).await?;
+    Ok(names
+        .into_iter()
+        .map(|table| SqlTableName {
+            schema: None,
+            table,
+        })
+        .collect())
 }
 
 /// Returns the names of all tables.

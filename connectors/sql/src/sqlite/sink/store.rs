@@ -21,6 +21,7 @@ use crate::{
         error::SqlTransactionError,
         offset_table::{self, SqlTextClient, SqlTextRow},
         origins::{OtherWriter, TableOriginSet},
+        replica::is_captured,
         step::{SqlStatementKind, SqlWriteStep},
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
@@ -40,6 +41,7 @@ pub(crate) struct SqliteDatabaseFile {
     path: PathBuf,
     busy_timeout: Duration,
     create_missing: bool,
+    is_replica: bool,
 }
 
 impl SqliteDatabaseFile {
@@ -48,6 +50,9 @@ impl SqliteDatabaseFile {
             path: options.path.clone(),
             busy_timeout: Duration::from_millis(options.timeout_ms / 2),
             create_missing: options.create_table,
+            is_replica: options
+                .write_settings()
+                .is_ok_and(|settings| settings.is_replica()),
         }
     }
 
@@ -78,13 +83,20 @@ impl SqliteDatabaseFile {
 }
 
 /// An open connection. Dropping it closes the connection and aborts any open transaction.
-pub(crate) struct SqliteSinkConnection(SqliteConnection);
+pub(crate) struct SqliteSinkConnection {
+    connection: SqliteConnection,
+    is_replica: bool,
+    checks_foreign_keys: bool,
+}
 
 impl SqliteSinkConnection {
     async fn run_ddl(&mut self, statements: &[String]) -> Result<(), ConnectorError> {
         for sql in statements {
             let statement = sqlx::raw_sql(AssertSqlSafe(sql.clone()));
-            self.0.execute(statement).await.map_err(ddl_error)?;
+            self.connection
+                .execute(statement)
+                .await
+                .map_err(ddl_error)?;
         }
         Ok(())
     }
@@ -99,7 +111,11 @@ impl SqlSinkDatabase for SqliteDatabaseFile {
     type Store = SqliteSinkConnection;
 
     async fn connect(&self) -> Result<SqliteSinkConnection, ConnectorError> {
-        let mut connection = SqliteSinkConnection(self.open(self.create_missing).await?);
+        let mut connection = SqliteSinkConnection {
+            connection: self.open(self.create_missing).await?,
+            is_replica: self.is_replica,
+            checks_foreign_keys: true,
+        };
         let lookup = "SELECT name FROM sqlite_schema WHERE name = 'hermod_tokens'";
         if connection.query_as_text(lookup).await?.is_empty() {
             if !self.create_missing {
@@ -125,7 +141,11 @@ impl SqlTextClient for SqliteSinkConnection {
 
     async fn query_as_text(&mut self, sql: &str) -> Result<Vec<SqlTextRow>, ConnectorError> {
         let statement = sqlx::raw_sql(AssertSqlSafe(sql.to_owned()));
-        let rows = self.0.fetch_all(statement).await.map_err(connector_error)?;
+        let rows = self
+            .connection
+            .fetch_all(statement)
+            .await
+            .map_err(connector_error)?;
         let text = |row: &sqlx::sqlite::SqliteRow| {
             (0..row.len())
                 .map(|index| row.try_get_unchecked(index))
@@ -154,7 +174,7 @@ impl SqlSinkConnection for SqliteSinkConnection {
         &mut self,
         name: &SqlTableName,
     ) -> Result<Option<SqlTargetTable>, ConnectorError> {
-        let described = describe::describe(&mut self.0, name).await;
+        let described = describe::describe(&mut self.connection, name).await;
         described.map_err(connector_error)
     }
 
@@ -169,6 +189,25 @@ impl SqlSinkConnection for SqliteSinkConnection {
 
     async fn has_schema(&mut self, _name: &str) -> Result<bool, ConnectorError> {
         Ok(true)
+    }
+
+    async fn advance_column_sequence(
+        &mut self,
+        table: &SqlTargetTable,
+        column: usize,
+        next: i128,
+    ) -> Result<bool, ConnectorError> {
+        let lookup = "SELECT name FROM sqlite_schema WHERE name = 'sqlite_sequence'";
+        if table.key != [column] || self.query_as_text(lookup).await?.is_empty() {
+            return Ok(false);
+        }
+
+        let update = format!(
+            "UPDATE sqlite_sequence SET seq = max(seq, {}) WHERE name = {} RETURNING name",
+            next - 1,
+            self.literal(&table.name.table)
+        );
+        Ok(!self.query_as_text(&update).await?.is_empty())
     }
 
     async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError> {
@@ -260,6 +299,18 @@ impl SqlSinkConnection for SqliteSinkConnection {
         cx: &SinkContext,
         batch: &Batch,
     ) -> Result<LockedSqlOffset, ConnectorError> {
+        // This setting cannot change within a transaction.
+        let checks = !self.is_replica
+            || !batch
+                .records
+                .iter()
+                .all(|record| is_captured(&record.message));
+        if checks != self.checks_foreign_keys {
+            self.query_as_text(&format!("PRAGMA foreign_keys = {checks}"))
+                .await?;
+            self.checks_foreign_keys = checks;
+        }
+
         offset_table::begin(self, cx, batch).await
     }
 
@@ -279,7 +330,7 @@ impl SqlSinkConnection for SqliteSinkConnection {
                         SqliteBindValue::Blob(value) => statement.bind(value),
                     };
                 }
-                let result = statement.execute(&mut self.0).await;
+                let result = statement.execute(&mut self.connection).await;
                 let changed = result.map_err(classify_write_error)?.rows_affected();
                 if changed == 0 && matches!(step.action, SqlStatementKind::DeleteMatching { .. }) {
                     return Err(SqlTransactionError::no_matching_row(&step.table.name));
@@ -291,7 +342,7 @@ impl SqlSinkConnection for SqliteSinkConnection {
 
     async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError> {
         let statement = sqlx::raw_sql(AssertSqlSafe(sql.to_owned()));
-        let result = self.0.execute(statement).await;
+        let result = self.connection.execute(statement).await;
         match result.map(drop).map_err(classify_write_error) {
             // Some errors roll back the transaction automatically.
             Err(SqlTransactionError::Rejected(_)) if sql == "ROLLBACK" => Ok(()),
@@ -322,7 +373,7 @@ impl SqlSinkConnection for SqliteSinkConnection {
     }
 
     async fn close(self) {
-        if let Err(error) = self.0.close().await {
+        if let Err(error) = self.connection.close().await {
             tracing::debug!(%error, "cannot close the SQLite connection cleanly");
         }
     }

@@ -14,7 +14,6 @@ use crate::{
     admin::discovery::{self, DiscoveryTarget},
     platform::documents::{
         catalog::{self, ProbeTarget},
-        compatibility::CONNECTORS,
         probe,
     },
 };
@@ -22,11 +21,7 @@ use crate::{
 #[async_trait]
 impl ConnectorService for ApiBackend {
     fn connectors(&self) -> &[ConnectorDescriptor] {
-        if self.context.compatibility.all_support(CONNECTORS) {
-            catalog::connectors()
-        } else {
-            catalog::compatible_connectors()
-        }
+        catalog::connectors_with_defaults(self.context.compatibility.defaults_version())
     }
 
     fn validate_connection(

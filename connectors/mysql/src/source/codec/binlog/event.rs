@@ -177,6 +177,9 @@ fn read_sql_mode(status_vars: &[u8]) -> Option<u64> {
     Some(u64::from_le_bytes(*mode))
 }
 
+/// Source: MySQL, `Rows_event::enum_flag`.
+const NO_FOREIGN_KEY_CHECKS: u16 = 1 << 1;
+
 /// A rows event, with its header parsed.
 #[derive(Debug)]
 pub(crate) struct RowsEvent<'a> {
@@ -188,6 +191,8 @@ pub(crate) struct RowsEvent<'a> {
     /// The same for the second image, which only updates have.
     pub(crate) present_after: &'a [u8],
     pub(crate) images: &'a [u8],
+    /// Whether the session had `foreign_key_checks` off, so that no foreign key's action ran.
+    pub(crate) skips_foreign_keys: bool,
     pub(crate) is_compressed: bool,
 }
 
@@ -223,7 +228,7 @@ impl<'a> RowsEvent<'a> {
         };
         let mut body = BinlogCursor::new(body, "a rows event");
         let table_id = body.uint_le(6)?;
-        body.u16()?;
+        let flags = body.u16()?;
         if has_extra_data {
             let length = usize::from(body.u16()?);
             body.take(length.saturating_sub(2))?;
@@ -241,6 +246,7 @@ impl<'a> RowsEvent<'a> {
             present,
             present_after,
             images: body.rest,
+            skips_foreign_keys: flags & NO_FOREIGN_KEY_CHECKS != 0,
             is_compressed,
         }))
     }

@@ -43,7 +43,7 @@ impl SqlTableMapping {
             let outcome = match misfit {
                 // The database rejects these, and its error is more specific.
                 Misfit::Null => continue,
-                Misfit::Limit if is_rejected => continue,
+                Misfit::Limit if is_rejected && self.failure(&column.name).is_none() => continue,
                 _ if is_rejected => return Err(self.rejection(column, misfit)),
                 _ if is_rounded => "rounded",
                 _ => {
@@ -101,6 +101,7 @@ impl SqlTableMapping {
         } else {
             "change the column's type, convert the value in a step, or set `on_unsupported_value`"
         };
-        format!("{}; {remedy}", self.problem(column, misfit))
+        let advice = self.failure(&column.name).unwrap_or(remedy);
+        format!("{}; {advice}", self.problem(column, misfit))
     }
 }

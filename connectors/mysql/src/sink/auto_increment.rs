@@ -1,0 +1,34 @@
+//! Reads a table's auto-increment counter.
+
+use hermod_connectors_sql::sink::table::SqlTargetTable;
+
+use crate::{
+    client::{MysqlSession, quote_literal},
+    error::MysqlSessionError,
+};
+
+/// Returns the value that a column assigns next, if it is an auto-increment column.
+pub(super) async fn next_value(
+    session: &mut MysqlSession,
+    table: &SqlTargetTable,
+    column: usize,
+) -> Result<Option<u64>, MysqlSessionError> {
+    // MySQL 8 otherwise reports a value that is up to a day old.
+    if !session.is_mariadb() {
+        session
+            .run("/*!80003 SET SESSION information_schema_stats_expiry = 0 */")
+            .await?;
+    }
+
+    let condition = format!(
+        "TABLE_SCHEMA = {} AND TABLE_NAME = {}",
+        quote_literal(table.name.schema.as_deref().unwrap_or_default()),
+        quote_literal(&table.name.table)
+    );
+    let query = format!(
+        "SELECT COALESCE(AUTO_INCREMENT, 1) FROM information_schema.TABLES WHERE {condition} AND EXISTS \
+         (SELECT 1 FROM information_schema.COLUMNS WHERE {condition} AND COLUMN_NAME = {} AND EXTRA LIKE '%auto_increment%')",
+        quote_literal(&table.columns[column].spec.name)
+    );
+    Ok(session.row(&query).await?.and_then(|row| row.number(0)))
+}

@@ -1,0 +1,216 @@
+//! Runs write steps in the open transaction.
+
+use futures_util::{SinkExt as _, future::join_all};
+use hermod_connectors_sql::sink::{
+    error::SqlTransactionError,
+    step::{SqlStatementKind, SqlWriteStep},
+    store::SqlSinkConnection as _,
+    table::SqlTargetTable,
+};
+use hermod_sdk::ConnectorError;
+use tokio::task::yield_now;
+use tokio_postgres::{Statement, error::SqlState};
+
+use super::{
+    PgStoreConnection,
+    ddl::lift_timeout_sql,
+    encoding,
+    replica::set_role_sql,
+    statement::{self, PgBoundStatement},
+};
+use crate::{
+    error::{connector_error, transaction_error, write_error},
+    sink::load::transaction::send_copy_data,
+};
+
+/// Number of rows of a COPY that are encoded at a time.
+const COPY_CHUNK_ROWS: usize = 500;
+
+/// Maximum number of cached prepared statements. Each table needs a few.
+const STATEMENTS_MAX: usize = 2_000;
+
+impl PgStoreConnection {
+    pub(super) async fn apply_steps(
+        &mut self,
+        mut steps: &[SqlWriteStep<'_>],
+    ) -> Result<(), SqlTransactionError> {
+        let mut pending = Vec::new();
+        // Unknown at first, because a rollback to a savepoint also restores the role.
+        let mut as_replica = None;
+
+        while let Some(step) = steps.first() {
+            if self.sets_role && as_replica != Some(step.as_replica) {
+                as_replica = Some(step.as_replica);
+                pending.push(PgBoundStatement::plain(
+                    set_role_sql(step.as_replica).to_owned(),
+                ));
+            }
+
+            // Tables that reference each other can only be truncated together.
+            let truncates = steps
+                .iter()
+                .take_while(|step| matches!(step.action, SqlStatementKind::Truncate { .. }))
+                .count();
+            if truncates > 0 {
+                self.run(&mut pending).await?;
+                self.truncate(&steps[..truncates]).await?;
+            } else if statement::action(step) == SqlStatementKind::Insert
+                && step.table.allows_bulk_load
+            {
+                self.run(&mut pending).await?;
+                self.copy(step, true).await?;
+            } else {
+                if step.action == SqlStatementKind::Fill {
+                    self.execute(&lift_timeout_sql(self.timeout)).await?;
+                }
+                pending.extend(
+                    statement::step_statements(step).map_err(SqlTransactionError::rejected)?,
+                );
+            }
+
+            pending.extend(statement::advance_sequences(step));
+            steps = &steps[truncates.max(1)..];
+        }
+        self.run(&mut pending).await
+    }
+
+    /// Empties tables. Even a replica cannot truncate one that another table references, but it can
+    /// delete the rows without affecting that table.
+    async fn truncate(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
+        let truncate = statement::truncate_sql(steps);
+        if !self.sets_role || !steps[0].as_replica {
+            return self.execute(&truncate).await;
+        }
+
+        self.execute("SAVEPOINT truncating").await?;
+        if let Err(error) = self.client.batch_execute(&truncate).await {
+            if error.code() != Some(&SqlState::FEATURE_NOT_SUPPORTED) {
+                return Err(transaction_error(error));
+            }
+
+            self.execute("ROLLBACK TO SAVEPOINT truncating").await?;
+            self.execute(&lift_timeout_sql(self.timeout)).await?;
+            for step in steps {
+                self.execute(&format!("DELETE FROM {}", statement::own_rows(step)))
+                    .await?;
+            }
+        }
+        self.execute("RELEASE SAVEPOINT truncating").await
+    }
+
+    async fn prepared(&mut self, sql: &str) -> Result<Statement, SqlTransactionError> {
+        if let Some(statement) = self.statements.get(sql) {
+            return Ok(statement.clone());
+        }
+        let statement = self.client.prepare(sql).await.map_err(transaction_error)?;
+        if self.statements.len() >= STATEMENTS_MAX {
+            self.statements.clear();
+        }
+        self.statements.insert(sql.to_owned(), statement.clone());
+        Ok(statement)
+    }
+
+    /// Sends rows with COPY, continuing the open one if there is one.
+    pub(super) async fn copy(
+        &mut self,
+        step: &SqlWriteStep<'_>,
+        is_last: bool,
+    ) -> Result<(), SqlTransactionError> {
+        let open_copy = self.open_copy.take();
+        let encode = |first| encoding::copy_rows(step, first..first + COPY_CHUNK_ROWS);
+        let mut text = encode(0).map_err(SqlTransactionError::rejected)?;
+        let mut copy = if let Some(copy) = open_copy {
+            copy
+        } else {
+            let statement = self.prepared(&statement::copy_sql(step)).await?;
+            let started = self.client.copy_in(&statement).await;
+            Box::pin(started.map_err(|error| self.copy_start_error(error, step))?)
+        };
+        let failed = |error| write_error(error, step.table, &step.columns);
+        for first in (COPY_CHUNK_ROWS..step.rows.len()).step_by(COPY_CHUNK_ROWS) {
+            copy.send(text).await.map_err(failed)?;
+            // Lets the driver send the chunk, so that the server loads it meanwhile.
+            yield_now().await;
+            text = encode(first).map_err(SqlTransactionError::rejected)?;
+        }
+        if is_last {
+            return send_copy_data(copy.as_mut(), text).await.map_err(failed);
+        }
+        copy.send(text).await.map_err(failed)?;
+        yield_now().await;
+        self.open_copy = Some(copy);
+        Ok(())
+    }
+
+    /// Converts the error of a COPY that failed to start. No row has been sent yet, so it concerns
+    /// the table. The driver is then out of sync with the server, so no further queries can run on
+    /// this connection.
+    fn copy_start_error(
+        &self,
+        error: tokio_postgres::Error,
+        step: &SqlWriteStep<'_>,
+    ) -> ConnectorError {
+        let lacks_privilege = error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE);
+        let error = connector_error(error);
+        if !lacks_privilege {
+            return error;
+        }
+        error.with_remedy(grant_sql(step.table, &self.user))
+    }
+
+    /// Pipelines statements. If one fails, the rest fail too.
+    async fn run(
+        &mut self,
+        pending: &mut Vec<PgBoundStatement<'_>>,
+    ) -> Result<(), SqlTransactionError> {
+        let mut ready = Vec::with_capacity(pending.len());
+        for bound in pending.drain(..) {
+            ready.push((self.prepared(&bound.sql).await?, bound));
+        }
+        let (client, user) = (&self.client, &self.user);
+        let executions = ready.iter().map(|(statement, bound)| async move {
+            let result = client.execute_raw(statement, &bound.values).await;
+            match (result, bound.target) {
+                (Ok(count), Some((table, _))) if count < bound.rows_min => {
+                    Err(SqlTransactionError::no_matching_row(&table.name))
+                }
+                (Ok(_), _) => Ok(()),
+                (Err(error), Some((table, columns))) => {
+                    Err(statement_error(error, table, columns, user))
+                }
+                (Err(error), None) => Err(transaction_error(error)),
+            }
+        });
+        for result in join_all(executions).await {
+            result?;
+        }
+        Ok(())
+    }
+}
+
+fn grant_sql(table: &SqlTargetTable, user: &str) -> String {
+    format!(
+        "GRANT SELECT, INSERT, UPDATE, DELETE ON {} TO {user}",
+        table.sql
+    )
+}
+
+/// Converts the error of a statement that writes rows, and suggests the privileges that it lacks.
+fn statement_error(
+    error: tokio_postgres::Error,
+    table: &SqlTargetTable,
+    columns: &[usize],
+    user: &str,
+) -> SqlTransactionError {
+    // Row-level security and triggers report the same SQLSTATE.
+    let lacks_privilege = error
+        .as_db_error()
+        .is_some_and(|db| db.routine() == Some("aclcheck_error") && db.where_().is_none());
+    let mut error = write_error(error, table, columns);
+    if let SqlTransactionError::Rejected(rejection) = &mut error
+        && let Some(ambiguous) = rejection.ambiguous.as_mut().filter(|_| lacks_privilege)
+    {
+        ambiguous.remedy = Some(grant_sql(table, user));
+    }
+    error
+}

@@ -1,0 +1,52 @@
+//! Versions of the defaults that new sources and sinks receive; see
+//! [`hermod_sdk::apply_new_defaults`].
+//!
+//! A key's `x-new` default exists from the version in its `x-new-since`, or from version 1.
+
+use serde_json::{Map, Value};
+
+/// Returns a connector's schema without the defaults that were added after a version.
+pub(crate) fn with_defaults_of(mut schema: Value, version: u8) -> Value {
+    let properties = schema.get_mut("properties").and_then(Value::as_object_mut);
+    for property in properties
+        .into_iter()
+        .flat_map(Map::values_mut)
+        .filter_map(Value::as_object_mut)
+    {
+        let since = property.get("x-new-since").and_then(Value::as_u64);
+        if since.unwrap_or(1) > u64::from(version) {
+            property.remove("x-new");
+        }
+    }
+    schema
+}
+
+#[cfg(test)]
+mod tests {
+    use hermod_connectors::SINKS;
+    use hermod_engine::internal::DEFAULTS_VERSION;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_workflow_keeps_the_defaults_of_its_first_run() {
+        let postgres = SINKS
+            .iter()
+            .find(|sink| sink.spec.kind == "postgres")
+            .unwrap();
+        for (version, expected) in [
+            (0, json!({})),
+            (1, json!({"missing": "default"})),
+            (
+                DEFAULTS_VERSION,
+                json!({"missing": "default", "apply_as": "replica"}),
+            ),
+        ] {
+            let schema = with_defaults_of(postgres.schema(), version);
+            let mut document = json!({"config": {}});
+            hermod_sdk::apply_new_defaults(document.as_object_mut().unwrap(), &schema, None);
+            assert_eq!(document["config"], expected);
+        }
+    }
+}
