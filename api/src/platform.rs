@@ -67,6 +67,6 @@ pub use status::{
     ConnectorOutageStatus, EdgeMessageCount, SinkState, SourceState, StepLastError,
     StepMessageCounts, WorkflowState, WorkflowStatus,
 };
-pub use table::{TablePage, TableQuery};
+pub use table::{TablePage, TableQuery, WaitProgress, WaitState};
 pub use tap::{TapCount, TapEnd, TapPollResponse, TapQuery, TappedMessage};
 pub use trace::{TraceError, TraceOutcome, TraceOutput, TraceStep, WorkflowTraceView};

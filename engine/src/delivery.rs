@@ -2,7 +2,7 @@
 //!
 //! The [`dispatcher`] evaluates the graph and feeds each sink, after [`probes`] has tested the
 //! connections. The other modules form the writer of one sink: batching in log order, retries,
-//! bisection, dead letters and the sink cursor.
+//! bisection, dead letters and the sink cursor. [`tables`] wraps it for database tables.
 
 mod batch_size;
 mod batcher;
@@ -12,14 +12,12 @@ mod controls;
 mod dead_letters;
 pub(crate) mod dispatcher;
 mod duplicates;
-mod failed_rows;
 mod flow;
 mod input;
 mod lane_progress;
 mod lanes;
 mod open;
 mod order;
-mod overtaking;
 mod parked;
 mod pending_batch;
 pub(crate) mod probes;
@@ -28,7 +26,6 @@ mod rate_limit;
 mod reauthenticating;
 mod shutdown;
 mod stop_conditions;
-mod superseded;
 mod tables;
 mod unconfirmed;
 mod writer;
@@ -62,6 +59,7 @@ use dispatcher::SinkFeed;
 use lanes::WriterCursor;
 use pending_batch::PendingBatch;
 use rate_limit::SinkRateLimiter;
+use tables::SinkTables;
 use unconfirmed::UnconfirmedWrites;
 use writer::{BatchRetryState, BatchWriteEnd};
 
@@ -117,8 +115,6 @@ pub(crate) struct SinkDelivery {
     progress: Arc<DeliveryProgress>,
     buffer: WorkflowBuffer,
     dead_letters: Option<DeadLetterQueue>,
-    failed_rows: Arc<tokio::sync::Mutex<failed_rows::FailedRows>>,
-    scope: Text,
     /// `None` with a ring buffer.
     parked: Option<Arc<parked::ParkedRecords>>,
     replay_coordinator: Arc<ReplayCoordinator>,
@@ -141,11 +137,12 @@ pub(crate) struct SinkDelivery {
     shutdown: SinkShutdown,
     flow: Arc<FlowControl>,
     crash_watch: Option<CrashWatch>,
-    tables: Arc<TableStore>,
+    tables: SinkTables,
 }
 
 impl SinkDelivery {
     pub(crate) fn new(setup: DeliverySetup) -> Self {
+        let tables = SinkTables::new(&setup);
         let DeliverySetup {
             index,
             scope,
@@ -165,7 +162,7 @@ impl SinkDelivery {
             shutdown,
             flow,
             crash_watch,
-            tables,
+            ..
         } = setup;
         let labels = [&*context.workflow, &*plan.id];
         let stage_labels = [labels[0], &*source, "sink"];
@@ -177,8 +174,6 @@ impl SinkDelivery {
             index,
             lane: 0,
             parked: order::load_parked(&buffer, &scope, &plan.id),
-            failed_rows: Arc::default(),
-            scope,
             cursor: WriterCursor::Whole,
             writes: metrics.sink_writes.with_label_values(&labels),
             write_errors: metrics.sink_write_errors.with_label_values(&labels),
@@ -234,6 +229,11 @@ impl SinkDelivery {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn count_duplicates(&self, sink: &mut dyn Sink) {
+        self.duplicates
+            .record(&self.workflow, &self.id, &sink.take_duplicates());
+    }
+
     /// Counts a failed write.
     fn count_failure(&self) {
         self.write_errors.inc();
@@ -250,7 +250,6 @@ impl SinkDelivery {
             let Some(mut sink) = self.open().await? else {
                 return Ok(());
             };
-            self.check_committed(sink.committed()).await?;
             self.reconcile_offset(&mut *sink).await?;
             if self
                 .write_all(&mut *sink, &mut batcher, &mut unconfirmed)
@@ -294,7 +293,7 @@ impl SinkDelivery {
             let Some(action) = batcher.next(unconfirmed.deadline()).await? else {
                 return Ok(true);
             };
-            let (records, boundary, transactions) = match action {
+            let (mut records, boundary, transactions) = match action {
                 DeliveryAction::Write(records, boundary, transactions) => {
                     (records, boundary, transactions)
                 }
@@ -309,7 +308,8 @@ impl SinkDelivery {
                 }
                 DeliveryAction::Flush => continue,
             };
-            let (records, stop_reason) = self.filter_supported(records);
+            let stop_reason = self.cut_at_stop(&mut records);
+            self.tables.screen(&mut records).await?;
             if let Some(stop_reason) = stop_reason {
                 // Write everything before the event, then stop, so that an operator can repair the
                 // target from that point.
@@ -359,7 +359,7 @@ impl SinkDelivery {
     ) -> Result<bool, StopReason> {
         let started = Instant::now();
         let flushed = sink.flush().await;
-        self.collect_notices(sink, &[]).await?;
+        self.count_duplicates(sink);
         match flushed {
             Ok(()) => {
                 unconfirmed.backoff.reset();

@@ -143,6 +143,11 @@ pub(crate) fn stores_rows(sink: &dyn SinkFactory) -> bool {
     !sink.terms().appends && sink.repeats() >= hermod_sdk::DeliveryGuarantee::Idempotent
 }
 
+/// Returns whether a sink mirrors tables, and must therefore learn of rows that leave a step's branch.
+pub(crate) fn follows_row_exits(terms: &hermod_sdk::SinkCapabilities) -> bool {
+    terms.replaces_rows || terms.keeps_history || terms.truncates_before_snapshot
+}
+
 impl WorkflowPlan {
     /// Returns the push sources.
     pub fn pushed(&self) -> Vec<SourceOpener> {

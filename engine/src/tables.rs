@@ -1,21 +1,39 @@
 //! Tracks each table of a workflow: its progress, its schema changes, and whether its copies have
 //! diverged from it (I12).
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `status` | What users see |
+//! | `basis` | What a copy is built from |
+//! | `copy` | The state machine that decides whether a copy is trusted or unverified |
+//! | `snapshot` | How far a snapshot has come at the sinks |
+//! | `stored` | What outlives a run |
+//! | `entry` | One table, and the marks that events such as skips and replays raise |
+//! | `state` | All tables, their log and their timeline |
+//! | `counting`, `offsets` | What the source has read, and the sinks have written and committed |
 
+pub(crate) mod basis;
+mod copy;
+mod counting;
 mod entry;
-mod sinks;
+mod offsets;
+mod snapshot;
 mod state;
 pub(crate) mod status;
 mod stored;
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::BTreeMap,
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use bytes::Bytes;
-use hermod_sdk::{Message, Operation, TableNotice, TableNoticeKind, TableReport, Text};
+use hermod_sdk::{Message, Operation, TableNotice, TableNoticeKind, TablePhase, TableReport, Text};
+use tokio::sync::Notify;
 
-use crate::primitives::clock;
+use crate::{plan::WorkflowPlan, primitives::clock};
+use basis::CopyDefinition;
+use copy::CopyEvent;
 use state::TrackerState;
 use status::{DivergenceCause, TableStatus, TableSummary, TableTimelineEntry, TableVerification};
 use stored::StoredTables;
@@ -33,9 +51,20 @@ pub(crate) fn is_table_change(message: &Message) -> bool {
         && !message.table.is_empty()
 }
 
+/// How a run begins.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RunStart {
+    /// Whether the source continues from a position. Otherwise it starts with a snapshot.
+    pub(crate) is_resumed: bool,
+    /// Whether changes are acknowledged to the source while only this node has them.
+    pub(crate) may_strand_changes: bool,
+}
+
 /// The tables of one run of a workflow.
 pub(crate) struct TableTracker {
     state: Mutex<TrackerState>,
+    /// Notified when a sink has written rows of a snapshot.
+    pub(crate) progressed: Notify,
 }
 
 impl TableTracker {
@@ -52,38 +81,36 @@ impl TableTracker {
         }
         Self {
             state: Mutex::new(state),
+            progressed: Notify::new(),
         }
     }
 
-    /// Counts a batch that the source has read. Takes the lock once, and only if it has table rows.
-    pub(crate) fn count_ingested(&self, messages: &[Message]) {
-        let mut tallies: HashMap<[&str; 3], (u64, &Message)> = HashMap::new();
-        for run in messages.chunk_by(Message::has_same_table) {
-            let Some(newest) = run.iter().rfind(|message| is_table_change(message)) else {
-                continue;
-            };
-            let changes = run.iter().filter(|message| {
-                !matches!(message.operation, Operation::Event | Operation::Snapshot)
-            });
-            let tally = tallies.entry(table_of(newest)).or_insert((0, newest));
-            *tally = (tally.0 + changes.count() as u64, newest);
-        }
-        if tallies.is_empty() {
-            return;
-        }
+    /// Compares the copies with the definition of this run.
+    pub(crate) fn start(&self, definition: CopyDefinition, run: RunStart) {
+        self.lock().start(definition, run);
+    }
+
+    /// Records that the run ends in order, so that its successor waits for any backlog.
+    pub(crate) fn stop(&self) {
         let mut state = self.lock();
-        for (changes, newest) in tallies.into_values() {
-            let Some(entry) = state.entry(&newest.qualified_table()) else {
-                continue;
-            };
-            entry.changes += changes;
-            entry.newest_ms = newest.ingest_time_ms;
-            let changed_ms = newest.event_time_ms;
-            let changed_ms = changed_ms.filter(|_| newest.operation != Operation::Snapshot);
-            entry.source_lag_ms = changed_ms.map_or(0, |changed_ms| {
-                newest.ingest_time_ms.saturating_sub(changed_ms).max(0) as u64
-            });
+        if std::mem::take(&mut state.may_strand_changes) && state.is_listed {
+            state.touch(SaveUrgency::Eventually);
         }
+    }
+
+    /// Records that the source has reached its end.
+    pub(crate) fn end_source(&self) {
+        self.lock().end_source();
+    }
+
+    /// Returns how often the source has listed its tables in this run.
+    pub(crate) fn listings(&self) -> u64 {
+        self.lock().listings
+    }
+
+    /// Returns what the source is doing with a table, however far behind the sinks are.
+    pub(crate) fn source_phase(&self, table: &str) -> Option<TablePhase> {
+        Some(self.lock().tables.get(table)?.listing?.phase)
     }
 
     /// Applies the tables of a source's report.
@@ -105,6 +132,12 @@ impl TableTracker {
                 }
                 TableNoticeKind::Diverged => state.diverge(table, cause, sink, detail),
                 TableNoticeKind::Reset => state.begin_repair(table, sink, detail),
+                TableNoticeKind::Unverified if table.is_empty() => state.doubt_all(sink, detail),
+                TableNoticeKind::Unverified => state.apply_doubt(table, sink, detail),
+                TableNoticeKind::Paused => {
+                    state.set_paused(table, sink.unwrap_or_default(), Some(detail));
+                }
+                TableNoticeKind::Resumed => state.set_paused(table, sink.unwrap_or_default(), None),
                 _ => state.record_schema_change(table, sink, detail),
             }
         }
@@ -113,6 +146,32 @@ impl TableTracker {
     /// Marks a table as diverged in one sink.
     pub(crate) fn diverge(&self, table: &str, cause: DivergenceCause, sink: &str, reason: &str) {
         self.lock().diverge(table, cause, Some(sink), reason);
+    }
+
+    /// Makes every copy in a sink unverified.
+    pub(crate) fn doubt_all(&self, sink: &str, reason: &str) {
+        self.lock().doubt_all(Some(sink), reason);
+    }
+
+    /// Records the replay of a change whose order among the later changes of its row is unknown.
+    pub(crate) fn record_unordered_replay(&self, message: &Message, sink: &str) {
+        let mut state = self.lock();
+        if state.is_listed && !state.definition.awaits_approvals {
+            let reason = "a replayed dead letter may have overwritten a later change of its row";
+            state.apply_doubt(&message.qualified_table(), Some(sink), reason);
+        }
+    }
+
+    /// Records that a truncate has emptied a sink's copy.
+    pub(crate) fn record_emptied(&self, truncate: &Message, sink: &str) {
+        let table = truncate.qualified_table();
+        let read_ms = truncate.ingest_time_ms.cast_unsigned();
+        self.lock().apply_to_copies(
+            &table,
+            Some(sink),
+            CopyEvent::Emptied { read_ms },
+            "it was emptied",
+        );
     }
 
     /// Records that a message becomes a dead letter, before it is counted.
@@ -152,9 +211,12 @@ impl TableTracker {
         self.lock().set_dead_letters(counts);
     }
 
-    /// Advances the repairs under way, given the slowest sink's cursor and the end of the buffer.
-    pub(crate) fn advance_repairs(&self, delivered: u64, end: u64) {
-        self.lock().advance_repairs(delivered, end);
+    /// Advances the snapshots and repairs under way. `cursors` returns the slowest sink's cursor and
+    /// the end of the buffer. It is called under the lock, so that no append is recorded in between.
+    pub(crate) fn advance(&self, cursors: impl FnOnce() -> (u64, u64)) {
+        let mut state = self.lock();
+        let (delivered, end) = cursors();
+        state.advance(delivered, end);
     }
 
     pub(crate) fn record_verification(&self, table: &str, verification: TableVerification) {
@@ -236,10 +298,6 @@ pub(crate) enum SaveUrgency {
     Now,
 }
 
-fn table_of(message: &Message) -> [&str; 3] {
-    [&message.table, &message.schema, &message.database]
-}
-
 /// Returns the tables in a status that a workflow [stored](crate::PositionReplica::keep_tables),
 /// for as long as it is not running.
 ///
@@ -253,9 +311,37 @@ pub fn decode_table_statuses(stored: &[u8]) -> std::io::Result<Vec<TableStatus>>
             record,
             ..entry::TableEntry::default()
         };
-        entry.status(&name, None, 0)
+        let mut status = entry.status(&name, None, 0);
+        // Nothing streams while the workflow is not running.
+        status
+            .phase
+            .take_if(|phase| *phase == TablePhase::Streaming);
+        status
     });
     Ok(statuses.collect())
+}
+
+/// Returns the tables in a stored status as a run of `plan` would find them, so that edits since
+/// the workflow ended count.
+///
+/// # Errors
+/// Fails if the bytes are not such a status.
+pub fn table_statuses_under(
+    plan: &WorkflowPlan,
+    stored: &[u8],
+) -> std::io::Result<Vec<TableStatus>> {
+    let stored = StoredTables::decode(stored)?;
+    let mut state = TrackerState::new(&plan.id, &stored.stream);
+    state.restore(stored);
+    let run = RunStart {
+        is_resumed: true,
+        may_strand_changes: false,
+    };
+    state.start(CopyDefinition::of(plan), run);
+    Ok(state
+        .current()
+        .map(|(name, entry)| entry.status(name, None, 0))
+        .collect())
 }
 
 #[cfg(test)]

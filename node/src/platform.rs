@@ -258,6 +258,7 @@ impl PlatformNode {
             worker: worker.as_ref().map(WorkflowWorker::handle),
             jobs: jobs::JobService::new(context.clone()),
             taps: Arc::default(),
+            waits: Arc::default(),
         });
         self.register_peer_handlers(&handler);
         link_probes::spawn(context);

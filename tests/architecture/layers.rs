@@ -86,3 +86,11 @@ fn connector_modules_form_no_cycles() {
     }
     assert_no_findings("imports that are part of a cycle", &findings);
 }
+
+#[test]
+fn table_state_modules_depend_one_way() {
+    assert_layered(
+        "engine/src/tables",
+        "status basis copy snapshot stored entry state counting offsets",
+    );
+}

@@ -1,15 +1,18 @@
 //! The running workflow, and waiting for one of its sinks to catch up with the source.
 
-use std::{sync::Arc, time::Duration};
+use std::{cell::RefCell, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use hermod_engine::{Workflow, WorkflowRunState};
+use hermod_engine::{Workflow, WorkflowRunState, internal::is_reading_snapshot};
 use hermod_sdk::{
-    Position, SourceCommand, TablePhase,
+    Position, SourceCommand,
     scan::{SourceWatermark, TableSource},
 };
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::Mutex,
+    time::{Instant, sleep},
+};
 
 use crate::{interruption::Interruption, report::SharedVerification};
 
@@ -62,6 +65,9 @@ pub struct DeliveryStatus {
     /// While the table awaits or gets a snapshot, the number of rows that all snapshots have read.
     pub(crate) snapshot_rows: Option<u64>,
     pub(crate) is_source_failing: bool,
+    /// Number of the table's open dead letters.
+    #[serde(default)]
+    pub(crate) dead_letters: u64,
 }
 
 impl PipelineStatus {
@@ -75,11 +81,7 @@ impl PipelineStatus {
             (_, Some(delivery)) => delivery,
         };
         let (tables, snapshot) = (workflow.tables(), workflow.source_report().snapshot);
-        let phase = tables
-            .iter()
-            .find(|own| own.name == table)
-            .and_then(|own| own.phase);
-        let is_copying = phase.map_or(snapshot.is_some(), |phase| phase != TablePhase::Streaming);
+        let is_copying = is_reading_snapshot(workflow, table).unwrap_or(snapshot.is_some());
         let copied: u64 = tables.iter().map(|table| table.rows_copied).sum();
         let copied = copied + snapshot.map_or(0, |snapshot| snapshot.rows_done);
         let position = workflow.delivered_position(sink);
@@ -91,6 +93,10 @@ impl PipelineStatus {
             snapshot_rows: is_copying.then_some(copied),
             is_source_failing: status.source.trouble.is_some()
                 || status.state == WorkflowRunState::Probing,
+            dead_letters: tables
+                .iter()
+                .find(|own| own.name == table)
+                .map_or(0, |own| own.dead_letters),
         })
     }
 
@@ -120,7 +126,7 @@ impl DeliveryStatus {
     }
 }
 
-/// Waits for the changes of one source to arrive in one sink.
+/// Waits for the changes of one source to arrive in one sink. All their tables share it.
 pub(crate) struct Barrier {
     pub(crate) pipeline: Arc<dyn Pipeline>,
     pub(crate) tables: Arc<dyn TableSource>,
@@ -130,7 +136,9 @@ pub(crate) struct Barrier {
     pub(crate) sink: String,
     pub(crate) stall_timeout: Duration,
     /// The progress at which waiting was last given up, so that the next table need not wait again.
-    pub(crate) stalled_at: Option<DeliveryStatus>,
+    pub(crate) stalled_at: RefCell<Option<DeliveryStatus>>,
+    /// The latest watermark, and when it was requested.
+    pub(crate) watermark: Mutex<Option<(Instant, Arc<SourceWatermark>)>>,
 }
 
 impl Barrier {
@@ -146,8 +154,16 @@ impl Barrier {
         }
     }
 
+    /// Returns the number of a table's open dead letters.
+    pub(crate) async fn dead_letters(&self, table: &str) -> u64 {
+        match self.pipeline.status(&self.sink, table).await {
+            PipelineStatus::Running(status) => status.dead_letters,
+            PipelineStatus::Stopped | PipelineStatus::Unavailable => 0,
+        }
+    }
+
     /// Waits until no snapshot of the table is pending.
-    pub(crate) async fn wait_for_snapshot(&mut self, table: &str) -> Result<(), Interruption> {
+    pub(crate) async fn wait_for_snapshot(&self, table: &str) -> Result<(), Interruption> {
         let status = self.pipeline.status(&self.sink, table).await;
         if matches!(status, PipelineStatus::Running(status) if status.snapshot_rows.is_some()) {
             self.pass(table).await?;
@@ -157,14 +173,14 @@ impl Barrier {
 
     /// Waits until the sink has every change that the source had committed when this was called,
     /// and no snapshot of the table is pending.
-    pub(crate) async fn pass(&mut self, table: &str) -> Result<(), Interruption> {
+    pub(crate) async fn pass(&self, table: &str) -> Result<(), Interruption> {
         if self.is_stopped(table).await {
             sleep(STOPPED_PAUSE).await;
             return Ok(());
         }
         let activity = format!("waiting for sink `{}` to catch up on `{table}`", self.sink);
         self.verification.set_activity(activity);
-        match self.tables.watermark().await? {
+        match &*self.current_watermark().await? {
             SourceWatermark::Position(is_reached) => {
                 let member = self.member.clone();
                 let has_arrived = |status: &DeliveryStatus| {
@@ -173,14 +189,32 @@ impl Barrier {
                 };
                 self.wait_until(table, has_arrived).await
             }
-            SourceWatermark::Poll { interval, lag } => self.await_poll(table, interval, lag).await,
+            SourceWatermark::Poll { interval, lag } => {
+                self.await_poll(table, *interval, *lag).await
+            }
         }
+    }
+
+    /// Returns a watermark that is no older than this call. Concurrent callers share one (I11).
+    async fn current_watermark(&self) -> Result<Arc<SourceWatermark>, Interruption> {
+        let called = Instant::now();
+        let mut latest = self.watermark.lock().await;
+        if let Some((requested, watermark)) = &*latest
+            && *requested > called
+        {
+            return Ok(Arc::clone(watermark));
+        }
+
+        let requested = Instant::now();
+        let watermark = Arc::new(self.tables.watermark().await?);
+        *latest = Some((requested, Arc::clone(&watermark)));
+        Ok(watermark)
     }
 
     /// A polling source has no position to compare with. It has caught up once it has had time for
     /// another poll, and then pauses.
     async fn await_poll(
-        &mut self,
+        &self,
         table: &str,
         interval: Duration,
         lag: Duration,
@@ -208,7 +242,7 @@ impl Barrier {
 
     /// Waits without limit for a sink that lags, but not for one that makes no progress.
     async fn wait_until(
-        &mut self,
+        &self,
         table: &str,
         mut is_done: impl FnMut(&DeliveryStatus) -> bool,
     ) -> Result<(), Interruption> {
@@ -223,15 +257,15 @@ impl Barrier {
                 PipelineStatus::Unavailable => false,
             };
             if is_over {
-                self.stalled_at = None;
+                self.stalled_at.replace(None);
                 return Ok(());
             }
             let current = Some(status.progress());
             if current != progress {
                 (progress, progressed) = (current, Instant::now());
             }
-            if progress == self.stalled_at || progressed.elapsed() >= self.stall_timeout {
-                self.stalled_at = progress;
+            if progress == *self.stalled_at.borrow() || progressed.elapsed() >= self.stall_timeout {
+                self.stalled_at.replace(progress);
                 return Err(Interruption::Inconclusive(self.describe_stall(&status)));
             }
             sleep(POLL_INTERVAL).await;

@@ -18,7 +18,8 @@ pub struct TableQuery {
     pub limit: usize,
 }
 
-/// A page of a workflow's tables: the diverged ones first, and otherwise ordered by name.
+/// A page of a workflow's tables: first the diverged ones, then those that are not captured, each
+/// ordered by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct TablePage {
@@ -29,8 +30,48 @@ pub struct TablePage {
     /// Number of diverged tables, whether they match or not.
     pub diverged: usize,
     /// Whether the running workflow answered. Otherwise this is what it last stored, which has no
-    /// phases, counts or lag.
+    /// changes or lag.
     pub live: bool,
+}
+
+/// How far a wait for a workflow's sinks has come.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct WaitProgress {
+    /// Whether the wait has ended, and how.
+    pub state: WaitState,
+    /// Continues this wait in the next request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait_id: Option<String>,
+    /// What is being waited for, or what blocks the wait.
+    pub reasons: Vec<String>,
+    /// Number of the targets' sequences that are now at or ahead of the source's.
+    pub sequences: u64,
+}
+
+impl WaitProgress {
+    /// Creates a response without a wait ID.
+    pub fn new(state: WaitState, reasons: Vec<String>) -> Self {
+        Self {
+            state,
+            wait_id: None,
+            reasons,
+            sequences: 0,
+        }
+    }
+}
+
+/// The state of a wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum WaitState {
+    /// The sinks have yet to catch up. Repeat the request.
+    Waiting,
+    /// The sinks have everything that the source had committed when the wait began.
+    CaughtUp,
+    /// The copies stay incomplete until a user acts.
+    Blocked,
 }
 
 impl TablePage {
@@ -43,7 +84,7 @@ impl TablePage {
             (is_diverged(table) || !query.only_diverged)
                 && table.name.to_lowercase().contains(&search)
         });
-        tables.sort_by_key(|table| !is_diverged(table));
+        tables.sort_by_key(|table| (!is_diverged(table), table.not_captured.is_none()));
         let total = tables.len();
         let page = tables.into_iter().skip(query.offset).take(query.limit);
         Self {

@@ -37,8 +37,8 @@ use super::{
         RouteAccess, SuccessResponse, VIEWER, accepted, created, json, route, schema,
     },
     schema::{self as schemas, SchemaDraft, SchemaSettings, SchemaVersionView, SchemaView},
-    session, sessions, setting, sink_control,
-    tables::{self, MarkRepairedRequest},
+    session, sessions, setting, short_form, sink_control,
+    tables::{self, MarkRepairedRequest, WaitRequest},
     tap, token,
     trace::{self, TraceRequest},
     two_factor::{
@@ -57,7 +57,7 @@ use crate::{
         DeadLetterReplayRequest, DeadLetterSelection, DiscoveryResponse, EventHistoryResponse,
         MetricsHistoryResponse, NodeInfo, ResendMessagesRequest, ResendMessagesResponse,
         SkipBacklogRequest, StoreConnectionSettings, TablePage, TapCount, TapEnd, TappedMessage,
-        WorkflowTraceView,
+        WaitProgress, WorkflowTraceView,
         extended::{
             ExtendedConnectionTestResult, ExtendedDeadLetter, ExtendedDeadLetterGroups,
             ExtendedDeadLetterJob, ExtendedDeadLetterPage, ExtendedWorkflowStatus,
@@ -277,16 +277,16 @@ fn workflows() -> Vec<ApiRoute> {
             .query(&[flag("names", "Whether to return only the names of sources and sinks, without workflows")]),
         route(get("/api/workflows"), "listWorkflows", VIEWER, "Lists workflows", json::<PagedList<WorkflowView>>(), by!(workflow::list)).query(PAGE_PARAMETERS).query(WORKFLOW_FILTERS),
         route(post("/api/workflows"), "createWorkflow", EDITOR, "Creates a workflow", created::<WorkflowView>(), by!(workflow::create))
-            .body::<WorkflowDraft>().query(&[MESSAGE]).etag().errors(&[404, 409]),
+            .body::<WorkflowDraft>().or_short_form(by!(short_form::create)).query(&[MESSAGE]).etag().errors(&[404, 409]),
         route(post("/api/workflows/validate"), "validateBundle", EDITOR, "Validates an unsaved bundle", json::<ValidationResponse>(), by!(workflow::validate))
-            .body::<AnyObject>(),
+            .body::<AnyObject>().or_short_form(by!(short_form::validate)),
         route(post("/api/workflows/trace"), "traceMessage", EDITOR, "Traces a message through a saved or unsaved workflow, without writing anything", json::<WorkflowTraceView>(), by!(trace::trace))
             .body::<TraceRequest>(),
         route(post("/api/workflows/import"), "importBundle", EDITOR, "Imports a bundle atomically, leaving the workflow stopped", created::<WorkflowView>(), by!(bundle::import))
-            .body::<BundleDraft>().query(&[REPLACE]).etag().errors(&[404, 409]),
+            .body::<BundleDraft>().or_short_form(by!(short_form::import)).query(&[REPLACE]).etag().errors(&[404, 409]),
         route(get("/api/workflows/{id}"), "getWorkflow", VIEWER, "Returns a workflow", json::<WorkflowView>(), by!(workflow::read)).etag(),
         route(put("/api/workflows/{id}"), "updateWorkflow", EDITOR, "Saves a new version of a workflow", json::<WorkflowView>(), by!(workflow::update))
-            .body::<WorkflowDraft>().query(&[MESSAGE]).if_match().etag().errors(&[409]),
+            .body::<WorkflowDraft>().or_short_form(by!(short_form::update)).query(&[MESSAGE]).if_match().etag().errors(&[409]),
         route(delete("/api/workflows/{id}"), "deleteWorkflow", EDITOR, "Deletes a stopped workflow", NO_CONTENT, by!(workflow::delete))
             .query(&[DISCARD]).if_match().errors(&[409]),
         route(get("/api/workflows/{id}/versions"), "listVersions", VIEWER, "Lists the retained versions of a workflow, newest first", json::<UnpagedList<WorkflowVersionView>>(), by!(workflow::versions)),
@@ -378,6 +378,9 @@ fn workflow_tables() -> Vec<ApiRoute> {
                 text("search", "Only tables whose name contains this string"), flag("diverged", "Whether to list only diverged tables")]),
         route(post("/api/workflows/{id}/tables/mark-repaired"), "markTablesRepaired", EDITOR, "Clears the divergence of tables that were repaired by other means", NO_CONTENT, by!(tables::mark_repaired))
             .body::<MarkRepairedRequest>().errors(&[409, 422]),
+        route(post("/api/workflows/{id}/wait"), "waitForWorkflow", EDITOR, "Waits until the sinks have everything that the source has committed, then advances \
+         the targets' sequences. Repeat the request with its `wait_id` while the state is `waiting`", json::<WaitProgress>(), by!(tables::wait))
+            .body::<WaitRequest>().errors(&[409, 422]),
     ]
 }
 

@@ -11,7 +11,10 @@ use super::{
     request::{ApiRequest, ApiResponse},
     workflow::redact::redact_for_caller,
 };
-use crate::{http::problem::HttpProblem, platform::TableQuery};
+use crate::{
+    http::problem::HttpProblem,
+    platform::{TableQuery, WaitState},
+};
 
 /// Default page size.
 const DEFAULT_LIMIT: u64 = 100;
@@ -57,4 +60,31 @@ pub(crate) async fn mark_repaired(
     let workflows = &context.platform.workflows;
     workflows.mark_tables_repaired(id, tables).await?;
     Ok(ApiResponse::no_content())
+}
+
+/// A request to wait until the sinks have caught up with the source.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct WaitRequest {
+    /// The `wait_id` of the previous response. Without it, a new wait begins.
+    #[serde(default)]
+    #[schemars(length(max = 100))]
+    wait_id: Option<String>,
+}
+
+pub(crate) async fn wait(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let id = request.id();
+    let WaitRequest { wait_id } = request.body()?;
+    context.registry.get(ObjectKind::Workflow, id).await?;
+
+    let progress = context.platform.workflows.wait(id, wait_id).await?;
+    // Only then has it written to the targets.
+    if progress.state == WaitState::CaughtUp {
+        let entry = request.audit("workflow.wait").draft_of("workflow", id);
+        context.registry.record(entry).await?;
+    }
+    Ok(ApiResponse::json(&progress))
 }

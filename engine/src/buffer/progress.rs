@@ -116,6 +116,11 @@ impl DeliveryProgress {
         self.is_blocked.send_replace(is_blocked);
     }
 
+    /// Returns whether previous owners may still have older messages to deliver.
+    pub(crate) fn is_blocked(&self) -> bool {
+        *self.is_blocked.borrow()
+    }
+
     /// Waits until the sinks may start.
     pub(crate) async fn wait_until_unblocked(&self) {
         let mut is_blocked = self.is_blocked.subscribe();

@@ -35,6 +35,7 @@ impl SinkDelivery {
             from = range.from, until = range.to, segment = range.segment, offset = range.offset,
             "messages were lost to write-ahead log damage; recording a dead letter and continuing after them"
         );
+        self.tables.record_lost().await?;
         self.dead_letter(vec![entry]).await?;
         self.metrics
             .lost
@@ -118,7 +119,7 @@ impl SinkDelivery {
                 kind = %entry.kind, reason = %entry.reason, "message sent to the dead-letter queue"
             );
         }
-        self.track_dead_letters(&entries);
+        self.tables.track_dead_letters(&entries);
         // I3: the cursor passes these only after they are durable.
         store_dead_letters_with(
             dead_letters,
@@ -136,6 +137,6 @@ impl SinkDelivery {
             .dead_letters
             .with_label_values(&labels)
             .inc_by(entries.len() as u64);
-        self.index_failed_rows(&entries).await
+        self.tables.index_failed_rows(&entries).await
     }
 }

@@ -125,6 +125,7 @@ impl SinkDelivery {
                 delivery: Self {
                     lane,
                     cursor: WriterCursor::Lane(tracker.clone()),
+                    tables: self.tables.for_lane(),
                     ..self.clone()
                 },
                 lane: LaneReceiver { queue },

@@ -87,9 +87,9 @@ impl SinkDelivery {
                 opened = attempt => opened?,
                 () = self.shutdown.wait_until_drained() => return Ok(None),
             };
-            if opened.is_some() {
+            if let Some(sink) = opened {
                 self.status.set_lane_error(self.sink_lane(), None);
-                return Ok(opened);
+                return self.tables.track(sink).await.map(Some);
             }
         }
     }

@@ -85,18 +85,18 @@ impl SinkDelivery {
             .set_oldest_in_flight(self.sink_lane(), batch.oldest_ms());
         self.quarantine(&mut batch).await?;
         loop {
-            match self.split_after_truncate(batch) {
+            match self.tables.split_after_truncate(batch) {
                 (first, Some(rest)) => return Ok(BatchWriteEnd::Split(first, rest)),
                 (unsplit, None) => batch = unsplit,
             }
             self.enforce_key_order(&mut batch).await?;
-            self.drop_skipped(&mut batch);
+            self.drop_skipped(&mut batch).await?;
             if batch.is_empty() {
                 break;
             }
             let probe = self.flow.admit().await;
             // Check again, because the sink may have been paused for a long time.
-            if self.drop_skipped(&mut batch) > 0 {
+            if self.drop_skipped(&mut batch).await? > 0 {
                 continue;
             }
             if let Some((_, probe_size)) = &probe {
@@ -105,13 +105,11 @@ impl SinkDelivery {
                     (unsplit, None) => batch = unsplit,
                 }
             }
-            self.overtake(batch.records()).await?;
             let messages = batch.len();
-            let (result, started) = self.write_once(sink, &mut batch).await?;
+            let (result, started) = self.write_once(sink, &mut batch).await;
             let outcome = match result {
                 Ok(SinkWriteResult::All) => {
                     self.record_confirmed(messages, batch.oldest_ms());
-                    self.record_committed(batch.records());
                     batch.clear();
                     AttemptOutcome::Progress
                 }
@@ -145,7 +143,6 @@ impl SinkDelivery {
             self.finish_attempt(outcome, messages, started, &batch, attempts)
                 .await;
         }
-        self.save_divergences().await?;
         self.status.set_lane_error(self.sink_lane(), None);
         self.status.set_oldest_in_flight(self.sink_lane(), None);
         Ok(BatchWriteEnd::Done(batch.mark()))
@@ -156,40 +153,36 @@ impl SinkDelivery {
         &self,
         sink: &mut dyn Sink,
         pending: &mut PendingBatch,
-    ) -> Result<(Result<SinkWriteResult, ConnectorError>, Instant), StopReason> {
+    ) -> (Result<SinkWriteResult, ConnectorError>, Instant) {
         if let Some(limiter) = &self.rate_limiter {
             limiter.wait(pending.len()).await;
         }
         let mut batch = pending.take_as_sink_batch(&self.context.stream, self.context.epoch);
         self.fill_partitions(&mut batch.token);
         let started = Instant::now();
-        let mut result = self
+        let result = self
             .write_guarded(sink, &batch, pending.is_isolated())
             .await;
         pending.restore(batch);
         if let Ok(outcomes) = &result {
             self.trace(pending, outcomes, started);
         }
-        let notices = self.collect_notices(sink, pending.records()).await?;
-        if let Ok(outcomes) = &mut result {
-            self.supersede(pending.records(), outcomes, &notices).await;
-            if let SinkWriteResult::Each(outcomes) = outcomes {
-                self.overtake_in_batch(pending.records(), outcomes);
-            }
-        }
-        Ok((result, started))
+        self.count_duplicates(sink);
+        (result, started)
     }
 
     /// Removes the messages that a user chose to skip for this sink, and returns their count (I3:
     /// deliberate and counted).
-    fn drop_skipped(&self, batch: &mut PendingBatch) -> usize {
+    async fn drop_skipped(&self, batch: &mut PendingBatch) -> Result<usize, StopReason> {
         let skip_until = self.flow.skip_until();
         let records = batch.records();
         let records = &records[..records.partition_point(|record| record.seq < skip_until)];
         for record in records {
             self.progress.exclude(record.seq..record.seq + 1);
         }
-        self.record_skipped(records);
+        if !records.is_empty() {
+            self.tables.record_skipped(records).await?;
+        }
         let skipped = batch.remove_below(skip_until);
         if skipped > 0 {
             self.skipped.inc_by(skipped as u64);
@@ -198,7 +191,7 @@ impl SinkDelivery {
                 "skipped messages as requested"
             );
         }
-        skipped
+        Ok(skipped)
     }
 
     /// Updates flow control with the outcome of a write, and backs off if it made no progress.

@@ -18,7 +18,7 @@ use hermod_sdk::{
     ConnectorError, ErrorKind, ErrorPolicy, Message, MessageMetadata, Position, PositionError,
     PreflightFinding, ReadLimit, ReadOutcome, ResumeMode, Source, SourceBatch, SourceCapabilities,
     SourceCommand, SourceContext, SourceFactory, SourceOpener, SourceReport, StepOutput,
-    TableNotice, TableReport, Text,
+    TableNotice, TablePhase, TableReport, Text,
 };
 
 use super::alignment::SourceAlignment;
@@ -525,12 +525,16 @@ impl Source for MergedSource {
         for member in &self.members {
             let MemberReaderState::Open(source) = &member.state else {
                 merged.warning = merged.warning.or_else(|| member.last_error.clone());
-                merged.tables.extend_from_slice(&member.tables);
+                merged
+                    .tables
+                    .extend(attribute(member.tables.clone(), &member.member.id));
                 continue;
             };
             let report = source.report();
             merged.warning = merged.warning.or(report.warning);
-            merged.tables.extend(report.tables);
+            merged
+                .tables
+                .extend(attribute(report.tables, &member.member.id));
             merged
                 .gauges
                 .extend(report.gauges.into_iter().map(|mut gauge| {
@@ -541,7 +545,7 @@ impl Source for MergedSource {
         // I12: of two tables with the same name, a diverged one is reported.
         let tables = &mut merged.tables;
         tables.sort_by_cached_key(|table| (table.name.clone(), table.diverged.is_none()));
-        tables.dedup_by(|a, b| a.name == b.name);
+        tables.dedup_by(merge_namesakes);
         merged
     }
 
@@ -575,6 +579,27 @@ impl Source for MergedSource {
         }
         if is_accepted { Ok(()) } else { Err(last_error) }
     }
+}
+
+/// Names the member that captures these tables.
+fn attribute(mut tables: Vec<TableReport>, member: &Text) -> Vec<TableReport> {
+    for table in &mut tables {
+        table.members = vec![member.clone()];
+    }
+    tables
+}
+
+/// Adds a report to the one that is kept, if both have the same name. Returns whether they do.
+fn merge_namesakes(other: &mut TableReport, kept: &mut TableReport) -> bool {
+    if other.name != kept.name {
+        return false;
+    }
+    kept.members.append(&mut other.members);
+    kept.not_captured = kept.not_captured.take().or(other.not_captured.take());
+    if matches!(other.phase, TablePhase::Pending | TablePhase::Snapshotting) {
+        kept.phase = other.phase;
+    }
+    true
 }
 
 /// Returns a command without the tables that only other members capture, or `None` if none remain.

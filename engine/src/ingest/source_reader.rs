@@ -32,6 +32,7 @@ use crate::{
         log::{DataLog, LogError},
         source_position,
     },
+    tables::SaveUrgency,
 };
 
 /// Maximum number of batches in flight to the log (I9).
@@ -259,6 +260,7 @@ impl SourceReader {
                 }
                 SourceReaderEvent::Read(Ok(ReadOutcome::End)) => {
                     self.publish_report(source);
+                    self.tables.tracker.end_source();
                     self.drain_pending(source, &mut pending, outcome).await?;
                     return Ok(Some(true));
                 }
@@ -349,8 +351,11 @@ impl SourceReader {
             last.position.get_or_insert_with(|| position.clone());
         }
         self.stamper.apply(&mut messages);
-        self.tables.tracker.count_ingested(&messages);
+        let appending = self.tables.tracker.count_ingested(&messages);
         self.collect_notices(source);
+        if !self.save_tables().await? {
+            return Ok(false);
+        }
         match self.buffer.clone() {
             WorkflowBuffer::Ring(ring) if messages.is_empty() => {
                 self.checkpoint
@@ -388,8 +393,20 @@ impl SourceReader {
                 });
             }
         }
+        let tracker = &self.tables.tracker;
+        tracker.record_appended(appending, || self.buffer.bounds().1);
         source_position::merge(&mut self.position, &position);
         Ok(true)
+    }
+
+    /// I12: a mark is durable before the position that passes its cause. Returns `false` if reading
+    /// was stopped in the meantime.
+    async fn save_tables(&self) -> Result<bool, StopReason> {
+        tokio::select! {
+            biased;
+            saved = self.tables.save(SaveUrgency::Now) => saved.map(|()| true),
+            () = self.stop.cancelled() => Ok(false),
+        }
     }
 
     /// Acknowledges the checkpoint's latest safe position to the source.

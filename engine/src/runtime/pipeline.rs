@@ -2,13 +2,14 @@
 
 mod alignment;
 mod auto_replay;
+pub(crate) mod cutover;
 mod inputs;
 mod outcome;
 mod quota;
 mod reading;
 mod savepoints;
 mod shutdown;
-mod tables;
+pub(crate) mod tables;
 mod workflow;
 
 use std::{

@@ -1,4 +1,6 @@
-//! The state of one table, and the rules by which it diverges and is repaired.
+//! The state of one table, and the rules by which events mark it and repairs clear those marks.
+
+use std::collections::BTreeMap;
 
 use hermod_sdk::TablePhase;
 
@@ -22,6 +24,8 @@ pub(super) struct TableEntry {
     pub(super) inherited_dead_letters: u64,
     /// Whether a sink has dead-lettered one of its changes in this run.
     pub(super) has_had_dead_letters: bool,
+    /// The sinks that have paused the table, each with its reason.
+    pub(super) pauses: BTreeMap<String, String>,
     pub(super) changes: u64,
     /// Ingest time of the newest message, and how old its change was by then.
     pub(super) newest_ms: i64,
@@ -35,8 +39,6 @@ pub(super) struct TableEntry {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TableListing {
     pub(super) phase: TablePhase,
-    pub(super) rows_copied: u64,
-    pub(super) rows_estimated: Option<u64>,
     pub(super) is_diverged: bool,
 }
 
@@ -142,6 +144,7 @@ impl TableEntry {
     pub(super) fn status(&self, name: &str, oldest_ms: Option<i64>, now_ms: i64) -> TableStatus {
         let record = &self.record;
         let mut divergences = record.divergences.clone();
+        divergences.extend(record.doubts());
         if record.dead_letters > 0 {
             divergences.push(TableDivergence {
                 cause: DivergenceCause::DeadLetters,
@@ -160,9 +163,8 @@ impl TableEntry {
         let waiting_since_ms = oldest_ms.filter(|oldest_ms| *oldest_ms <= self.newest_ms);
         TableStatus {
             name: name.to_owned(),
-            phase: self.listing.map(|listing| listing.phase),
-            rows_copied: self.listing.map_or(0, |listing| listing.rows_copied),
-            rows_estimated: self.listing.and_then(|listing| listing.rows_estimated),
+            paused: self.pauses.values().next().cloned(),
+            not_captured: record.not_captured.clone(),
             changes: self.changes,
             lag_ms: waiting_since_ms.map_or(0, |since_ms| {
                 (now_ms - since_ms).max(0) as u64 + self.source_lag_ms
@@ -171,7 +173,7 @@ impl TableEntry {
             last_schema_change: record.schema_change.clone(),
             last_verification: last_verification.cloned(),
             divergences,
-            ..TableStatus::default()
+            ..record.snapshot.to_status(now_ms)
         }
     }
 }

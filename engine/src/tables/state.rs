@@ -1,12 +1,17 @@
 //! The state of all tables. Every change is logged, added to the timeline and marked for saving here.
 
-use std::collections::{BTreeMap, VecDeque};
+mod copies;
+mod listing;
 
-use hermod_sdk::{TablePhase, TableReport, Text};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use hermod_sdk::Text;
 
 use super::{
     SaveUrgency, TABLES_MAX,
-    entry::{DEAD_LETTERS_REASON, RepairProgress, TableEntry, TableListing},
+    basis::CopyDefinition,
+    copy::CopyEvent,
+    entry::{DEAD_LETTERS_REASON, RepairProgress, TableEntry},
     status::{
         DivergenceCause, TableSchemaChange, TableTimelineEntry, TableTimelineKind,
         TableVerification, VerificationVerdict,
@@ -21,7 +26,13 @@ const TIMELINE_MAX: usize = 10_000;
 /// Maximum length of a stored reason or detail, in bytes.
 const DETAIL_BYTES_MAX: usize = 1_000;
 
+/// How a table was repaired, for the timeline.
+const COPIED_AGAIN: &str = "it was copied again";
+const VERIFIED: &str = "a verification found it equal";
+const MARKED_REPAIRED: &str = "a user marked it as repaired";
+
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct TrackerState {
     workflow: String,
     stream: String,
@@ -29,13 +40,19 @@ pub(super) struct TrackerState {
     /// Whether the source lists its tables, as far as this or an earlier run has seen.
     pub(super) is_listed: bool,
     pub(super) sinks: BTreeMap<String, Option<ConfirmedOffset>>,
-    pub(super) steps: BTreeMap<String, u64>,
+    pub(super) definition: CopyDefinition,
+    pub(super) unwritten_sinks: BTreeSet<String>,
+    pub(super) may_strand_changes: bool,
+    /// Whether the previous run had another buffer.
+    has_moved: bool,
+    /// Whether the source has reached its end, so that no further listing follows.
+    has_source_ended: bool,
     /// When a change of an offset in `sinks` last counted as a revision, and whether one has
     /// happened since.
     pub(super) offsets_touched_ms: i64,
     pub(super) has_newer_offsets: bool,
     /// Number of listings in this run.
-    listings: u64,
+    pub(super) listings: u64,
     /// Whether the latest listing has a table whose snapshot has not finished.
     is_snapshotting: bool,
     pub(super) latest_rewrite_ms: i64,
@@ -56,11 +73,16 @@ impl TrackerState {
     }
 
     pub(super) fn restore(&mut self, stored: StoredTables) {
-        (self.is_listed, self.sinks) = (stored.is_listed, stored.sinks);
-        self.steps = stored.steps;
-        let has_moved = stored.stream != self.stream;
-        for (name, record) in stored.tables {
-            for divergence in record.divergences.iter().filter(|_| !record.is_retired) {
+        self.is_listed = stored.is_listed;
+        self.sinks = stored.sinks;
+        self.unwritten_sinks = stored.unwritten_sinks;
+        self.may_strand_changes = stored.may_strand_changes;
+        self.has_moved = stored.stream != self.stream;
+
+        for (name, mut record) in stored.tables {
+            record.snapshot.resume(!self.has_moved);
+            let divergences: Vec<_> = record.doubts().chain(record.divergences.clone()).collect();
+            for divergence in divergences.iter().filter(|_| !record.is_retired) {
                 tracing::warn!(
                     workflow = self.workflow,
                     table = name,
@@ -70,10 +92,14 @@ impl TrackerState {
                 );
             }
             self.latest_rewrite_ms = self.latest_rewrite_ms.max(record.rewritten_ms);
-            let is_repairing = record.divergences.iter().any(|known| known.repairing);
+            let is_repairing = divergences.iter().any(|known| known.repairing);
             let entry = TableEntry {
-                is_unseen: record.is_captured,
-                inherited_dead_letters: if has_moved { record.dead_letters } else { 0 },
+                is_unseen: record.is_captured || record.not_captured.is_some(),
+                inherited_dead_letters: if self.has_moved {
+                    record.dead_letters
+                } else {
+                    0
+                },
                 repair: is_repairing.then_some(RepairProgress::Reading { after_listing: 0 }),
                 record,
                 ..TableEntry::default()
@@ -93,7 +119,8 @@ impl TrackerState {
             stream: self.stream.clone(),
             is_listed: self.is_listed,
             sinks: self.sinks.clone(),
-            steps: self.steps.clone(),
+            unwritten_sinks: self.unwritten_sinks.clone(),
+            may_strand_changes: self.may_strand_changes,
             tables: tables
                 .map(|(name, entry)| (name.clone(), entry.record.clone()))
                 .collect(),
@@ -230,6 +257,9 @@ impl TrackerState {
     }
 
     pub(super) fn begin_repair(&mut self, table: &str, sink: Option<&str>, detail: &str) {
+        if let Some(sink) = sink {
+            self.set_paused(table, sink, None);
+        }
         let listings = self.listings;
         let entry = self.tables.get_mut(table);
         if entry.is_some_and(|entry| entry.begin_repair(sink, listings)) {
@@ -252,90 +282,27 @@ impl TrackerState {
         }
     }
 
-    pub(super) fn apply_listing(&mut self, reports: &[TableReport]) {
-        self.listings += 1;
-        self.is_listed = true;
-        self.is_snapshotting = reports
-            .iter()
-            .any(|report| report.phase != TablePhase::Streaming);
-        for entry in self.tables.values_mut() {
-            entry.is_in_listing = false;
-        }
-        for report in reports {
-            self.apply_report(report);
-        }
-        let mut retired = Vec::new();
-        let entries = self.tables.iter_mut();
-        for (name, entry) in entries.filter(|(_, entry)| !entry.is_in_listing) {
-            // A table that the source has stopped listing has left the workflow. If it diverged in
-            // this run, that may be the very reason, so it stays.
-            let has_left = entry.listing.take().is_some() && !entry.record.is_diverged();
-            if (has_left || entry.is_unseen) && !entry.record.is_retired {
-                entry.record.is_retired = true;
-                retired.push(name.clone());
-            }
-        }
-        for table in retired {
-            let detail = "the source no longer lists the table; its rows stay in the targets";
-            tracing::warn!(workflow = self.workflow, table, "{detail}");
-            self.add_to_timeline(&table, TableTimelineKind::SchemaChanged, None, detail);
-            self.touch(SaveUrgency::Eventually);
-        }
-    }
-
-    fn apply_report(&mut self, report: &TableReport) {
-        let table = &*report.name;
-        let is_diverged = report.diverged.is_some();
-        let tables_max = TABLES_MAX * (1 + usize::from(is_diverged));
-        let Some(entry) = self.entry_within(table, tables_max) else {
+    /// Records why a sink has paused a table, or with `None` that it has resumed it.
+    pub(super) fn set_paused(&mut self, table: &str, sink: &str, reason: Option<&str>) {
+        let Some(entry) = self.entry(table) else {
             return;
         };
-        let previous = entry.listing.replace(TableListing {
-            phase: report.phase,
-            rows_copied: report.rows_copied,
-            rows_estimated: report.rows_estimated,
-            is_diverged,
-        });
-        (entry.is_in_listing, entry.record.is_captured) = (true, true);
-        let is_known = entry.has_divergence(DivergenceCause::Source);
-        match &report.diverged {
-            Some(reason) if !is_known => self.diverge(table, DivergenceCause::Source, None, reason),
-            None if previous.is_some_and(|previous| previous.is_diverged) => {
-                self.begin_repair(table, None, "the source no longer reports a divergence");
-            }
-            _ if previous.is_none() => self.touch(SaveUrgency::Eventually),
-            _ => {}
-        }
-    }
-
-    /// I12: a repair ends only when the source has read the whole table after the reset, and every
-    /// sink has been given what was read until then.
-    pub(super) fn advance_repairs(&mut self, delivered: u64, end: u64) {
-        let mut repaired = Vec::new();
-        for (name, entry) in &mut self.tables {
-            if let Some(RepairProgress::Reading { after_listing }) = entry.repair {
-                // A step may have given the table a name that the source does not know.
-                let is_read = entry.listing.map_or(!self.is_snapshotting, |listing| {
-                    listing.phase == TablePhase::Streaming
-                });
-                if !self.is_listed || (self.listings > after_listing && is_read) {
-                    entry.repair = Some(RepairProgress::Delivering { until: end });
-                }
-            }
-            if let Some(RepairProgress::Delivering { until }) = entry.repair
-                && delivered >= until
-            {
-                entry.repair = None;
-                if entry.clear(|divergence| divergence.repairing) {
-                    repaired.push(name.clone());
-                }
-                for remaining in &mut entry.record.divergences {
-                    remaining.repairing = false;
-                }
-            }
-        }
-        for table in repaired {
-            self.announce_repair(&table, "it was copied again");
+        let Some(reason) = reason else {
+            entry.pauses.remove(sink);
+            return;
+        };
+        if entry
+            .pauses
+            .insert(sink.to_owned(), shorten(reason).to_owned())
+            .is_none()
+        {
+            tracing::warn!(
+                workflow = self.workflow,
+                table,
+                sink,
+                reason,
+                "table is paused"
+            );
         }
     }
 
@@ -345,13 +312,23 @@ impl TrackerState {
             1 => "a verification found 1 row that differs".to_owned(),
             rows => format!("a verification found {rows} rows that differ"),
         };
+        if outcome == VerificationVerdict::Equal {
+            let as_of_ms = verification.started_ms;
+            self.apply_to_copies(
+                table,
+                Some(&sink),
+                CopyEvent::Confirmed { as_of_ms },
+                VERIFIED,
+            );
+        }
+
         let entry = self.entry(table);
         let is_cleared = entry.is_some_and(|entry| entry.verify(verification));
         self.touch(SaveUrgency::Eventually);
         if outcome == VerificationVerdict::Different {
             self.diverge(table, DivergenceCause::Verification, Some(&sink), &reason);
         } else if is_cleared {
-            self.announce_repair(table, "a verification found it equal");
+            self.announce_repair(table, VERIFIED);
         }
     }
 
@@ -360,8 +337,14 @@ impl TrackerState {
             return false;
         };
         if entry.clear(|_| true) {
-            self.announce_repair(table, "a user marked it as repaired");
+            self.announce_repair(table, MARKED_REPAIRED);
         }
+        self.apply_to_copies(
+            table,
+            None,
+            CopyEvent::Confirmed { as_of_ms: u64::MAX },
+            MARKED_REPAIRED,
+        );
         true
     }
 
@@ -392,6 +375,9 @@ impl TrackerState {
             let is_stranded = std::mem::take(&mut entry.inherited_dead_letters) > count;
             if previous == 0 && count > 0 {
                 entry.record.dead_letters_since_ms = now_ms();
+            }
+            if previous > 0 && count == 0 {
+                entry.pauses.clear();
             }
             if previous != count {
                 changed.push((name.clone(), previous, count, is_stranded));

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 pub struct TableStatus {
     /// The table's qualified name at the source.
     pub name: String,
-    /// What the source is doing with it. Absent if the source does not report that.
+    /// How far the slowest sink has come with it. Absent if the source does not report its tables.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub phase: Option<TablePhase>,
-    /// Number of rows that its latest snapshot has read.
+    /// Number of rows of its latest snapshot that the slowest sink has written.
     pub rows_copied: u64,
     /// The database's estimate of its number of rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -145,6 +145,8 @@ pub enum DivergenceCause {
     DeadLetters,
     /// A verification found differences.
     Verification,
+    /// What the copy was built from has changed, or it may have missed or merged changes.
+    Unverified,
 }
 
 /// How many tables a workflow has, and how many of them have diverged.

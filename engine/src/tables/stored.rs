@@ -1,11 +1,16 @@
 //! The table status that outlives a run, stored as zstd-compressed JSON.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use hermod_sdk::Text;
 use serde::{Deserialize, Serialize};
 
-use super::status::{TableDivergence, TableSchemaChange, TableVerification};
+use super::{
+    copy::{CopyState, TableCopy},
+    snapshot::{SnapshotStage, TableSnapshot},
+    status::{DivergenceCause, TableDivergence, TableSchemaChange, TableVerification},
+};
 
 /// Maximum size of the stored status, compressed and uncompressed (I9).
 const COMPRESSED_BYTES_MAX: usize = 512 << 10;
@@ -25,8 +30,10 @@ pub(super) struct StoredTables {
     pub(super) tables: Vec<(String, TableRecord)>,
     /// The workflow's sinks, and for a database the offset that it is known to have committed.
     pub(super) sinks: BTreeMap<String, Option<ConfirmedOffset>>,
-    /// For each sink that stores rows by key, a fingerprint of the steps that lead to it.
-    pub(super) steps: BTreeMap<String, u64>,
+    /// The sinks that have yet to write their first row.
+    pub(super) unwritten_sinks: BTreeSet<String>,
+    /// Whether acknowledged changes may exist only in that run's buffer, unknown to its successor.
+    pub(super) may_strand_changes: bool,
 }
 
 /// An offset that a sink's target has committed.
@@ -44,8 +51,15 @@ pub(super) struct TableRecord {
     pub(super) is_captured: bool,
     /// Whether it has left the workflow since.
     pub(super) is_retired: bool,
+    /// The sources that capture it. Empty until its copies have been recorded.
+    pub(super) sources: Vec<Text>,
+    /// Its copies, by sink.
+    pub(super) copies: BTreeMap<String, TableCopy>,
+    pub(super) snapshot: TableSnapshot,
+    /// Why the source leaves it out.
+    pub(super) not_captured: Option<String>,
     pub(super) schema_change: Option<TableSchemaChange>,
-    /// At most one for each cause and sink.
+    /// The marks that events have raised, at most one for each cause and sink.
     pub(super) divergences: Vec<TableDivergence>,
     /// The latest for each sink.
     pub(super) verifications: Vec<TableVerification>,
@@ -58,25 +72,62 @@ pub(super) struct TableRecord {
 
 impl TableRecord {
     pub(super) fn is_diverged(&self) -> bool {
-        !self.divergences.is_empty() || self.dead_letters > 0
+        !self.divergences.is_empty() || self.dead_letters > 0 || self.doubts().next().is_some()
+    }
+
+    /// Returns a divergence for each copy that is not trusted.
+    pub(super) fn doubts(&self) -> impl Iterator<Item = TableDivergence> {
+        self.copies
+            .iter()
+            .filter_map(|(sink, copy)| copy.state.to_divergence(sink))
+    }
+
+    /// Returns the doubts as marks that version 0.2.0 reads, so that they hold if such a node takes
+    /// the workflow over during an upgrade.
+    fn legacy_marks(&self) -> Vec<TableDivergence> {
+        self.doubts()
+            .map(|doubt| TableDivergence {
+                cause: DivergenceCause::Skipped,
+                ..doubt
+            })
+            .collect()
+    }
+
+    fn omit_details(&mut self) {
+        self.schema_change = None;
+        self.verifications.clear();
+        for divergence in &mut self.divergences {
+            OMITTED_REASON.clone_into(&mut divergence.reason);
+        }
+        for copy in self.copies.values_mut() {
+            if let CopyState::Unverified(doubt) | CopyState::Rebuilding(doubt) = &mut copy.state {
+                OMITTED_REASON.clone_into(&mut doubt.reason);
+            }
+        }
     }
 }
 
 impl StoredTables {
     /// Encodes the status. If it is too large, details are left out, but no divergence is (I12).
     pub(super) fn encode(mut self) -> std::io::Result<Bytes> {
+        for (_, record) in &mut self.tables {
+            let marks = record.legacy_marks();
+            record.divergences.extend(marks);
+        }
         let complete = self.compress()?;
         if complete.len() <= COMPRESSED_BYTES_MAX {
             return Ok(complete);
         }
-        self.tables.retain(|(_, record)| record.is_diverged());
+
         for (_, record) in &mut self.tables {
-            record.schema_change = None;
-            record.verifications.clear();
-            for divergence in &mut record.divergences {
-                OMITTED_REASON.clone_into(&mut divergence.reason);
-            }
+            record.omit_details();
         }
+        let brief = self.compress()?;
+        if brief.len() <= COMPRESSED_BYTES_MAX {
+            return Ok(brief);
+        }
+
+        self.tables.retain(|(_, record)| record.is_diverged());
         self.compress()
     }
 
@@ -88,6 +139,18 @@ impl StoredTables {
         // A part of an earlier, longer status may follow the frame.
         let decoder = zstd::stream::read::Decoder::new(bytes)?.single_frame();
         let json = std::io::Read::take(decoder, JSON_BYTES_MAX);
-        Ok(serde_json::from_reader(std::io::BufReader::new(json))?)
+        let mut stored: Self = serde_json::from_reader(std::io::BufReader::new(json))?;
+
+        for (_, record) in &mut stored.tables {
+            let marks = record.legacy_marks();
+            record
+                .divergences
+                .retain(|divergence| !marks.contains(divergence));
+            // Version 0.2.0 stored no progress. The source reports a snapshot that it has not finished.
+            if record.is_captured && record.snapshot.stage == SnapshotStage::Unlisted {
+                record.snapshot.stage = SnapshotStage::Delivered;
+            }
+        }
+        Ok(stored)
     }
 }

@@ -1,3 +1,5 @@
+mod copies;
+
 use hermod_sdk::TablePhase::{self, Snapshotting, Streaming};
 
 use super::{status::*, *};
@@ -41,17 +43,17 @@ fn i12_reset_repairs_only_once_the_snapshot_is_read_and_delivered() {
     notify(&first, Some("copy"), TableNoticeKind::Diverged);
     notify(&first, Some("other"), TableNoticeKind::Reset);
     notify(&first, Some("copy"), TableNoticeKind::Reset);
-    first.advance_repairs(10, 10);
+    first.advance(|| (10, 10));
     assert_eq!(causes(&first).len(), 1, "the listing predates the reset");
 
     let second = restart(&first, "buf/w/1");
-    second.advance_repairs(10, 10);
+    second.advance(|| (10, 10));
     list(&second, Snapshotting, false);
-    second.advance_repairs(20, 20);
+    second.advance(|| (20, 20));
     list(&second, Streaming, false);
-    second.advance_repairs(25, 30);
+    second.advance(|| (25, 30));
     assert_eq!(causes(&second), [DivergenceCause::Sink]);
-    second.advance_repairs(30, 99);
+    second.advance(|| (30, 99));
     assert_eq!(causes(&second), []);
     assert_eq!(second.take_timeline()[0].kind, TableTimelineKind::Repaired);
 }
@@ -66,7 +68,7 @@ fn i12_divergence_during_a_repair_outlasts_it() {
     ] {
         notify(&tracker, Some("copy"), kind);
     }
-    tracker.advance_repairs(1, 1);
+    tracker.advance(|| (1, 1));
     assert_eq!(causes(&tracker), [DivergenceCause::Sink]);
 }
 
@@ -98,7 +100,7 @@ fn i12_divergence_that_the_source_reports_ends_only_at_the_source() {
     assert_eq!(causes(&tracker), [DivergenceCause::Source]);
     list(&tracker, Streaming, false);
     list(&tracker, Streaming, false);
-    tracker.advance_repairs(1, 1);
+    tracker.advance(|| (1, 1));
     assert_eq!(causes(&tracker), []);
 }
 
@@ -182,29 +184,40 @@ fn i9_stored_status_is_bounded_and_keeps_every_divergence() {
     assert!(tables.iter().all(|table| table.divergences.len() == 1));
 }
 
+const RESUMED: RunStart = RunStart {
+    is_resumed: true,
+    may_strand_changes: false,
+};
+
+/// Returns a definition in which the source `db` reaches every sink, and all but `log` keep copies.
+fn definition(sinks: &[&str]) -> CopyDefinition {
+    let routes = sinks
+        .iter()
+        .filter(|sink| **sink != "log")
+        .map(|sink| basis::CopyRoute {
+            source: "db".into(),
+            sink: (*sink).into(),
+            ..basis::CopyRoute::default()
+        });
+    CopyDefinition {
+        default_source: "db".into(),
+        sinks: sinks.iter().map(|sink| Text::from(*sink)).collect(),
+        routes: routes.collect(),
+        awaits_approvals: false,
+    }
+}
+
 /// Returns a tracker that continues from an earlier one, with a table that the source lists.
 fn restarted(earlier: Option<&TableTracker>, sinks: &[&str]) -> TableTracker {
-    let stored = earlier.map(|tracker| tracker.encode().unwrap().0);
-    let tracker = TableTracker::new("w", "s", stored.as_deref());
-    let sinks: Vec<Text> = sinks.iter().map(|sink| Text::from(*sink)).collect();
-    tracker.set_sinks(&sinks, |index| sinks[index] != "log");
-    tracker.apply_listing(&[TableReport::new("t", hermod_sdk::TablePhase::Streaming)]);
+    let tracker = earlier.map_or_else(tracker, |earlier| restart(earlier, "buf/w/1"));
+    tracker.start(definition(sinks), RESUMED);
+    list(&tracker, Streaming, false);
     tracker
 }
 
 fn diverged_sinks(tracker: &TableTracker) -> Vec<String> {
     let divergences = tracker.statuses(None).remove(0).divergences;
     divergences.into_iter().filter_map(|one| one.sink).collect()
-}
-
-#[test]
-fn i12_sink_that_is_added_later_has_diverged() {
-    let first = restarted(None, &["a"]);
-    assert_eq!(diverged_sinks(&first), [""; 0]);
-    let second = restarted(Some(&first), &["a", "b", "log"]);
-    assert_eq!(diverged_sinks(&second), ["b"]);
-    let without_a = restarted(Some(&first), &["log"]);
-    assert_eq!(diverged_sinks(&restarted(Some(&without_a), &["a"])), ["a"]);
 }
 
 #[test]
@@ -230,30 +243,6 @@ fn i12_target_that_lacks_its_last_commit_has_diverged() {
             !diverged_sinks(&second).is_empty(),
             is_diverged,
             "{found:?}"
-        );
-    }
-}
-
-#[test]
-fn i12_edited_steps_mark_the_copies_behind_them() {
-    let steps = |edited| [("db".to_owned(), edited), ("other".to_owned(), 7)].into();
-    let first = TableTracker::new("w", "s", None);
-    first.set_steps(&steps(1), false);
-    first.apply_listing(&[hermod_sdk::TableReport::new(
-        "orders",
-        hermod_sdk::TablePhase::Streaming,
-    )]);
-    let (stored, _) = first.encode().unwrap();
-    for (fingerprint, expected) in [(1, vec![]), (2, vec![Some("db".to_owned())])] {
-        let second = TableTracker::new("w", "s", Some(&stored));
-        second.set_steps(&steps(fingerprint), true);
-        let divergences = second.statuses(None).remove(0).divergences;
-        assert_eq!(
-            divergences
-                .into_iter()
-                .map(|it| it.sink)
-                .collect::<Vec<_>>(),
-            expected
         );
     }
 }

@@ -4,6 +4,7 @@ mod change;
 mod migrate;
 mod status;
 mod tables;
+mod wait;
 
 pub(super) use change::{base_etag, validate_bundle as validate};
 
@@ -28,6 +29,7 @@ const AFTER_HELP: &str = "FILE is a workflow, or a bundle with its sources and s
  hermod workflow status orders --watch\n  \
  hermod workflow tables orders --diverged\n  \
  hermod workflow snapshot orders public.customers\n  \
+ hermod workflow wait orders --timeout 10m\n  \
  hermod workflow show orders > orders.json; vi orders.json; hermod workflow update -f \
  orders.json --message 'more retries'\n  \
  hermod workflow versions orders; hermod workflow rollback orders 3\n  \
@@ -89,6 +91,9 @@ enum WorkflowCommand {
     Tables(tables::WorkflowTablesArgs),
     /// Empty tables at the sinks and snapshot them again, while their changes keep streaming
     Snapshot(tables::WorkflowSnapshotArgs),
+    /// Wait until the sinks have everything that the source has committed, and advance their
+    /// sequences; fails if a table is diverged, unverified, paused or not captured
+    Wait(wait::WorkflowWaitArgs),
     /// Validate a saved workflow, or validate a file against the server's connectors, sources and
     /// sinks
     Validate(change::WorkflowValidateArgs),
@@ -175,6 +180,7 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
         }
         WorkflowCommand::Tables(tables) => tables.run(client_args, &client)?,
         WorkflowCommand::Snapshot(snapshot) => snapshot.run(client_args, &client)?,
+        WorkflowCommand::Wait(wait) => wait.run(client_args, &client)?,
         WorkflowCommand::Validate(validate) => return validate.run(client_args, &client),
         WorkflowCommand::Versions(id_arg) => {
             let response = client.get(&["workflows", &id_arg.id, "versions"])?;

@@ -16,3 +16,4 @@ pub(crate) mod sink_controls;
 pub(crate) mod tables;
 pub(crate) mod taps;
 pub(crate) mod verification;
+pub(crate) mod waits;

@@ -18,6 +18,10 @@ mod cluster;
 #[cfg(test)]
 mod command_line;
 #[cfg(test)]
+mod copy;
+#[cfg(test)]
+mod cutover;
+#[cfg(test)]
 mod data_directory;
 #[cfg(test)]
 mod dead_letter_causes;
@@ -85,9 +89,13 @@ mod restoring;
 #[cfg(test)]
 mod security;
 #[cfg(test)]
+mod short_form;
+#[cfg(test)]
 mod shutdown;
 #[cfg(test)]
 mod sweep_postgres;
+#[cfg(test)]
+mod terminal;
 #[cfg(test)]
 mod test_message;
 #[cfg(test)]

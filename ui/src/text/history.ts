@@ -33,6 +33,7 @@ const AUDIT_VERBS: Readonly<Record<string, string>> = {
   "workflow.migrate": "migrated the buffer of",
   "workflow.drain": "started draining",
   "workflow.snapshot": "requested a snapshot for",
+  "workflow.wait": "waited for the sinks of",
   "workflow.mark_repaired": "marked tables as repaired in",
   "worker.register": "registered worker",
   "worker.drain": "started draining worker",

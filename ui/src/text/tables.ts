@@ -25,13 +25,19 @@ export const tablesText = {
   },
   states: {
     diverged: "Diverged",
+    unverified: "Unverified",
+    paused: "Paused",
+    notCaptured: "Not captured",
     repairing: "Repairing",
     pending: "Snapshot pending",
     snapshotting: "Snapshotting",
     streaming: "Streaming",
+    copied: "Copied",
   },
   rowsOf: (copied: number, estimate: number) => `${grouped(copied)} of about ${grouped(estimate)}`,
-  about: (estimate: number) => `about ${grouped(estimate)}`,
+  about: (estimate: number) => `about ${grouped(estimate)} at the source`,
+  progress: (percent: number, left: string | undefined) => (left ? `${percent}%, ${left} left` : `${percent}%`),
+  progressOf: (table: string) => `Snapshot progress of ${table}`,
   noLag: "none",
   never: "never",
   verdict: (outcome: string, differences: number) =>
@@ -83,7 +89,7 @@ export const tablesText = {
       failed: "Failed",
       equal: "The verified copies are equal",
       different: "The copies differ",
-      inconclusive: "Inconclusive",
+      inconclusive: "Inconclusive: not everything could be compared",
     },
     counts: (tablesDone: number, tables: number, rows: number, differences: number, repaired: number) =>
       [

@@ -9,7 +9,8 @@ use crate::{
     platform::{
         BufferedMessagePage, DocumentDiagnostic, MessageQuery, PlatformError, PlatformErrorKind,
         ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand, TablePage, TableQuery,
-        TapPollResponse, TapQuery, WorkflowTraceView, extended::ExtendedWorkflowStatus,
+        TapPollResponse, TapQuery, WaitProgress, WorkflowTraceView,
+        extended::ExtendedWorkflowStatus,
     },
 };
 
@@ -134,6 +135,20 @@ pub trait WorkflowService: Send + Sync + 'static {
     ) -> Result<(), PlatformError> {
         let message = "the workflow has no tables";
         Err(PlatformError::new(PlatformErrorKind::Invalid, message))
+    }
+
+    /// Starts or continues a wait until the sinks have what the source has committed, and responds
+    /// within a few seconds. An unknown `wait_id` starts a new wait.
+    ///
+    /// # Errors
+    /// [`PlatformErrorKind::Unavailable`] if the workflow's state cannot be read.
+    async fn wait(
+        &self,
+        _workflow: &str,
+        _wait_id: Option<String>,
+    ) -> Result<WaitProgress, PlatformError> {
+        let message = "this node cannot wait for a workflow";
+        Err(PlatformError::new(PlatformErrorKind::Conflict, message))
     }
 
     /// Lists the pending and retained messages in a workflow's buffers.

@@ -119,11 +119,15 @@ impl Redact for TablePage {
             if let Some(change) = &mut table.last_schema_change {
                 HIDDEN.clone_into(&mut change.detail);
             }
+            for reason in table.paused.iter_mut().chain(&mut table.not_captured) {
+                HIDDEN.clone_into(reason);
+            }
             for divergence in &mut table.divergences {
                 let summary = match divergence.cause {
                     DivergenceCause::Source => "the source cannot follow a change",
                     DivergenceCause::Sink => "the sink cannot follow a change",
                     DivergenceCause::Step => "a step cannot follow a change",
+                    DivergenceCause::Unverified => "the copy needs a verification or a snapshot",
                     // These reasons contain only column names and counts.
                     DivergenceCause::Skipped
                     | DivergenceCause::Replay

@@ -5,20 +5,20 @@ use std::{
     time::Duration,
 };
 
-use hermod_sdk::Text;
+use hermod_sdk::TablePhase;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Pipeline, PipelineShared, Workflow};
 use crate::{
-    RowSteps,
     buffer::table_store::{TableStorage, TableStore},
     dead_letter::{DeadLetterQueue, tables::DeadLetterCensus},
-    plan::{SinkPlan, WorkflowPlan, stores_rows},
+    plan::{AcknowledgmentLevel, WorkflowPlan},
     primitives::stop::StopReason,
     runtime::takeover::WorkflowTakeover,
     storage::log::{DataLog, LogError},
     tables::{
-        SaveUrgency,
+        RunStart, SaveUrgency,
+        basis::CopyDefinition,
         status::{
             DivergenceCause, TableStatus, TableSummary, TableTimelineEntry, TableVerification,
         },
@@ -33,6 +33,11 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// After counting dead letters, the next count waits this many times as long as it took.
 const CENSUS_PAUSE_FACTOR: u32 = 20;
+
+/// After saving the progress of snapshots, the next such save waits this many times as long as it
+/// took, and at least the minimum. A crash loses the count of the rows written in between.
+const PROGRESS_PAUSE_FACTOR: u32 = 50;
+const PROGRESS_PAUSE_MIN: Duration = Duration::from_millis(200);
 
 /// How long a workflow that ends waits for the last save.
 const LAST_SAVE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -52,62 +57,33 @@ pub(super) fn open(
     };
     let stream = takeover.buffer.stream();
     let store = TableStore::open(&plan.id, stream, storage);
-    let sinks: Vec<Text> = plan.sinks.iter().map(|sink| sink.id.clone()).collect();
-    // A source without a position starts with a snapshot.
-    let needs_history =
-        |index: usize| takeover.position.is_some() && copies_all_tables(plan, &plan.sinks[index]);
-    store.tracker.set_sinks(&sinks, needs_history);
-    let copies = plan.sinks.iter().filter(|sink| stores_rows(&*sink.factory));
-    let steps = copies.map(|sink| (sink.id.to_string(), fingerprint_steps(plan, sink)));
-    store
-        .tracker
-        .set_steps(&steps.collect(), takeover.position.is_some());
+    let run = RunStart {
+        is_resumed: takeover.position.is_some(),
+        may_strand_changes: plan.acknowledge == AcknowledgmentLevel::Durable
+            && !plan.uses_cluster_buffer()
+            && !plan.has_remote_buffer(),
+    };
+    store.tracker.start(CopyDefinition::of(plan), run);
     Arc::new(store)
-}
-
-/// Returns a fingerprint of the settings that determine which rows a sink receives, and their values.
-fn fingerprint_steps(plan: &WorkflowPlan, sink: &SinkPlan) -> u64 {
-    let steps = plan.graph.nodes.iter();
-    let own = steps
-        .clone()
-        .filter(|step| step.kind == "sink" && *step.ref_id == *sink.id);
-    let mut pending: Vec<&str> = own.map(|step| &*step.id).collect();
-    let mut upstream = std::collections::HashSet::new();
-    while let Some(id) = pending.pop() {
-        let edges = plan.graph.edges.iter().filter(|edge| edge.target_id == id);
-        let inputs = edges.map(|edge| &*edge.source_id);
-        pending.extend(inputs.filter(|input| upstream.insert(*input)));
-    }
-    let steps = steps.filter(|step| {
-        upstream.contains(&*step.id) && !matches!(&*step.kind, "source" | "log" | "approve")
-    });
-    let fingerprints = steps.map(|step| {
-        let mut config = serde_json::Value::Object(step.config.clone());
-        config.sort_all_objects();
-        for key in [
-            "label",
-            "description",
-            "on_error",
-            crate::graph::ON_ROW_EXIT,
-        ] {
-            config
-                .as_object_mut()
-                .map(|config| config.shift_remove(key));
-        }
-        hermod_sdk::fingerprint(format!("{}{config}", step.kind).as_bytes())
-    });
-    fingerprints.fold(0, u64::wrapping_add)
-}
-
-/// Returns whether a sink stores rows by key, and receives them from every source.
-fn copies_all_tables(plan: &WorkflowPlan, sink: &SinkPlan) -> bool {
-    let mut sources = plan.graph.nodes.iter().filter(|step| step.kind == "source");
-    stores_rows(&*sink.factory)
-        && sources.all(|source| matches!(RowSteps::new(plan, &source.id, &sink.id), Ok(Some(_))))
 }
 
 /// Updates and saves the status until the future is dropped.
 pub(super) async fn maintain(shared: Arc<PipelineShared>) -> Result<(), StopReason> {
+    tokio::try_join!(update(&shared), save_progress(&shared)).map(drop)
+}
+
+async fn save_progress(shared: &PipelineShared) -> Result<(), StopReason> {
+    loop {
+        shared.tables.tracker.progressed.notified().await;
+        let started = Instant::now();
+        advance(shared);
+        shared.tables.save(SaveUrgency::Eventually).await?;
+        let pause = started.elapsed() * PROGRESS_PAUSE_FACTOR;
+        sleep(pause.clamp(PROGRESS_PAUSE_MIN, SAVE_INTERVAL)).await;
+    }
+}
+
+async fn update(shared: &PipelineShared) -> Result<(), StopReason> {
     let tables = &shared.tables;
     let mut census = DeadLetterCensus::default();
     let (mut census_at, mut save_at) = (Instant::now(), Instant::now());
@@ -125,7 +101,7 @@ pub(super) async fn maintain(shared: Arc<PipelineShared>) -> Result<(), StopReas
                 tables.tracker.set_dead_letters(&census.counts);
             }
         }
-        advance_repairs(&shared);
+        advance(shared);
         let is_due = Instant::now() >= save_at;
         if is_due && tables.tracker.has_unsaved(SaveUrgency::Eventually) {
             tables.save(SaveUrgency::Eventually).await?;
@@ -143,9 +119,11 @@ fn time_to_next_update() -> Duration {
     UPDATE_INTERVAL.saturating_sub(Duration::from_nanos(into_interval as u64))
 }
 
-fn advance_repairs(shared: &PipelineShared) {
-    let (delivered, (_, end)) = (shared.progress.low().next, shared.buffer.bounds());
-    shared.tables.tracker.advance_repairs(delivered, end);
+fn advance(shared: &PipelineShared) {
+    shared
+        .tables
+        .tracker
+        .advance(|| (shared.progress.low().next, shared.buffer.bounds().1));
 }
 
 /// Marks the tables of discarded dead letters as diverged.
@@ -173,7 +151,8 @@ impl Pipeline {
         if self.shared.abort.is_cancelled() || self.log_revoked.is_cancelled() {
             return;
         }
-        advance_repairs(&self.shared);
+        advance(&self.shared);
+        self.shared.tables.tracker.stop();
         self.shared.tables.tracker.include_offsets();
         let saved = self.shared.tables.save(SaveUrgency::Eventually);
         if !matches!(timeout(LAST_SAVE_TIMEOUT, saved).await, Ok(Ok(()))) {
@@ -186,6 +165,10 @@ impl Pipeline {
 impl Workflow {
     /// Returns the status of each table, ordered by name.
     pub fn tables(&self) -> Vec<TableStatus> {
+        self.table_store()
+            .tracker
+            .advance(|| (self.progress().low().next, self.next_seq()));
+
         let status = self.status();
         // A sink that cannot be opened has a backlog but nothing in flight.
         let waiting = status.sinks.iter().filter(|sink| sink.backlog > 0);
@@ -218,4 +201,13 @@ impl Workflow {
     pub fn mark_table_repaired(&self, table: &str) -> bool {
         self.table_store().tracker.mark_repaired(table)
     }
+}
+
+/// Returns whether the source still has rows of a table's snapshot to read, if it lists the table.
+pub fn is_reading_snapshot(workflow: &Workflow, table: &str) -> Option<bool> {
+    let phase = workflow.table_store().tracker.source_phase(table)?;
+    Some(matches!(
+        phase,
+        TablePhase::Pending | TablePhase::Snapshotting
+    ))
 }

@@ -32,7 +32,7 @@ pub(super) struct WorkflowMigrateArgs {
     timeout: Duration,
 }
 
-fn parse_timeout(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_timeout(text: &str) -> Result<Duration, String> {
     hermod_sdk::parse_duration(text).ok_or_else(|| "expected a duration such as `10m`".to_owned())
 }
 

@@ -20,6 +20,9 @@ const PAGE_SIZE: usize = 250;
 /// Number of tables that `workflow status` shows.
 const STATUS_TABLES_MAX: usize = 20;
 
+/// The fields that say why a table's rows do not flow, each with its label.
+const OBSTACLES: [(&str, &str); 2] = [("not_captured", "not captured"), ("paused", "paused")];
+
 const HEADERS: [&str; 8] = [
     "TABLE",
     "PHASE",
@@ -146,6 +149,10 @@ pub(super) fn print(id: &str, page: &Value) {
     if !is_live {
         output::line("\nno node answered for the workflow; this is its last stored status");
     }
+    let obstacles: Vec<_> = tables.iter().flat_map(obstacle_lines).collect();
+    if !obstacles.is_empty() {
+        output::line(format!("\n{}", obstacles.join("\n")));
+    }
     let reasons: Vec<_> = tables.iter().flat_map(divergence_lines).collect();
     if !reasons.is_empty() {
         output::line(format!("\n{}", reasons.join("\n")));
@@ -158,15 +165,6 @@ pub(super) fn print(id: &str, page: &Value) {
 
 fn row(table: &Value, is_live: bool) -> [String; 8] {
     let live = |text: String| if is_live { text } else { cell(&Value::Null) };
-    let rows = match table["rows_estimated"].as_u64() {
-        Some(estimate) if table["phase"] != "streaming" => {
-            format!("{} of about {estimate}", table["rows_copied"])
-        }
-        Some(estimate) if table["rows_copied"] == 0 => format!("about {estimate}"),
-        // The count starts at 0 again after a restart, and the database may have no estimate.
-        None if table["rows_copied"] == 0 && table["phase"] == "streaming" => "-".to_owned(),
-        _ => cell(&table["rows_copied"]),
-    };
     let lag = Duration::from_secs(table["lag_ms"].as_u64().unwrap_or(0) / 1_000);
     let verification = &table["last_verification"];
     let verified = match verification["outcome"].as_str() {
@@ -177,18 +175,58 @@ fn row(table: &Value, is_live: bool) -> [String; 8] {
     let diverged = match divergences.filter(|divergences| !divergences.is_empty()) {
         None => "no",
         Some(divergences) if divergences.iter().all(|one| one["repairing"] == true) => "repairing",
+        Some(divergences) if divergences.iter().all(|one| one["cause"] == "unverified") => {
+            "unverified"
+        }
         Some(_) => "yes",
     };
     [
         name(table),
-        cell(&table["phase"]),
-        live(rows),
+        phase(table),
+        rows(table),
         live(cell(&table["changes"])),
         live(CompactDuration(lag).to_string()),
         time(&table["last_schema_change"]["at_ms"]),
         verified,
         diverged.to_owned(),
     ]
+}
+
+fn phase(table: &Value) -> String {
+    OBSTACLES
+        .iter()
+        .find(|(key, _)| table[key].is_string())
+        .map_or_else(|| cell(&table["phase"]), |(_, label)| (*label).to_owned())
+}
+
+/// Describes the snapshot's progress while it runs, and otherwise the best known number of rows.
+fn rows(table: &Value) -> String {
+    let copied = &table["rows_copied"];
+    let is_copying = table["phase"] == "pending" || table["phase"] == "snapshotting";
+    match table["rows_estimated"].as_u64() {
+        Some(estimate) if is_copying => format!("{copied} of about {estimate}{}", progress(table)),
+        // The table had no snapshot, or an earlier version took it.
+        Some(estimate) if *copied == 0 && estimate > 0 => format!("about {estimate} at the source"),
+        _ => cell(copied),
+    }
+}
+
+fn progress(table: &Value) -> String {
+    match (table["percent"].as_u64(), table["time_left_ms"].as_u64()) {
+        (Some(percent), Some(left_ms)) => {
+            let left = CompactDuration(Duration::from_secs(left_ms.div_ceil(1_000)));
+            format!(" ({percent}%, {left} left)")
+        }
+        (Some(percent), None) => format!(" ({percent}%)"),
+        (None, _) => String::new(),
+    }
+}
+
+fn obstacle_lines(table: &Value) -> impl Iterator<Item = String> {
+    OBSTACLES.iter().filter_map(move |(key, label)| {
+        let line = format!("`{}` is {label}: {}", name(table), table[key].as_str()?);
+        Some(truncate(&line, usize::MAX))
+    })
 }
 
 /// Returns a table's whole name, which other commands take as an argument.
@@ -207,7 +245,12 @@ fn divergence_lines(table: &Value) -> Vec<String> {
         let sink = divergence["sink"].as_str();
         let place = sink.map_or_else(String::new, |sink| format!(" in sink `{sink}`"));
         let reason = divergence["reason"].as_str().unwrap_or_default();
-        let line = format!("`{}` has diverged{place}: {reason}", name(table));
+        let state = if divergence["cause"] == "unverified" {
+            "is unverified"
+        } else {
+            "has diverged"
+        };
+        let line = format!("`{}` {state}{place}: {reason}", name(table));
         truncate(&line, usize::MAX)
     });
     lines.collect()
@@ -221,16 +264,16 @@ mod tests {
     fn i12_row_and_reason_show_a_divergence() {
         let table = json!({
             "name": "public.orders", "phase": "snapshotting", "rows_copied": 5, "rows_estimated": 9,
-            "changes": 2, "lag_ms": 0,
+            "changes": 2, "lag_ms": 0, "percent": 55,
             "divergences": [{"sink": "copy", "reason": "column `a`\ncannot be added", "repairing": false}],
         });
         let cells = row(&table, true);
         assert_eq!(
             cells[..4],
-            ["public.orders", "snapshotting", "5 of about 9", "2"]
+            ["public.orders", "snapshotting", "5 of about 9 (55%)", "2"]
         );
         assert_eq!(cells[7], "yes");
-        assert_eq!(row(&table, false)[2..5], ["–"; 3]);
+        assert_eq!(row(&table, false)[3..5], ["–"; 2]);
         assert_eq!(
             divergence_lines(&table),
             ["`public.orders` has diverged in sink `copy`: column `a` cannot be added"]

@@ -50,6 +50,11 @@ pub(crate) enum NodeRuntimeRequest {
         workflow: String,
         request: NodeTableRequest,
     },
+    /// Starts or continues a wait for the sinks of a workflow running on the node.
+    Wait {
+        workflow: String,
+        wait_id: Option<String>,
+    },
     /// Sends a command to a sink of a workflow running on the node.
     Sink {
         workflow: String,

@@ -14,7 +14,9 @@ use hermod_sdk::SourceCommand;
 use hermod_storage::channel::{RpcHandler, RpcRequest};
 use serde::de::DeserializeOwned;
 
-use super::{jobs::JobService, retained, sink_controls, tables, taps::TapViewerRegistry};
+use super::{
+    jobs::JobService, retained, sink_controls, tables, taps::TapViewerRegistry, waits::WaitRegistry,
+};
 use crate::{
     admin::dead_letters::to_json,
     platform::{
@@ -34,6 +36,7 @@ pub(crate) struct NodeRequestHandler {
     pub(crate) worker: Option<worker::WorkerHandle>,
     pub(crate) jobs: Arc<JobService>,
     pub(crate) taps: Arc<TapViewerRegistry>,
+    pub(crate) waits: Arc<WaitRegistry>,
 }
 
 /// How long a source may take to start executing a command. Clients time out after 30 seconds.
@@ -91,6 +94,9 @@ impl NodeRequestHandler {
             }
             NodeRuntimeRequest::Tables { workflow, request } => {
                 tables::handle(context, &workflow, request)
+            }
+            NodeRuntimeRequest::Wait { workflow, wait_id } => {
+                to_json(&self.waits.poll(context, &workflow, wait_id).await?)
             }
             NodeRuntimeRequest::Sink {
                 workflow,

@@ -107,7 +107,7 @@ pub(crate) async fn record_verifications(
     call_owner(context, workflow, request).await
 }
 
-fn unavailable(error: &dyn std::fmt::Display) -> PlatformError {
+pub(super) fn unavailable(error: &dyn std::fmt::Display) -> PlatformError {
     let message = format!("cannot read the status of the tables: {error}");
     PlatformError::new(PlatformErrorKind::Unavailable, message)
 }

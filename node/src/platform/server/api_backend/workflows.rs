@@ -6,7 +6,7 @@ use hermod_api::{
     platform::{
         BufferedMessagePage, DocumentDiagnostic, EndpointClaim, MessageQuery, PlatformError,
         ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand, TablePage, TableQuery,
-        TapPollResponse, TapQuery, WorkflowService, WorkflowTraceView, extended,
+        TapPollResponse, TapQuery, WaitProgress, WorkflowService, WorkflowTraceView, extended,
     },
 };
 use hermod_sdk::{Message, SourceCommand};
@@ -186,6 +186,18 @@ impl WorkflowService for ApiBackend {
         names: Vec<String>,
     ) -> Result<(), PlatformError> {
         tables::mark_repaired(&self.context, workflow, names).await
+    }
+
+    async fn wait(
+        &self,
+        workflow: &str,
+        wait_id: Option<String>,
+    ) -> Result<WaitProgress, PlatformError> {
+        let status = WorkflowService::status(self, workflow).await?;
+        self.handler
+            .waits
+            .handle(&self.context, workflow, status, wait_id)
+            .await
     }
 
     async fn messages(

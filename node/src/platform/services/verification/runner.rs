@@ -1,6 +1,6 @@
 //! Runs one verification on this node, and saves its checkpoints.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_api::platform::verification;
@@ -56,7 +56,8 @@ pub(super) async fn run(
         context: context.clone(),
         workflow: workflow.to_owned(),
     });
-    let (shared, mut recorded) = (SharedVerification::new(current), 0);
+    let shared = SharedVerification::new(current);
+    let mut recorded = HashSet::new();
     let mut work = Box::pin(hermod_verify::verify(plan, pipeline, shared.clone()));
     loop {
         let has_ended = timeout(SAVE_INTERVAL, &mut work).await.is_ok();
@@ -65,23 +66,19 @@ pub(super) async fn run(
         }
         let current = shared.snapshot();
         // Before the checkpoint, so that whoever sees the outcome also sees the table's status.
-        let ended: Vec<_> = current
+        let (ended, results): (Vec<usize>, Vec<_>) = current
             .tables
             .iter()
-            .take_while(|table| table.has_ended())
-            .collect();
-        let results: Vec<_> = ended
-            .iter()
-            .copied()
-            .skip(recorded)
-            .filter_map(verdict)
-            .collect();
+            .enumerate()
+            .filter(|(index, _)| !recorded.contains(index))
+            .filter_map(|(index, table)| Some((index, verdict(table)?)))
+            .unzip();
         if results.is_empty()
             || record_verifications(context, workflow, results)
                 .await
                 .is_ok()
         {
-            recorded = ended.len();
+            recorded.extend(ended);
         }
         version = registry
             .commit(verification::save(&current, Some(version)))
@@ -94,7 +91,11 @@ pub(super) async fn run(
     }
 }
 
-fn build_plan(context: &PlatformContext, bundle: serde_json::Value) -> Option<WorkflowPlan> {
+/// Returns the plan of a stored bundle, unless it is invalid.
+pub(crate) fn build_plan(
+    context: &PlatformContext,
+    bundle: serde_json::Value,
+) -> Option<WorkflowPlan> {
     let mut bundle = context.decrypt_bundle(bundle).ok()?;
     // The workflow may use the cluster buffer by default, whose levels are invalid without it.
     if bundle["workflow"]["buffer"].is_null() {

@@ -1,4 +1,4 @@
-import { ActionIcon, Badge, Menu, Stack, Text } from "@mantine/core";
+import { ActionIcon, Badge, Menu, Progress, Stack, Text } from "@mantine/core";
 import { IconDots } from "@tabler/icons-react";
 import type { TableStatus } from "../../../api/tables";
 import { useNameOf } from "../../../app/names";
@@ -11,20 +11,24 @@ import { StackTable, type Column } from "../../../components/StackTable";
 import { Ago } from "../../../components/Time";
 import { tablesText as text } from "../../../text/tables";
 import { OPERATIONS, type TableAction } from "./TableActionDialog";
-import { describeRows, stateOf, type TableState } from "./state";
+import { describeProgress, describeRows, stateOf, type TableState } from "./state";
 
 const STATE_COLORS: Readonly<Record<TableState, string>> = {
   diverged: "red",
+  unverified: "red",
+  paused: "red",
+  notCaptured: "red",
   repairing: "blue",
   pending: "gray",
   snapshotting: "blue",
   streaming: "teal",
+  copied: "teal",
 };
 
 const UNKNOWN = "–";
 const WRAP = { overflowWrap: "anywhere" } as const;
 
-/** One page of tables. A diverged table is followed by the reasons. */
+/** One page of tables. One that needs attention is followed by the reasons. */
 export function TableRows({
   workflow,
   tables,
@@ -33,11 +37,11 @@ export function TableRows({
 }: {
   workflow: string;
   tables: readonly TableStatus[];
-  /** Whether the running workflow reported them. Otherwise counts and lag are unknown (D6). */
+  /** Whether the running workflow reported them. Otherwise changes and lag are unknown (D6). */
   isLive: boolean;
   onAction: (action: TableAction) => void;
 }) {
-  const live = (key: "rows" | "changes" | "lag", cell: (table: TableStatus) => string) => ({
+  const live = (key: "changes" | "lag", cell: (table: TableStatus) => string) => ({
     key,
     label: text.columns[key],
     alignEnd: true,
@@ -46,7 +50,7 @@ export function TableRows({
   const columns: Column<TableStatus>[] = [
     { key: "table", label: text.columns.table, cell: ({ name }) => <span style={WRAP}>{name}</span> },
     { key: "state", label: text.columns.state, cell: (table) => <State table={table} /> },
-    live("rows", describeRows),
+    { key: "rows", label: text.columns.rows, alignEnd: true, cell: (table) => <Rows table={table} /> },
     live("changes", ({ changes }) => grouped(changes)),
     live("lag", ({ lag_ms: lagMs }) => (lagMs === 0 ? text.noLag : formatDuration(lagMs))),
     { key: "schema", label: text.columns.schemaChange, cell: (table) => <SchemaChange table={table} /> },
@@ -66,7 +70,7 @@ export function TableRows({
       columns={columns}
       rowKey={({ name }) => name}
       renderExpanded={(table) =>
-        table.divergences.length > 0 && <Divergences workflow={workflow} table={table} />
+        (table.divergences.length > 0 || obstacleOf(table) != null) && <Reasons workflow={workflow} table={table} />
       }
     />
   );
@@ -79,6 +83,17 @@ function State({ table }: { table: TableStatus }) {
     <Badge color={STATE_COLORS[state]} variant={state === "diverged" ? "filled" : "outline"} tt="none">
       {text.states[state]}
     </Badge>
+  );
+}
+
+function Rows({ table }: { table: TableStatus }) {
+  if (table.percent == null) return describeRows(table);
+  return (
+    <Stack gap={2}>
+      <span>{describeRows(table)}</span>
+      <Progress value={table.percent} size="sm" aria-label={text.progressOf(table.name)} />
+      <Text size="xs">{describeProgress(table)}</Text>
+    </Stack>
   );
 }
 
@@ -103,10 +118,14 @@ function Verified({ table: { last_verification: verification } }: { table: Table
   );
 }
 
-function Divergences({ workflow, table }: { workflow: string; table: TableStatus }) {
+const obstacleOf = (table: TableStatus) => table.not_captured ?? table.paused;
+
+function Reasons({ workflow, table }: { workflow: string; table: TableStatus }) {
   const nameOf = useNameOf();
+  const obstacle = obstacleOf(table);
   return (
     <Stack gap={4}>
+      {obstacle != null && (<Text size="sm" style={WRAP}><ServerMessage>{obstacle}</ServerMessage></Text>)}
       {table.divergences.map(({ cause, sink, reason, since_ms: sinceMs }) => (
         <Text key={`${cause} ${sink ?? ""}`} size="sm" style={WRAP}>
           {sink != null && text.inSink(nameOf("sink", sink))}

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { TableComparison, TableStatus } from "../../../api/tables";
-import { describeRows, percentDone, scheduleOf, stateOf, withSchedule } from "./state";
+import { describeProgress, describeRows, percentDone, scheduleOf, stateOf, withSchedule } from "./state";
 
 const table = (overrides: Partial<TableStatus>): TableStatus => ({
   name: "public.orders",
@@ -21,11 +21,25 @@ test("I12: a table is diverged until every cause is being repaired", () => {
   expect(stateOf(table({ divergences: [divergence(true)] }))).toBe("repairing");
 });
 
+test("I12: a table that needs attention is never shown as streaming", () => {
+  const doubt = { cause: "unverified", reason: "", since_ms: 1, latest_ms: 1, repairing: false } as const;
+  expect(stateOf(table({ divergences: [doubt] }))).toBe("unverified");
+  expect(stateOf(table({ divergences: [doubt, { ...doubt, cause: "sink" }] }))).toBe("diverged");
+  expect(stateOf(table({ paused: "permission denied" }))).toBe("paused");
+  expect(stateOf(table({ not_captured: "it is unlogged" }))).toBe("notCaptured");
+});
+
+test("a snapshot shows its percentage, and the time left once that is known", () => {
+  expect(describeProgress(table({}))).toBeUndefined();
+  expect(describeProgress(table({ percent: 0 }))).toBe("0%");
+  expect(describeProgress(table({ percent: 40, time_left_ms: 11_200 }))).toMatch(/^40%, 12.* left$/);
+});
+
 test("an estimate is marked as one", () => {
   expect(describeRows(table({ phase: "snapshotting", rows_copied: 5, rows_estimated: 9 }))).toBe(
     "5 of about 9",
   );
-  expect(describeRows(table({ rows_estimated: 9 }))).toBe("about 9");
+  expect(describeRows(table({ rows_estimated: 9 }))).toBe("about 9 at the source");
   expect(describeRows(table({ rows_copied: 8, rows_estimated: 9 }))).toBe("8");
 });
 

@@ -1,21 +1,31 @@
 import type { TableComparison, TableStatus, Verification } from "../../../api/tables";
 import { isObject, member, scalar, without, type JsonObject } from "../../../format/exact";
 import { grouped } from "../../../format/numbers";
+import { formatDuration } from "../../../format/time";
 import { tablesText as text } from "../../../text/tables";
 
 export type TableState = keyof typeof text.states;
 
-/** A table's state. A divergence takes precedence over what the source is doing. */
-export function stateOf({ divergences, phase }: TableStatus): TableState | undefined {
+/** A table's state. Whatever needs attention takes precedence over its phase. */
+export function stateOf({ divergences, phase, paused, not_captured: notCaptured }: TableStatus): TableState | undefined {
+  if (notCaptured != null) return "notCaptured";
+  if (paused != null) return "paused";
   if (divergences.length === 0) return phase ?? undefined;
-  return divergences.every(({ repairing }) => repairing) ? "repairing" : "diverged";
+  if (divergences.every(({ repairing }) => repairing)) return "repairing";
+  return divergences.every(({ cause }) => cause === "unverified") ? "unverified" : "diverged";
+}
+
+/** The percentage and the time left, during a snapshot of known size. */
+export function describeProgress({ percent, time_left_ms: leftMs }: TableStatus): string | undefined {
+  if (percent == null) return undefined;
+  return text.progress(percent, leftMs == null ? undefined : formatDuration(Math.ceil(leftMs / 1000) * 1000));
 }
 
 /** The snapshot's progress while it runs, and otherwise the best known number of rows. */
 export function describeRows({ phase, rows_copied: copied, rows_estimated: estimate }: TableStatus): string {
   if (estimate == null) return grouped(copied);
-  if (phase !== "streaming") return text.rowsOf(copied, estimate);
-  return copied === 0 ? text.about(estimate) : grouped(copied);
+  if (phase === "pending" || phase === "snapshotting") return text.rowsOf(copied, estimate);
+  return copied === 0 && estimate > 0 ? text.about(estimate) : grouped(copied);
 }
 
 /** The number of rows that differ. */

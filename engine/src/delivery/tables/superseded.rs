@@ -7,24 +7,22 @@ use hermod_sdk::{
     Message, RecordOutcome, SinkRecord, SinkWriteResult, TableEvent, TableNotice, TableNoticeKind,
 };
 
-use super::{SinkDelivery, pending_batch::PendingBatch};
-use crate::graph::DIVERGED_REASON;
+use super::SinkTables;
+use crate::{delivery::pending_batch::PendingBatch, graph::DIVERGED_REASON};
 
-impl SinkDelivery {
+impl SinkTables {
     fn empties_copy(&self, message: &Message) -> bool {
-        matches!(message.table_event(), Some(TableEvent::Truncate { .. }))
-            && !self.factory.terms().keeps_history
-            && message.metadata.get(DIVERGED_REASON).is_none()
+        is_followed_truncate(message) && !self.terms.keeps_history
     }
 
     /// Splits a batch after its first truncate that may supersede dead letters, so that the later
     /// rows do not wait behind those.
-    pub(super) fn split_after_truncate(
+    pub(in crate::delivery) fn split_after_truncate(
         &self,
         batch: PendingBatch,
     ) -> (PendingBatch, Option<PendingBatch>) {
         let may_supersede = |message: &Message| {
-            self.empties_copy(message) && self.tables.tracker.may_have_dead_letters(message)
+            self.empties_copy(message) && self.store.tracker.may_have_dead_letters(message)
         };
         let index = batch.messages().position(may_supersede);
         match index {
@@ -45,9 +43,14 @@ impl SinkDelivery {
             return;
         }
         for (index, SinkRecord { message, .. }) in records.iter().enumerate() {
-            if !self.empties_copy(message) || !was_reset(message, notices) {
+            if !is_followed_truncate(message) || !was_reset(message, notices) {
                 continue;
             }
+            self.store.tracker.record_emptied(message, &self.sink);
+            if self.terms.keeps_history {
+                continue;
+            }
+
             if let SinkWriteResult::Each(outcomes) = result {
                 if !matches!(outcomes.get(index), Some(RecordOutcome::Written)) {
                     continue;
@@ -61,7 +64,7 @@ impl SinkDelivery {
                     }
                 }
             }
-            if self.tables.tracker.may_have_dead_letters(message) {
+            if self.store.tracker.may_have_dead_letters(message) {
                 self.discard_before(message).await;
             }
         }
@@ -72,30 +75,43 @@ impl SinkDelivery {
             return;
         };
         let table = truncate.qualified_table();
-        match queue.discard_before(truncate, &self.id).await {
+        match queue.discard_before(truncate, &self.sink).await {
             Ok(0) => {}
             Ok(count) => {
                 let detail = format!(
                     "discarded {count} dead letter{} from before the table was truncated",
                     if count == 1 { "" } else { "s" }
                 );
-                tracing::warn!(workflow = %self.workflow, sink = %self.id, %table, "{detail}");
+                tracing::warn!(workflow = %self.workflow, sink = %self.sink, %table, "{detail}");
                 let notice = TableNotice::new(table, TableNoticeKind::SchemaChanged, detail);
-                self.tables.tracker.apply_notices(Some(&self.id), &[notice]);
+                self.store
+                    .tracker
+                    .apply_notices(Some(&self.sink), &[notice]);
             }
             // They stay open, and keep the table marked.
             Err(error) => tracing::warn!(
-                workflow = %self.workflow, sink = %self.id, %table, %error,
+                workflow = %self.workflow, sink = %self.sink, %table, %error,
                 "cannot discard the dead letters from before the table was truncated"
             ),
         }
     }
 }
 
+/// Returns whether a message is a truncate that every step could follow.
+fn is_followed_truncate(message: &Message) -> bool {
+    matches!(message.table_event(), Some(TableEvent::Truncate { .. }))
+        && message.metadata.get(DIVERGED_REASON).is_none()
+}
+
 /// Returns whether the sink's last word on a truncate's table is that it was emptied.
 fn was_reset(truncate: &Message, notices: &[TableNotice]) -> bool {
     let table = truncate.qualified_table();
     let mut notices = notices.iter().filter(|notice| notice.table == table);
-    let latest = notices.rfind(|notice| notice.kind != TableNoticeKind::SchemaChanged);
+    let latest = notices.rfind(|notice| {
+        matches!(
+            notice.kind,
+            TableNoticeKind::Reset | TableNoticeKind::Diverged
+        )
+    });
     latest.is_some_and(|notice| notice.kind == TableNoticeKind::Reset)
 }

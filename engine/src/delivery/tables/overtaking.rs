@@ -3,15 +3,13 @@
 //! A later change that replaces the whole row supersedes the dead letter, which is discarded. After
 //! any other, its replay marks the table as diverged.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::atomic::Ordering};
 
 use hermod_sdk::{Message, RecordOutcome, SinkOrdering, SinkRecord, Text};
 
 use super::{
-    SinkDelivery,
+    LATE_REPLAY_REASON, SinkTables,
     failed_rows::{FailedRows, replaces},
-    lanes::WriterCursor,
-    tables::LATE_REPLAY_REASON,
 };
 use crate::{
     dead_letter::{DeadLetterEntry, DeadLetterQueue},
@@ -19,14 +17,14 @@ use crate::{
     tables::status::DivergenceCause,
 };
 
-impl SinkDelivery {
+impl SinkTables {
     /// Returns the dead-letter queue, if later changes can overtake its rows in this sink.
     fn overtaken_queue(&self) -> Option<&DeadLetterQueue> {
         let queue = self.dead_letters.as_ref()?;
         (queue.bounds().1 > 0
             && !queue.key_queues().is_started()
-            && self.stores_rows()
-            && self.factory.terms().order == SinkOrdering::Key)
+            && self.stores_rows
+            && self.terms.order == SinkOrdering::Key)
             .then_some(queue)
     }
 
@@ -36,13 +34,13 @@ impl SinkDelivery {
         queue: &DeadLetterQueue,
     ) -> Result<(), StopReason> {
         if rows.is_loaded() {
-            rows.read_new(queue, &self.id).await;
+            rows.read_new(queue, &self.sink).await;
             return Ok(());
         }
         // Until a replay is durable, it is in neither the queue nor the buffer.
         let _guard = queue.lock_for_sink().await;
-        rows.read_new(queue, &self.id).await;
-        let (queue, scope, sink) = (queue.clone(), self.scope.clone(), self.id.clone());
+        rows.read_new(queue, &self.sink).await;
+        let (queue, scope, sink) = (queue.clone(), self.scope.clone(), self.sink.clone());
         let mut loaded = std::mem::take(rows);
         let task = tokio::task::spawn_blocking(move || {
             let result =
@@ -59,7 +57,7 @@ impl SinkDelivery {
     }
 
     /// Indexes dead letters that were just stored.
-    pub(super) async fn index_failed_rows(
+    pub(in crate::delivery) async fn index_failed_rows(
         &self,
         entries: &[DeadLetterEntry],
     ) -> Result<(), StopReason> {
@@ -72,6 +70,40 @@ impl SinkDelivery {
         for entry in entries.iter().filter(|entry| entry.replay_of.is_none()) {
             if let Some(seq) = entry.buffer_seq {
                 rows.set_buffer_seq(&entry.message, seq);
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes a copy unverified if it receives a replay that the index does not have under its row.
+    /// That happens if a step failed on the change, and either steps rename its table or key, or it
+    /// was replayed before the index was loaded.
+    pub(super) async fn check_unindexed_replays(
+        &self,
+        records: &[SinkRecord],
+    ) -> Result<(), StopReason> {
+        let Some(queue) = self.overtaken_queue() else {
+            return Ok(());
+        };
+        for SinkRecord { seq, message } in records {
+            if message.row().is_none() || message.key.is_none() {
+                continue;
+            }
+            // Recognizing a replay reads the log. One that can do harm is older than its predecessor.
+            let newest_ms = self.newest_ms.load(Ordering::Relaxed);
+            let may_be_late = newest_ms == 0 || message.ingest_time_ms < newest_ms;
+            if !may_be_late || self.buffer.replay_of(*seq).is_none() {
+                self.newest_ms
+                    .store(message.ingest_time_ms, Ordering::Relaxed);
+                continue;
+            }
+
+            let mut rows = self.failed_rows.lock().await;
+            self.update_failed_rows(&mut rows, queue).await?;
+            if rows.find(message).is_none() {
+                self.store
+                    .tracker
+                    .record_unordered_replay(message, &self.sink);
             }
         }
         Ok(())
@@ -96,12 +128,12 @@ impl SinkDelivery {
         for (seq, row, message) in superseded {
             if closed.binary_search(&seq).is_ok() {
                 // Its replay may be on its way.
-                self.tables.tracker.record_rewrite(message);
+                self.store.tracker.record_rewrite(message);
                 rows.keep(row, seq);
             } else {
                 rows.remove(row, seq);
                 tracing::info!(
-                    workflow = %self.workflow, sink = %self.id, dead_letter = seq,
+                    workflow = %self.workflow, sink = %self.sink, dead_letter = seq,
                     table = %message.qualified_table(),
                     "discarded a dead letter, because a later change replaces its row"
                 );
@@ -109,14 +141,11 @@ impl SinkDelivery {
         }
         let (first, next) = queue.bounds();
         let is_caught_up = |last: &SinkRecord| last.seq + 1 >= self.buffer.bounds().1;
-        if first == next
-            && matches!(self.cursor, WriterCursor::Whole)
-            && records.last().is_some_and(is_caught_up)
-        {
+        if first == next && !self.is_lane && records.last().is_some_and(is_caught_up) {
             rows.clear();
         }
         drop(rows);
-        self.save_divergences().await
+        self.save_marks().await
     }
 
     /// Returns the dead letters that the records replace, each with its row and the replacement.
@@ -125,7 +154,7 @@ impl SinkDelivery {
         rows: &mut FailedRows,
         records: &'a [SinkRecord],
     ) -> Vec<(u64, u64, &'a Message)> {
-        let replaces_rows = self.factory.terms().replaces_rows;
+        let replaces_rows = self.terms.replaces_rows;
         let mut superseded = Vec::new();
         for record @ SinkRecord { seq, message } in records {
             let Some(row) = rows.find(message) else {
@@ -142,7 +171,7 @@ impl SinkDelivery {
                 if replaces_rows && change.is_replaced_by(record, replay_of.is_some()) {
                     superseded.push((change.seq, row, message));
                 } else if !is_known {
-                    self.tables.tracker.record_rewrite(message);
+                    self.store.tracker.record_rewrite(message);
                 }
             }
         }
@@ -153,8 +182,8 @@ impl SinkDelivery {
 
     /// Handles the rejections that a written record of the same batch has overtaken.
     pub(super) fn overtake_in_batch(&self, records: &[SinkRecord], outcomes: &mut [RecordOutcome]) {
-        let terms = self.factory.terms();
-        if !self.stores_rows() || terms.order != SinkOrdering::Key {
+        let terms = self.terms;
+        if !self.stores_rows || terms.order != SinkOrdering::Key {
             return;
         }
         let (rows, mut written) = (FailedRows::default(), HashMap::new());
@@ -171,8 +200,8 @@ impl SinkDelivery {
                         *outcome = RecordOutcome::Written;
                     } else {
                         // First, so that the rewrite is stored before the cursor advances.
-                        self.tables.tracker.track_dead_letter(message);
-                        self.tables.tracker.record_rewrite(later);
+                        self.store.tracker.track_dead_letter(message);
+                        self.store.tracker.record_rewrite(later);
                     }
                 }
                 _ => {}

@@ -1,0 +1,133 @@
+//! Wraps a sink, so that each write is recorded in the state of its tables (I12).
+
+use async_trait::async_trait;
+use hermod_sdk::{
+    Batch, CommittedOffset, ConnectorError, ErrorKind, RecordOutcome, Sink, SinkWriteResult,
+    TableEventKind, TableNotice, Text,
+};
+
+use super::SinkTables;
+use crate::{primitives::stop::StopReason, tables::is_table_change};
+
+/// A sink whose writes return only once the marks that they cause are durable.
+struct TrackedSink {
+    inner: Box<dyn Sink>,
+    tables: SinkTables,
+}
+
+impl SinkTables {
+    /// Wraps a sink that was just opened. Marks all tables if it has lost what it had committed.
+    pub(in crate::delivery) async fn track(
+        &self,
+        sink: Box<dyn Sink>,
+    ) -> Result<Box<dyn Sink>, StopReason> {
+        if self.commits_tables {
+            self.store
+                .tracker
+                .check_committed(&self.sink, sink.committed());
+        }
+        self.save_marks().await?;
+        Ok(Box::new(TrackedSink {
+            inner: sink,
+            tables: self.clone(),
+        }))
+    }
+
+    /// Records the outcome of a write, and withdraws the rejections that it has made obsolete.
+    async fn record_write(
+        &self,
+        batch: &Batch,
+        result: &mut SinkWriteResult,
+        notices: &[TableNotice],
+    ) {
+        let tracker = &self.store.tracker;
+        let written = batch
+            .records
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| match &*result {
+                SinkWriteResult::All => true,
+                SinkWriteResult::Each(outcomes) => {
+                    outcomes.get(*index) == Some(&RecordOutcome::Written)
+                }
+            });
+        tracker.count_written(&self.sink, written.map(|(_, record)| &record.message));
+
+        self.supersede(&batch.records, result, notices).await;
+        match result {
+            SinkWriteResult::Each(outcomes) => self.overtake_in_batch(&batch.records, outcomes),
+            SinkWriteResult::All => {
+                if let Some(last) = batch.records.last().filter(|_| self.commits_tables) {
+                    tracker.record_committed(&self.sink, &batch.token.stream, last.seq);
+                }
+            }
+        }
+    }
+}
+
+impl TrackedSink {
+    fn apply_notices(&mut self) -> Vec<TableNotice> {
+        let notices = self.inner.take_notices();
+        self.tables
+            .store
+            .tracker
+            .apply_notices(Some(&self.tables.sink), &notices);
+        notices
+    }
+}
+
+#[async_trait]
+impl Sink for TrackedSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let has_tables = batch
+            .records
+            .iter()
+            .any(|record| is_table_change(&record.message));
+        if has_tables {
+            self.tables.overtake(&batch.records).await.map_err(fatal)?;
+        }
+
+        let mut result = self.inner.write(batch).await;
+        let notices = self.apply_notices();
+        if !has_tables && notices.is_empty() {
+            return result;
+        }
+
+        // After the notices, because the reset for such a truncate repairs nothing.
+        self.tables
+            .record_unfollowed(&batch.records, TableEventKind::Truncate);
+        if let Ok(result) = &mut result {
+            self.tables.record_write(batch, result, &notices).await;
+        }
+        self.tables.save_marks().await.map_err(fatal)?;
+        result
+    }
+
+    async fn flush(&mut self) -> Result<(), ConnectorError> {
+        let flushed = self.inner.flush().await;
+        self.apply_notices();
+        self.tables.save_marks().await.map_err(fatal)?;
+        flushed
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        self.inner.close().await
+    }
+
+    fn take_duplicates(&mut self) -> Vec<Text> {
+        self.inner.take_duplicates()
+    }
+
+    fn committed(&self) -> &[CommittedOffset] {
+        self.inner.committed()
+    }
+
+    async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
+        self.inner.rewind(last).await
+    }
+}
+
+/// Converts a failure of the bookkeeping to an error that stops the workflow.
+fn fatal(reason: StopReason) -> ConnectorError {
+    ConnectorError::new(ErrorKind::Internal, "tracking its tables failed").with_source(reason)
+}
