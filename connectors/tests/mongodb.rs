@@ -5,6 +5,8 @@ mod cases;
 mod collection;
 mod contract;
 mod exactness;
+mod history;
+mod identity;
 mod kills;
 mod rows;
 mod source;

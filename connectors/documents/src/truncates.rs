@@ -100,7 +100,11 @@ impl TargetTruncates {
                 self.notices.push(notice);
                 continue;
             }
-            let detail = format!("`{target}` was truncated");
+            let detail = format!(
+                "`{target}` was truncated for a new snapshot, which also deleted any documents of \
+                 other clients; set `merge_tables` if the sink shares it"
+            );
+            tracing::warn!(workflow = &*self.workflow, table = &*table, "{detail}");
             let notice = TableNotice::new(table, TableNoticeKind::Reset, detail);
             self.notices.push(notice);
             for (earlier, is_done) in batch.records[..index].iter().zip(&mut is_done) {

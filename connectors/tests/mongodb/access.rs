@@ -73,7 +73,8 @@ async fn reports_closed_port_and_non_mongodb_server() {
         "{report}"
     );
     let site = hermod_testkit::MockHttpServer::start();
-    let (kind, report) = probe_error(&format!("127.0.0.1:{}", site.port()), json!({})).await;
+    let short_timeout = json!({"connect_timeout_ms": 1000});
+    let (kind, report) = probe_error(&format!("127.0.0.1:{}", site.port()), short_timeout).await;
     assert_eq!(kind, ErrorKind::Unavailable, "{report}");
 }
 
@@ -170,10 +171,13 @@ async fn discovers_collections_and_checks_id_type() {
         .unwrap();
     assert!(warning.text.contains("are ObjectId"), "{}", warning.text);
     assert_eq!(warning.mend.as_deref(), Some("id_type: object_id"));
+    // A new snapshot would delete the stored documents.
+    let remedy = findings.last().unwrap().mend.as_deref();
+    assert_eq!(remedy, Some("merge_tables: true"));
     let valid = factory(
         &server.address(),
         &collection,
-        &json!({"id_type": "object_id"}),
+        &json!({"id_type": "object_id", "merge_tables": true}),
     );
     let findings = valid.check().await.unwrap();
     assert!(

@@ -1,12 +1,15 @@
 //! Lists collections.
 
-use bson::{RawDocumentBuf, rawdoc};
+use bson::{Binary, RawDocumentBuf, rawdoc, spec::BinarySubtype};
 use hermod_sdk::{ConnectorError, Dataset};
 
 use super::{client::MongodbClient, error::get_number};
 
 /// Maximum number of collections whose documents are counted.
 const COUNTED_MAX: usize = 200;
+
+/// Maximum number of combinations of length and subtype that are looked for among binary IDs.
+const BINARY_ID_KINDS_MAX: usize = 256;
 
 impl MongodbClient {
     /// Lists the collections and views of the database by name, excluding system collections.
@@ -43,6 +46,42 @@ impl MongodbClient {
     pub(crate) async fn estimate_count(&self, collection: &str) -> Option<u64> {
         let response = self.run_command(rawdoc! {"count": collection}).await.ok()?;
         u64::try_from(get_number(&response, "n")?).ok()
+    }
+
+    /// Returns the subtypes of a collection's binary IDs, and the generic one.
+    ///
+    /// Binary data sorts by length, subtype and bytes, so each query skips one kind in the index.
+    pub(crate) async fn binary_id_subtypes(
+        &self,
+        collection: &str,
+    ) -> Result<Vec<BinarySubtype>, ConnectorError> {
+        let mut subtypes = vec![BinarySubtype::Generic];
+        let mut after = Binary {
+            subtype: BinarySubtype::Generic,
+            bytes: Vec::new(),
+        };
+        for _ in 0..BINARY_ID_KINDS_MAX {
+            let command = rawdoc! {
+                "find": collection,
+                "filter": {"_id": {"$gt": after}},
+                "sort": {"_id": 1},
+                "projection": {"_id": 1},
+                "limit": 1,
+            };
+            let found = self.fetch_all(command, "reading a sample").await?;
+            let Some(id) = found.first().and_then(|found| found.get_binary("_id").ok()) else {
+                break;
+            };
+
+            if !subtypes.contains(&id.subtype) {
+                subtypes.push(id.subtype);
+            }
+            after = Binary {
+                subtype: id.subtype,
+                bytes: vec![u8::MAX; id.bytes.len()],
+            };
+        }
+        Ok(subtypes)
     }
 
     /// Returns a collection's `type` and `options`, or `None` if it does not exist.

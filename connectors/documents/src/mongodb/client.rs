@@ -3,6 +3,7 @@
 pub(crate) mod cursor;
 mod driver;
 mod topology;
+pub(crate) mod transaction;
 mod tunnel;
 
 use std::{sync::Arc, time::Duration};
@@ -133,6 +134,21 @@ impl MongodbClient {
             command_timeout,
             ..self.clone()
         }
+    }
+
+    /// Returns a client that sends its commands to the primary.
+    pub(crate) fn on_primary(&self) -> Self {
+        Self {
+            members: ReadPreference::Primary.into(),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn uses_only_primary(&self) -> bool {
+        matches!(
+            self.members,
+            SelectionCriteria::ReadPreference(ReadPreference::Primary)
+        )
     }
 
     /// Runs a command in the configured database.

@@ -7,7 +7,7 @@ use bson::{
     rawdoc,
     spec::BinarySubtype,
 };
-use hermod_sdk::temporal;
+use hermod_sdk::{parse_json, temporal};
 use serde_json::Value;
 
 use super::value::{object_id, to_bson};
@@ -36,8 +36,9 @@ pub(crate) fn order_by_id(find: &mut RawDocumentBuf, first: Option<&RawBson>) {
     }
 }
 
-/// Returns the IDs that appear as this value in a payload, the likeliest first.
-pub(crate) fn id_candidates(value: &Value) -> Vec<RawBson> {
+/// Returns the IDs that appear as this value in a payload, the likeliest first. `subtypes` are
+/// those of the collection's binary IDs.
+pub(crate) fn id_candidates(value: &Value, subtypes: &[BinarySubtype]) -> Vec<RawBson> {
     let binary = |subtype, bytes| RawBson::Binary(Binary { subtype, bytes });
     let candidates = match value {
         Value::String(text) => {
@@ -45,15 +46,25 @@ pub(crate) fn id_candidates(value: &Value) -> Vec<RawBson> {
             let millis = temporal::parse_instant(text).map(|nanos| nanos.div_euclid(1_000_000));
             let millis = millis.and_then(|millis| i64::try_from(millis).ok());
             let bytes = BASE64_STANDARD.decode(text).ok();
-            let legacy_uuid = bytes.clone().filter(|bytes| bytes.len() == 16);
-            vec![
+            let extended = parse_json(text.as_bytes()).ok().filter(Value::is_object);
+            let mut candidates = vec![
                 object_id(text).map(RawBson::ObjectId),
                 Some(text.as_str().into()),
                 uuid.map(|uuid| binary(BinarySubtype::Uuid, uuid.bytes().to_vec())),
                 millis.map(|millis| DateTime::from_millis(millis).into()),
-                bytes.map(|bytes| binary(BinarySubtype::Generic, bytes)),
-                legacy_uuid.map(|bytes| binary(BinarySubtype::UuidOld, bytes)),
-            ]
+                extended
+                    .and_then(|value| to_bson(&value, true).ok())
+                    .filter(|id| {
+                        matches!(
+                            id,
+                            RawBson::Timestamp(_) | RawBson::MinKey | RawBson::MaxKey
+                        )
+                    }),
+            ];
+            for subtype in subtypes {
+                candidates.push(bytes.clone().map(|bytes| binary(*subtype, bytes)));
+            }
+            candidates
         }
         Value::Number(number) => vec![
             to_bson(value, false).ok(),

@@ -12,6 +12,7 @@ use bson::{
     RawArrayBuf, RawDocument, RawDocumentBuf,
     raw::{RawBson, RawBsonRef},
     rawdoc,
+    spec::BinarySubtype,
 };
 use hermod_sdk::{
     Column, ColumnKind, ConnectorError, ErrorKind, RowSchema, parse_json,
@@ -27,7 +28,7 @@ use super::{
     invalid_text::repair,
     key::{canonical_id, id_candidates, order_by_id},
     to_json::{BsonJsonMode, column, write_value},
-    value::id_from_key,
+    value::{binary_type_name, id_from_key},
 };
 
 /// I9: maximum number of distinct top-level fields.
@@ -53,6 +54,7 @@ pub(crate) struct CollectionTable {
     client: MongodbClient,
     view: CollectionView,
     description: TableDescription,
+    id_subtypes: Vec<BinarySubtype>,
     /// The key and the ID of the last document of the previous range.
     last: Option<(RowKey, RawBson)>,
 }
@@ -80,6 +82,7 @@ impl CollectionTable {
         description.orders = vec!["".into(); columns.len()];
         description.columns = columns;
         Ok(Self {
+            id_subtypes: client.binary_id_subtypes(&view.collection).await?,
             client,
             view,
             description,
@@ -92,7 +95,10 @@ impl CollectionTable {
         let mut ids = Vec::new();
         let mut text = format!("[{}]", key.join(","));
         if let [json] = &key[..] {
-            ids = id_candidates(&parse_json(json.as_bytes()).unwrap_or(Value::Null));
+            ids = id_candidates(
+                &parse_json(json.as_bytes()).unwrap_or(Value::Null),
+                &self.id_subtypes,
+            );
             text = unquote(json).into_owned();
         }
         if !self.view.key.is_empty() {
@@ -175,10 +181,10 @@ impl CollectionTable {
         }
         // The key is what the ID was built from, even if the document lacks those fields.
         match (document.get("_id")?, key) {
-            (id, [_]) => values[0] = values[0].or(id),
+            (id, [column]) => values[0] = key_value(column, values[0], id),
             (Some(RawBsonRef::Document(id)), _) => {
                 for (value, column) in values.iter_mut().zip(key) {
-                    *value = value.or(id.get(&*column.name)?);
+                    *value = key_value(column, *value, id.get(&*column.name)?);
                 }
             }
             _ => {}
@@ -201,6 +207,19 @@ impl CollectionTable {
             });
         }
         result
+    }
+}
+
+/// Chooses between a key column's field and its part of the ID. Only the ID has all the digits of a
+/// timestamp.
+fn key_value<'a>(
+    column: &Column,
+    field: Option<RawBsonRef<'a>>,
+    id: Option<RawBsonRef<'a>>,
+) -> Option<RawBsonRef<'a>> {
+    match id {
+        Some(RawBsonRef::String(_)) if column.kind == ColumnKind::Instant => id,
+        _ => field.or(id),
     }
 }
 
@@ -244,7 +263,11 @@ async fn list_fields(
         } else {
             view.json_mode
         };
-        if let Some(column) = column(name, example, mode) {
+        if let Some(mut column) = column(name, example, mode) {
+            // The example's subtype need not be that of the other documents.
+            if column.kind == ColumnKind::Bytes {
+                column.native = binary_type_name(BinarySubtype::Generic).into();
+            }
             let known = fields.entry(name.to_owned()).or_insert(column.clone());
             *known = common_column(known, &column);
         }

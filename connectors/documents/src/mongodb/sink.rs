@@ -4,7 +4,9 @@ mod bulk;
 mod change;
 mod check;
 mod config;
+mod exchange;
 mod fold;
+mod legacy_ids;
 mod name;
 mod origins;
 mod read_back;
@@ -26,6 +28,7 @@ use super::{
 use crate::{shared_targets::SharedTargets, truncates::TargetTruncates};
 use change::MongodbDocumentMapper;
 use fold::FoldedMongodbBatch;
+use legacy_ids::LegacyIds;
 
 pub use config::{MongodbDocumentLayout, MongodbIdType, MongodbOperation, MongodbSinkConfig};
 
@@ -40,6 +43,7 @@ pub struct MongodbSink {
     client: Option<MongodbClient>,
     shared_targets: SharedTargets,
     truncates: TargetTruncates,
+    legacy_ids: LegacyIds,
 }
 
 impl MongodbSink {
@@ -52,6 +56,9 @@ impl MongodbSink {
         let collection_of = |row: &Message| mapper.table_collection(row);
         let is_done = self.truncates.apply(&client, batch, collection_of).await?;
         let mut folded = FoldedMongodbBatch::new(mapper, batch, &is_done);
+        self.legacy_ids
+            .resolve(&client, &mut folded.changes)
+            .await?;
         unchanged::fill_unchanged(&client, &mut folded.changes, mapper.format).await?;
         let outcomes = bulk::write(&client, &folded.changes, mapper.is_insert_only()).await?;
         self.truncates
@@ -122,6 +129,7 @@ impl SinkConnector for MongodbSink {
             connect_options: config.server.connect_options()?,
             mapper: mapper.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?,
             client: None,
+            legacy_ids: LegacyIds::default(),
             truncates: TargetTruncates::new(cx.workflow),
             shared_targets: SharedTargets::new(config.merge_tables),
         })
@@ -129,11 +137,7 @@ impl SinkConnector for MongodbSink {
 
     fn terms(config: &Self::Config) -> SinkCapabilities {
         let capabilities = SinkCapabilities::new().with_parallel_lanes();
-        let is_copy = config.operation == MongodbOperation::Upsert
-            && config.id.is_none()
-            && !config.merge_tables
-            && name::parse(&config.collection).is_ok_and(|name| name.depends_only_on_table());
-        if is_copy {
+        if config.is_table_copy() {
             capabilities.truncating_before_snapshot()
         } else {
             capabilities

@@ -6,6 +6,7 @@ mod check;
 mod config;
 mod event;
 mod filter;
+mod history;
 mod output;
 mod position;
 mod query;
@@ -74,10 +75,13 @@ impl Source for MongodbSource {
     async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         let (generation, marks_each) = (self.generation, self.position_every_message);
         loop {
-            if let Some(reader) = self.idle_reader().await
-                && let Some(batch) = reader.output.take(limit, generation, marks_each)?
-            {
-                return Ok(ReadOutcome::Batch(batch));
+            if let Some(reader) = self.idle_reader().await {
+                if let Some(batch) = reader.output.take(limit, generation, marks_each)? {
+                    return Ok(ReadOutcome::Batch(batch));
+                }
+                if reader.has_ended() {
+                    return Ok(ReadOutcome::End);
+                }
             }
             self.state =
                 match std::mem::replace(&mut self.state, ReaderState::Closed(None)) {
@@ -142,7 +146,7 @@ impl SourceConnector for MongodbSource {
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
         let stored = position.map(|position| position.decode::<MongodbPosition>());
-        let status = SharedSourceStatus::new(&config.server.database);
+        let status = SharedSourceStatus::new(&config);
         let reader = MongodbReader::open(config, stored.transpose()?, status.clone()).await?;
         Ok(Self {
             state: ReaderState::Idle(Box::new(reader)),

@@ -9,7 +9,7 @@ use bson::{
 use hermod_sdk::{Column, ColumnKind, parse_number, temporal};
 use serde_json::{Map, Number, Value};
 
-use super::value::{INT32, OBJECT_ID};
+use super::value::{EXTENDED_JSON, INT32, OBJECT_ID, binary_type_name};
 
 /// How to encode values that have no JSON type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -162,15 +162,15 @@ pub(crate) fn value_to_string(value: RawBsonRef<'_>) -> Result<String, bson::err
     })
 }
 
-/// Returns a number that is equal for values that get the same [`column()`].
-pub(crate) fn type_tag(value: RawBsonRef<'_>) -> u8 {
-    let is_variant = match value {
-        RawBsonRef::Int64(number) => i32::try_from(number).is_err(),
-        RawBsonRef::Double(number) => !number.is_finite(),
-        RawBsonRef::Binary(binary) => binary.subtype == BinarySubtype::Uuid,
-        _ => false,
+/// Returns bytes that are equal for values that get the same [`column()`].
+pub(crate) fn type_tag(value: RawBsonRef<'_>) -> [u8; 2] {
+    let variant = match value {
+        RawBsonRef::Int64(number) => u8::from(i32::try_from(number).is_err()),
+        RawBsonRef::Double(number) => u8::from(!number.is_finite()),
+        RawBsonRef::Binary(binary) => u8::from(binary.subtype),
+        _ => 0,
     };
-    value.element_type() as u8 | (u8::from(is_variant) << 6)
+    [value.element_type() as u8, variant]
 }
 
 /// Returns the column for a field whose type is not evident from its JSON.
@@ -182,7 +182,11 @@ fn annotated_column(name: &str, value: RawBsonRef<'_>) -> Option<Column> {
         RawBsonRef::Binary(binary) if binary.subtype == BinarySubtype::Uuid => {
             (ColumnKind::Uuid, "uuid")
         }
-        RawBsonRef::Binary(_) => (ColumnKind::Bytes, "binData"),
+        RawBsonRef::Binary(binary) => {
+            let mut column = Column::new(name.to_owned(), ColumnKind::Bytes);
+            column.native = binary_type_name(binary.subtype).into();
+            return Some(column);
+        }
         RawBsonRef::Double(number) if !number.is_finite() => (ColumnKind::Float, "double"),
         _ => return None,
     };
@@ -229,6 +233,16 @@ pub(crate) fn id_column(value: RawBsonRef<'_>) -> Column {
     let column = annotated_column("_id", value);
     let mut column = column.unwrap_or_else(|| Column::new("_id", kind));
     (column.key, column.nullable) = (true, false);
+    if matches!(
+        value,
+        RawBsonRef::Boolean(_)
+            | RawBsonRef::Null
+            | RawBsonRef::Timestamp(_)
+            | RawBsonRef::MinKey
+            | RawBsonRef::MaxKey
+    ) {
+        column.native = EXTENDED_JSON.into();
+    }
     column.size = matches!(value, RawBsonRef::Int32(_)).then_some(32);
     column
 }

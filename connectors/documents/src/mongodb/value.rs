@@ -16,6 +16,11 @@ pub(crate) const OBJECT_ID: &str = "objectId";
 /// The native type name of a 32-bit integer in the schema of a document.
 pub(crate) const INT32: &str = "int";
 
+/// The native type name of a document ID whose text is its Extended JSON.
+pub(crate) const EXTENDED_JSON: &str = "bson";
+
+const NANOS_PER_MILLI: i128 = 1_000_000;
+
 /// Maximum nesting depth of arrays and objects that the server accepts.
 ///
 /// Source: "MongoDB Limits and Thresholds" in the MongoDB manual.
@@ -29,7 +34,7 @@ pub(crate) fn append_fields(
     schema: Option<&RowSchema>,
     is_extended: bool,
 ) -> Result<(), String> {
-    let converter = JsonToBsonConverter { is_extended };
+    let converter = JsonToBsonConverter::new(is_extended);
     let columns = schema.map_or(&[][..], RowSchema::columns);
     for (index, (name, value)) in fields.iter().enumerate() {
         // Fields usually arrive in column order.
@@ -49,7 +54,7 @@ pub(crate) fn append_fields(
 
 /// Converts a single value in the same way as [`append_fields`].
 pub(crate) fn to_bson(value: &Value, is_extended: bool) -> Result<RawBson, String> {
-    JsonToBsonConverter { is_extended }.convert(value, 1)
+    JsonToBsonConverter::new(is_extended).convert(value, 1)
 }
 
 /// Validates a BSON field name.
@@ -59,12 +64,48 @@ pub(crate) fn field_name(name: &str) -> Result<&CStr, String> {
     })
 }
 
-/// Converts the text of a key to a document ID, using the types of the key columns.
+/// Returns the native type name of binary data: `binData`, or `binData(3)` for subtype 3.
+pub(crate) fn binary_type_name(subtype: BinarySubtype) -> String {
+    match u8::from(subtype) {
+        0 => "binData".to_owned(),
+        number => format!("binData({number})"),
+    }
+}
+
+/// Returns the subtype of a binary column, unless it is the generic one.
+fn binary_subtype(column: &Column) -> Option<BinarySubtype> {
+    let number = column.native.strip_prefix("binData(")?.strip_suffix(')')?;
+    number.parse::<u8>().ok().map(BinarySubtype::from)
+}
+
+/// Converts the text of a key to a document ID, using the types of the key columns. Different keys
+/// get different IDs (I12).
 pub(crate) fn id_from_key(text: &str, schema: &RowSchema) -> Result<RawBson, String> {
-    let converter = JsonToBsonConverter { is_extended: false };
+    convert_key(text, schema, ValueRole::Id)
+}
+
+/// Returns the ID that versions before 0.3.0 gave a key, if its types allow that to be another.
+pub(crate) fn legacy_id_from_key(text: &str, schema: &RowSchema) -> Option<RawBson> {
+    let may_differ = schema.key().any(|column| {
+        column.kind == ColumnKind::Instant
+            || column.native == EXTENDED_JSON
+            || binary_subtype(column).is_some()
+    });
+    if !may_differ {
+        return None;
+    }
+    convert_key(text, schema, ValueRole::LegacyId).ok()
+}
+
+fn convert_key(text: &str, schema: &RowSchema, role: ValueRole) -> Result<RawBson, String> {
+    let converter = JsonToBsonConverter {
+        is_extended: false,
+        role,
+    };
     let columns: Vec<&Column> = schema.key().collect();
     if let [column] = columns[..] {
-        if column.kind == ColumnKind::Json
+        let is_extended = role == ValueRole::Id && column.native == EXTENDED_JSON;
+        if (column.kind == ColumnKind::Json || is_extended)
             && let Ok(value) = hermod_sdk::parse_json(text.as_bytes())
         {
             return to_bson(&value, true);
@@ -105,11 +146,27 @@ pub(crate) fn object_id(text: &str) -> Option<ObjectId> {
     ObjectId::parse_str(text).ok()
 }
 
+/// What a value is converted for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ValueRole {
+    Field,
+    Id,
+    LegacyId,
+}
+
 struct JsonToBsonConverter {
     is_extended: bool,
+    role: ValueRole,
 }
 
 impl JsonToBsonConverter {
+    fn new(is_extended: bool) -> Self {
+        Self {
+            is_extended,
+            role: ValueRole::Field,
+        }
+    }
+
     /// Converts a value using its column's type.
     fn convert_typed(&self, value: &Value, column: &Column) -> Result<RawBson, String> {
         if let (Value::Array(items), true) = (value, column.list) {
@@ -132,7 +189,7 @@ impl JsonToBsonConverter {
         }
         let typed = match value {
             Value::Number(number) => number_for_column(number.as_str(), column),
-            Value::String(text) => string_for_column(text, column),
+            Value::String(text) => string_for_column(text, column, self.role),
             _ => None,
         };
         // A workflow step may have replaced the value with one of another type.
@@ -202,19 +259,25 @@ fn number_for_column(text: &str, column: &Column) -> Option<RawBson> {
 }
 
 /// Converts a string using its column's type.
-fn string_for_column(text: &str, column: &Column) -> Option<RawBson> {
+fn string_for_column(text: &str, column: &Column, role: ValueRole) -> Option<RawBson> {
     let binary = |subtype, bytes| RawBson::Binary(Binary { subtype, bytes });
     match column.kind {
         ColumnKind::Bytes => {
             let bytes = BASE64_STANDARD.decode(text).ok()?;
-            Some(binary(BinarySubtype::Generic, bytes))
+            let subtype = binary_subtype(column).filter(|_| role != ValueRole::LegacyId);
+            Some(binary(subtype.unwrap_or(BinarySubtype::Generic), bytes))
         }
         ColumnKind::Uuid => {
             let bytes = bson::Uuid::parse_str(text).ok()?.bytes().to_vec();
             Some(binary(BinarySubtype::Uuid, bytes))
         }
         ColumnKind::Instant => {
-            let millis = temporal::parse_instant(text)?.div_euclid(1_000_000);
+            let nanos = temporal::parse_instant(text)?;
+            // A BSON date has only milliseconds.
+            if role == ValueRole::Id && nanos % NANOS_PER_MILLI != 0 {
+                return Some(temporal::format_instant(nanos).into());
+            }
+            let millis = nanos.div_euclid(NANOS_PER_MILLI);
             Some(DateTime::from_millis(i64::try_from(millis).ok()?).into())
         }
         // NaN and the infinities.

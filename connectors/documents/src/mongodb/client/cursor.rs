@@ -2,16 +2,20 @@
 
 use std::time::Duration;
 
-use bson::{RawDocument, RawDocumentBuf, Timestamp};
+use bson::{RawDocument, RawDocumentBuf, Timestamp, rawdoc};
 use futures_util::TryStreamExt as _;
 use hermod_sdk::{ConnectorError, ErrorKind};
 use mongodb::{
     options::RunCursorCommandOptions,
     raw_batch_cursor::{RawBatch, RawBatchCursor},
 };
+use tokio::time::timeout;
 
 use super::MongodbClient;
 use crate::mongodb::error::MongodbCommandError;
+
+/// Time limit for a batch that is expected to be slow (I9).
+const SLOW_BATCH_TIMEOUT: Duration = Duration::from_hours(6);
 
 /// The settings for a cursor's later batches.
 #[derive(Clone, Copy, Debug, Default)]
@@ -63,6 +67,20 @@ impl MongodbCursor {
     pub(crate) async fn next(&mut self) -> Result<Option<MongodbCursorBatch>, MongodbCommandError> {
         let batch = self.client.within_deadline(self.batches.try_next()).await?;
         Ok(batch.map(MongodbCursorBatch))
+    }
+
+    /// Like [`next`](Self::next), but keeps waiting while the deployment responds to other commands.
+    pub(crate) async fn next_slow(
+        &mut self,
+    ) -> Result<Option<MongodbCursorBatch>, MongodbCommandError> {
+        let patient = self.client.with_timeout(SLOW_BATCH_TIMEOUT);
+        let mut batch = Box::pin(patient.within_deadline(self.batches.try_next()));
+        loop {
+            if let Ok(result) = timeout(self.client.command_timeout, &mut batch).await {
+                return Ok(result?.map(MongodbCursorBatch));
+            }
+            self.client.run_command(rawdoc! {"ping": 1}).await?;
+        }
     }
 }
 

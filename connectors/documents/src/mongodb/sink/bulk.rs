@@ -8,6 +8,7 @@ use hermod_sdk::{ConnectorError, ErrorKind, RecordOutcome};
 
 use super::{
     change::{DocumentAction, MongodbChange},
+    exchange::write_together,
     unchanged::find_by_ids,
 };
 use crate::mongodb::{
@@ -62,6 +63,9 @@ struct MongodbBulkWrite<'a, 'm> {
     pending: VecDeque<usize>,
     /// Indices of the changes that failed as part of a larger command.
     failed: Vec<usize>,
+    /// Maximum number of changes in the next command. It shrinks after a failure, because the server
+    /// discards the rest of a command.
+    window: usize,
     outcomes: &'a mut [RecordOutcome],
 }
 
@@ -93,6 +97,7 @@ pub(crate) async fn write(
             changes,
             pending: indices.iter().copied().collect(),
             failed: Vec::new(),
+            window: usize::MAX,
             outcomes: &mut outcomes,
         };
         write.run().await?;
@@ -108,6 +113,7 @@ impl MongodbBulkWrite<'_, '_> {
         // Retry each failed change on its own, since a later write may have resolved the conflict.
         // A change that fails alone is definitely at fault, whatever index the server reported for
         // the larger command.
+        let mut conflicting = Vec::new();
         for index in std::mem::take(&mut self.failed) {
             self.pending.push_back(index);
             let (count, documents) = self.encode_next();
@@ -117,7 +123,15 @@ impl MongodbBulkWrite<'_, '_> {
             self.pending.clear();
             if let Some((_, server_error)) = self.send(documents).await? {
                 self.outcomes[index] = self.outcome(index, &server_error).await?;
+                if server_error.code == DUPLICATE_KEY && self.kind == BulkWriteKind::Replace {
+                    conflicting.push(index);
+                }
             }
+        }
+
+        let exchange = write_together(self.client, self.collection, self.changes, conflicting);
+        for index in Box::pin(exchange).await? {
+            self.outcomes[index] = RecordOutcome::Written;
         }
         Ok(())
     }
@@ -130,6 +144,7 @@ impl MongodbBulkWrite<'_, '_> {
         }
         let Some((written, server_error)) = self.send(documents).await? else {
             self.pending.drain(..count);
+            self.window = self.window.saturating_mul(2);
             return Ok(());
         };
         self.pending.drain(..written.min(count - 1));
@@ -146,6 +161,7 @@ impl MongodbBulkWrite<'_, '_> {
                 return Ok(());
             }
         }
+        self.window = 2 * written + 1;
         self.failed.extend(self.pending.pop_front());
         Ok(())
     }
@@ -169,7 +185,7 @@ impl MongodbBulkWrite<'_, '_> {
         while let Some(&index) = self
             .pending
             .get(count)
-            .filter(|_| count < server_info.writes_max)
+            .filter(|_| count < server_info.writes_max.min(self.window))
         {
             let change = &self.changes[index];
             let length = match &change.action {

@@ -8,7 +8,7 @@ use bson::{
 use hermod_connectors_kit::text::interpolation::{
     MessageTextTemplate, TemplateMessageContext, key,
 };
-use hermod_sdk::{Message, Operation, OutputFormat, Payload, SinkRecord, Text};
+use hermod_sdk::{Message, Operation, OutputFormat, Payload, RowSchema, SinkRecord, Text};
 use serde_json::{Map, Value};
 
 use super::{
@@ -30,6 +30,12 @@ pub(crate) enum DocumentAction {
 pub(crate) struct MongodbChange<'a> {
     pub(crate) collection: Text,
     pub(crate) id: RawBson,
+    /// Whether the ID is built from a row's key and its column types.
+    pub(crate) has_typed_id: bool,
+    /// The ID that versions before 0.3.0 gave the document, if it is another.
+    pub(crate) legacy_id: Option<RawBson>,
+    /// Whether the row did not exist before.
+    pub(crate) is_new: bool,
     pub(crate) action: DocumentAction,
     /// Unchanged fields whose values the message does not include.
     pub(crate) unchanged: Vec<&'a str>,
@@ -112,7 +118,15 @@ impl MongodbDocumentMapper {
             _ => Map::new(),
         };
         let payload_id = fields.shift_remove("_id");
-        let id = self.id(stream, record, &context, payload_id)?;
+        let typed_key = self.typed_key(message)?;
+        let id = match &typed_key {
+            Some((key, schema)) => value::id_from_key(key, schema)?,
+            None => self.id(stream, record, &context, payload_id)?,
+        };
+        let legacy_id = typed_key
+            .as_ref()
+            .and_then(|(key, schema)| value::legacy_id_from_key(key, schema))
+            .filter(|legacy_id| *legacy_id != id);
         let action = if deletes_document {
             DocumentAction::Delete
         } else {
@@ -129,6 +143,9 @@ impl MongodbDocumentMapper {
         Ok(MongodbChange {
             collection,
             id,
+            has_typed_id: typed_key.is_some(),
+            legacy_id,
+            is_new: message.operation == Operation::Create,
             action,
             unchanged: unchanged.collect(),
         })
@@ -188,7 +205,19 @@ impl MongodbDocumentMapper {
         Ok(document)
     }
 
-    /// Returns the document ID. `payload_id` is the payload's `_id` field.
+    /// Returns a row's key and schema, if its ID has the types of the key's columns.
+    fn typed_key<'a>(&self, message: &'a Message) -> Result<Option<(Text, &'a RowSchema)>, String> {
+        let uses_key = self.id.is_none()
+            && self.id_type == MongodbIdType::Auto
+            && !self.is_insert_only()
+            && message.operation != Operation::Event;
+        match message.row().filter(|_| uses_key) {
+            Some(row) => Ok(key(message)?.map(|key| (key, &**row.shape()))),
+            None => Ok(None),
+        }
+    }
+
+    /// Returns the ID of any other document. `payload_id` is the payload's `_id` field.
     fn id(
         &self,
         stream: &str,
@@ -228,15 +257,7 @@ impl MongodbDocumentMapper {
             }
         } else {
             match key(message)? {
-                Some(key) => {
-                    let row = message
-                        .row()
-                        .filter(|_| self.id_type == MongodbIdType::Auto);
-                    if let Some(row) = row {
-                        return value::id_from_key(&key, row.shape());
-                    }
-                    key
-                }
+                Some(key) => key,
                 None if matches!(message.operation, Operation::Create | Operation::Snapshot) => {
                     message.id.clone()
                 }

@@ -9,6 +9,7 @@ use hermod_sdk::{ConnectorError, ErrorKind, FindingSeverity, PreflightFinding};
 use super::{
     change::MongodbDocumentMapper,
     config::{MongodbIdType, MongodbSinkConfig},
+    origins::read_origins,
 };
 use crate::mongodb::{client::MongodbClient, error::get_number};
 
@@ -51,6 +52,21 @@ pub(crate) async fn run(
         .iter()
         .filter_map(|document| document.get("_id").ok().flatten());
     findings.extend(check_id_type(name, ids, config.id_type));
+
+    if config.is_table_copy()
+        && !documents.is_empty()
+        && read_origins(&client, name)
+            .await?
+            .is_some_and(|origins| origins.is_empty())
+    {
+        let text = format!(
+            "`{name}` has documents that were not copied from a table; if the source snapshots a \
+             table again, they are deleted"
+        );
+        findings.push(
+            PreflightFinding::new(FindingSeverity::Warning, text).with_remedy("merge_tables: true"),
+        );
+    }
     Ok(findings)
 }
 

@@ -125,6 +125,14 @@ impl MongodbSinkConfig {
         }
     }
 
+    /// Returns whether each collection mirrors a table, and is truncated before its snapshots.
+    pub(super) fn is_table_copy(&self) -> bool {
+        self.operation == MongodbOperation::Upsert
+            && self.id.is_none()
+            && !self.merge_tables
+            && name::parse(&self.collection).is_ok_and(|name| name.depends_only_on_table())
+    }
+
     pub(super) async fn connect(&self) -> Result<MongodbClient, ConnectorError> {
         MongodbClient::open(&self.server.connect_options()?, MongodbMembers::Primary).await
     }

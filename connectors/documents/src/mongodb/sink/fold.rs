@@ -90,6 +90,7 @@ impl<'a> FoldedMongodbBatch<'a> {
                     .retain(|name| existing.unchanged.contains(name));
             }
         }
+        change.is_new = existing.is_new;
         self.changes[slot] = change;
         self.last_message[slot] = index;
         MongodbMessageDisposition::Change(slot)

@@ -14,17 +14,60 @@ pub(super) async fn read_origins(
     client: &MongodbClient,
     collection: &str,
 ) -> Result<Option<Vec<String>>, ConnectorError> {
-    let command = rawdoc! {"find": ORIGINS_COLLECTION, "filter": {"_id": collection}};
-    let found = match client.fetch_all(command, "reading origins").await {
-        Err(error) if error.kind() != ErrorKind::Unavailable => return Ok(None),
-        found => found?,
+    let Some(record) = read_record(client, collection).await? else {
+        return Ok(None);
     };
-    let origins = found
-        .first()
-        .and_then(|found| found.get_array("origins").ok());
+    let origins = record.get_array("origins").ok();
     let origins = origins.into_iter().flatten();
     let origins = origins.filter_map(|origin| Some(origin.ok()?.as_str()?.to_owned()));
     Ok(Some(origins.collect()))
+}
+
+/// Returns whether a collection is known to have no [legacy IDs](super::legacy_ids).
+pub(super) async fn has_exact_ids(
+    client: &MongodbClient,
+    collection: &str,
+) -> Result<bool, ConnectorError> {
+    let record = read_record(client, collection).await?;
+    Ok(record.is_some_and(|record| record.get_bool("exact_ids").unwrap_or_default()))
+}
+
+/// Records that a collection has no legacy IDs, if the user may.
+pub(super) async fn mark_exact_ids(
+    client: &MongodbClient,
+    collection: &str,
+) -> Result<(), ConnectorError> {
+    update_record(client, collection, rawdoc! {"$set": {"exact_ids": true}})
+        .await
+        .map(drop)
+}
+
+/// Returns a collection's record, which may be empty, or `None` if the user may not read it.
+async fn read_record(
+    client: &MongodbClient,
+    collection: &str,
+) -> Result<Option<RawDocumentBuf>, ConnectorError> {
+    let command = rawdoc! {"find": ORIGINS_COLLECTION, "filter": {"_id": collection}};
+    match client.fetch_all(command, "reading origins").await {
+        Err(error) if error.kind() != ErrorKind::Unavailable => Ok(None),
+        found => Ok(Some(found?.pop().unwrap_or_default())),
+    }
+}
+
+/// Returns whether the user was allowed to update a collection's record.
+async fn update_record(
+    client: &MongodbClient,
+    collection: &str,
+    update: RawDocumentBuf,
+) -> Result<bool, ConnectorError> {
+    let command = rawdoc! {
+        "update": ORIGINS_COLLECTION,
+        "updates": [{"q": {"_id": collection}, "u": update, "upsert": true}],
+    };
+    match write(client, command, "recording an origin").await {
+        Err(error) if error.kind() != ErrorKind::Unavailable => Ok(false),
+        result => result.map(|()| true),
+    }
 }
 
 async fn write(
@@ -51,17 +94,8 @@ impl TruncatableStore for MongodbClient {
         collection: &str,
         origin: &str,
     ) -> Result<RecordedOrigins, ConnectorError> {
-        let update = rawdoc! {
-            "q": {"_id": collection},
-            "u": {"$addToSet": {"origins": origin}},
-            "upsert": true,
-        };
-        let command = rawdoc! {"update": ORIGINS_COLLECTION, "updates": [update]};
-        match write(self, command, "recording an origin").await {
-            Err(error) if error.kind() != ErrorKind::Unavailable => {
-                return Ok(RecordedOrigins::Refused);
-            }
-            result => result?,
+        if !update_record(self, collection, rawdoc! {"$addToSet": {"origins": origin}}).await? {
+            return Ok(RecordedOrigins::Refused);
         }
         let origins = read_origins(self, collection).await?;
         Ok(origins.map_or(RecordedOrigins::Refused, RecordedOrigins::All))
@@ -70,6 +104,7 @@ impl TruncatableStore for MongodbClient {
     async fn truncate(&self, collection: &str) -> Result<(), ConnectorError> {
         // Dropping the collection would lose its indexes, validator and shard key.
         let command = rawdoc! {"delete": collection, "deletes": [{"q": {}, "limit": 0}]};
-        write(self, command, &format!("truncating `{collection}`")).await
+        write(self, command, &format!("truncating `{collection}`")).await?;
+        mark_exact_ids(self, collection).await
     }
 }

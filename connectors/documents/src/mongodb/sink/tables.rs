@@ -36,6 +36,18 @@ impl VerifiableSink for MongodbSink {
 
 #[async_trait]
 impl TableTarget for MongodbTableTarget {
+    fn address(&self) -> Option<String> {
+        let options = self.config.server.connect_options().ok()?;
+        let mut hosts: Vec<_> = options
+            .address
+            .seeds()
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        hosts.sort();
+        Some(format!("{}/{}", hosts.join(","), options.database))
+    }
+
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {
         let invalid = |message: &str| ConnectorError::new(ErrorKind::Invalid, message);
         let config = &self.config;
@@ -47,7 +59,7 @@ impl TableTarget for MongodbTableTarget {
         }
         let key = request.fields.iter().filter(|field| field.key);
         let key: Vec<Column> = key.cloned().collect();
-        if config.id.is_some() || key.is_empty() {
+        if config.id.is_some() {
             return Err(invalid("the documents are not identified by the rows' key"));
         }
         let mapper = MongodbDocumentMapper::from_config(config).map_err(|text| invalid(&text))?;

@@ -6,10 +6,14 @@
 
 use std::{borrow::Cow, time::Duration};
 
-use bson::{RawArrayBuf, RawDocument, RawDocumentBuf, Timestamp, raw::cstr, rawdoc};
+use bson::{RawArrayBuf, RawDocument, RawDocumentBuf, raw::cstr, rawdoc};
 use hermod_sdk::ConnectorError;
 
-use super::{config::MongodbImages, scope::CollectionScope};
+use super::{
+    config::MongodbImages,
+    position::{StreamStart, token_time},
+    scope::CollectionScope,
+};
 use crate::mongodb::{
     client::{
         MongodbClient,
@@ -21,23 +25,24 @@ use crate::mongodb::{
 /// How long the server waits for a change before it returns an empty batch.
 const AWAIT_TIME: Duration = Duration::from_secs(1);
 
+/// The same for a probe.
+const PROBE_AWAIT_TIME: Duration = Duration::from_millis(50);
+
 /// I9: maximum number of events per batch.
 const BATCH_SIZE: u32 = 5000;
 
 /// The error of servers before 6.0.9 for `$changeStreamSplitLargeEvent`.
 const UNKNOWN_STAGE: i32 = 40_324;
 
-/// Where a change stream starts.
-pub(super) enum StreamStart {
-    Now,
-    After(RawDocumentBuf),
-    /// For a token that another stream has issued, whose event this one may not contain.
-    At(Timestamp),
-}
-
 /// An open change stream.
 pub(super) struct MongodbChangeStream {
-    pub(super) cursor: MongodbCursor,
+    cursor: MongodbCursor,
+    /// Number of batches so far. The first one is always empty.
+    batches: u64,
+    /// Whether the latest batch showed that the server has no further event.
+    pub(super) is_drained: bool,
+    /// Whether the stream has reached the present since it was opened.
+    has_caught_up: bool,
     /// The fragments so far of an event that is too large for one response.
     fragments: Vec<RawDocumentBuf>,
 }
@@ -53,6 +58,29 @@ impl MongodbChangeStream {
             batch_size: Some(BATCH_SIZE),
             await_time: Some(AWAIT_TIME),
         };
+        Self::open_with(client, scope, images, start, fetch).await
+    }
+
+    /// Opens a stream that returns one event at a time, and hardly waits for it.
+    pub(super) async fn probe(
+        client: &MongodbClient,
+        scope: &CollectionScope,
+        start: &StreamStart,
+    ) -> Result<Self, MongodbCommandError> {
+        let fetch = MongodbFetchOptions {
+            batch_size: Some(1),
+            await_time: Some(PROBE_AWAIT_TIME),
+        };
+        Self::open_with(client, scope, MongodbImages::Lookup, start, fetch).await
+    }
+
+    async fn open_with(
+        client: &MongodbClient,
+        scope: &CollectionScope,
+        images: MongodbImages,
+        start: &StreamStart,
+        fetch: MongodbFetchOptions,
+    ) -> Result<Self, MongodbCommandError> {
         let open = |splits_events| {
             let command = command(client, scope, images, start, splits_events);
             client.open_cursor(command, fetch)
@@ -65,8 +93,33 @@ impl MongodbChangeStream {
         };
         Ok(Self {
             cursor: cursor?,
+            batches: 0,
+            is_drained: false,
+            has_caught_up: matches!(start, StreamStart::Now),
             fragments: Vec::new(),
         })
+    }
+
+    /// Returns the next batch, or `None` after the server has invalidated the stream.
+    ///
+    /// The server scans the oplog until a batch is full, however long that takes. If the usual time
+    /// limit applied to a backlog, each attempt would start the same scan again.
+    pub(super) async fn next(&mut self) -> Result<Option<MongodbCursorBatch>, MongodbCommandError> {
+        let batch = if self.has_caught_up {
+            self.cursor.next().await?
+        } else {
+            self.cursor.next_slow().await?
+        };
+
+        self.batches += 1;
+        if let Some(batch) = batch.as_ref().filter(|_| self.batches > 1) {
+            self.is_drained = batch.documents()?.is_empty();
+            let reached = batch.resume_token().and_then(token_time);
+            self.has_caught_up |= reached
+                .zip(batch.cluster_time())
+                .is_none_or(|(reached, now)| reached.time + 1 >= now.time);
+        }
+        Ok(batch)
     }
 
     /// Returns the events that a batch completes, and the token after the batch if none is pending.
@@ -118,10 +171,8 @@ fn command(
     if client.server_info.has_expanded_events {
         options.append(cstr!("showExpandedEvents"), true);
     }
-    let mut cursor = RawDocumentBuf::new();
     match start {
-        // The token of the first batch must precede every event.
-        StreamStart::Now => cursor.append(cstr!("batchSize"), 0),
+        StreamStart::Now => {}
         // Unlike `resumeAfter`, this also works after the collection was dropped or renamed.
         StreamStart::After(token) => options.append(cstr!("startAfter"), token),
         StreamStart::At(time) => options.append(cstr!("startAtOperationTime"), *time),
@@ -146,7 +197,8 @@ fn command(
         pipeline.push(rawdoc! {"$changeStreamSplitLargeEvent": {}});
     }
     command.append(cstr!("pipeline"), pipeline);
-    command.append(cstr!("cursor"), cursor);
+    // The first token must precede every event, and opening the stream must not scan a backlog.
+    command.append(cstr!("cursor"), rawdoc! {"batchSize": 0});
     command.append(cstr!("readConcern"), rawdoc! {"level": "majority"});
     command
 }

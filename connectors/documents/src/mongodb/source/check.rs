@@ -4,7 +4,7 @@ use bson::{RawDocument, rawdoc};
 use hermod_sdk::{ConnectorError, ErrorKind, FindingSeverity, Message, PreflightFinding};
 
 use super::{
-    config::{MongodbImages, MongodbSourceConfig},
+    config::{MongodbImages, MongodbSnapshot, MongodbSourceConfig},
     event::MongodbMessageConverter,
     scope::{CollectionScope, ScopeSettings},
 };
@@ -18,7 +18,9 @@ pub(crate) async fn run(
 ) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let client = config.connect().await?;
     let mut findings = Vec::new();
-    if client.server_info.replica_set.is_none() && !client.server_info.is_router {
+    let follows_changes = config.snapshot != MongodbSnapshot::Only;
+    if follows_changes && client.server_info.replica_set.is_none() && !client.server_info.is_router
+    {
         let text = "the server is standalone, but change streams require a replica set";
         let remedy = "set `replSetName` in the server configuration, then run rs.initiate()";
         findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy));
@@ -32,7 +34,9 @@ pub(crate) async fn run(
         }
         result => result?,
     }
-    findings.extend(oplog_window(&client).await);
+    if follows_changes {
+        findings.extend(oplog_window(&client).await);
+    }
     let scope = CollectionScope::new(ScopeSettings::of(config))?;
     let listing = client.fetch_all(rawdoc! {"listCollections": 1}, "listing collections");
     let Ok(mut infos) = listing.await else {

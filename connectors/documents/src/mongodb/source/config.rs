@@ -23,6 +23,8 @@ pub enum MongodbSnapshot {
     Never,
     /// Like `initial`, and take a new snapshot if the oplog no longer has the changes to resume from.
     WhenNeeded,
+    /// Snapshot all existing documents once, and finish. This also works on a standalone server.
+    Only,
 }
 
 /// The replica set members that the source reads from.
@@ -100,7 +102,8 @@ pub struct MongodbSourceConfig {
     #[schemars(extend("x-advanced" = true))]
     pub read_preference: Option<MongodbReadPreference>,
     /// When to take a snapshot: `initial` reads all existing documents first, `when_needed` also does
-    /// so again if the oplog has lost unread changes, and `never` reads only changes from now on.
+    /// so again if unread changes are lost, `only` reads them once and finishes, and `never` reads
+    /// only changes from now on.
     #[serde(default)]
     pub snapshot: MongodbSnapshot,
     /// How the full document for a change is obtained: `lookup` reads the current document, which

@@ -180,11 +180,12 @@ impl MongodbMessageConverter {
         document: Option<&RawDocument>,
     ) -> Result<RowMetadata, ConnectorError> {
         self.signature.clear();
-        self.signature.push(type_tag(id));
+        self.signature.extend(type_tag(id));
         for element in document.into_iter().flatten() {
             let (name, value) = element.map_err(invalid_bson_error)?;
             self.signature.extend_from_slice(name.as_str().as_bytes());
-            self.signature.extend([0, type_tag(value)]);
+            self.signature.push(0);
+            self.signature.extend(type_tag(value));
         }
         if let Some(schema) = self.schemas.get(&self.signature) {
             return Ok(RowMetadata::new(Arc::clone(schema)));

@@ -29,7 +29,10 @@ impl LazyPosition {
         let mut position = MongodbPosition::clone(&self.base);
         position.number = self.number;
         match (&self.step, &mut position.snapshot) {
-            (PositionStep::Event(token), _) => position.set_token(encode_token(token)?),
+            (PositionStep::Event(token), _) => {
+                position.set_token(encode_token(token)?);
+                position.record_change(token);
+            }
             // An unreadable `_id` cannot be stored, so a restart resumes at an earlier document.
             (PositionStep::Document(id), Some(snapshot)) => {
                 if let Ok(id) = encode_id(id.as_raw_bson_ref()) {

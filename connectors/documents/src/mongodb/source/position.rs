@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{change_stream::StreamStart, scope::ScopeSettings};
+use super::{history::DeploymentIdentity, scope::ScopeSettings};
 
 /// I9: maximum number of stale collections. Beyond it, the oldest are forgotten.
 const STALE_MAX: usize = 1000;
@@ -38,7 +38,7 @@ pub struct MongodbPosition {
     /// What was being captured. Earlier releases did not store it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) scope: Option<ScopeSettings>,
-    /// Whether the token comes from a stream with another scope.
+    /// Whether the token comes from a stream with other events, so that only its time can be used.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) has_foreign_token: bool,
     /// The collections that were dropped, renamed or removed from the scope. Their copies are
@@ -48,6 +48,23 @@ pub struct MongodbPosition {
     /// The collections that were replaced as a whole and have not been snapshotted since.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) replaced: Vec<String>,
+    /// The deployment that issued the token. Earlier releases did not store it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) deployment: DeploymentIdentity,
+    /// The cluster time of the latest change that was read, as seconds and increment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) last_change: Option<(u32, u32)>,
+    /// Whether no further event has the token's time, as the events of a transaction do.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) is_drained: bool,
+}
+
+/// Where a change stream starts.
+pub(super) enum StreamStart {
+    Now,
+    After(RawDocumentBuf),
+    /// For a token that another stream has issued, whose event this one may not contain.
+    At(bson::Timestamp),
 }
 
 /// The progress of a snapshot.
@@ -105,6 +122,20 @@ pub(crate) fn encode_token(token: &RawDocument) -> Result<Map<String, Value>, Co
         Value::Object(fields) => Ok(fields),
         _ => Ok(Map::new()),
     }
+}
+
+/// Returns the cluster time of a resume token.
+pub(crate) fn token_time(token: &RawDocument) -> Option<bson::Timestamp> {
+    parse_token_time(token.get_str("_data").ok()?)
+}
+
+/// A token starts with its time, as encoded by the server's `key_string`.
+fn parse_token_time(text: &str) -> Option<bson::Timestamp> {
+    let digits = text.strip_prefix("82")?;
+    Some(bson::Timestamp {
+        time: u32::from_str_radix(digits.get(0..8)?, 16).ok()?,
+        increment: u32::from_str_radix(digits.get(8..16)?, 16).ok()?,
+    })
 }
 
 pub(crate) fn encode_id(id: RawBsonRef<'_>) -> Result<Value, ConnectorError> {
@@ -167,16 +198,27 @@ impl MongodbPosition {
         })
     }
 
-    /// Returns the cluster time of the token, which starts with it as encoded by the server's
-    /// `key_string`.
+    /// Returns whether the position has a token, which `snapshot: only` does not take.
+    pub(crate) fn has_token(&self) -> bool {
+        !self.token.is_empty()
+    }
+
+    /// Returns the cluster time of the token.
     pub(crate) fn timestamp(&self) -> Option<bson::Timestamp> {
-        let text = self.token_text()?.strip_prefix("82")?;
-        let number =
-            |range| u32::from_str_radix(text.get::<std::ops::Range<usize>>(range)?, 16).ok();
-        Some(bson::Timestamp {
-            time: number(0..8)?,
-            increment: number(8..16)?,
-        })
+        parse_token_time(self.token_text()?)
+    }
+
+    /// Records that the change with this token has been read.
+    pub(crate) fn record_change(&mut self, token: &RawDocument) {
+        self.last_change = token_time(token).map(|at| (at.time, at.increment));
+    }
+
+    /// Returns whether everything up to a cluster time has been read.
+    pub(crate) fn has_reached(&self, time: bson::Timestamp) -> bool {
+        self.snapshot.is_none()
+            && self
+                .timestamp()
+                .is_some_and(|own| own > time || (own == time && self.is_drained))
     }
 
     /// Returns the time of the change that the position follows.

@@ -6,6 +6,7 @@
 mod changes;
 mod commands;
 mod failure;
+mod resume;
 mod snapshot;
 
 use std::{
@@ -15,20 +16,20 @@ use std::{
 };
 
 use bson::Timestamp;
-use hermod_sdk::{ConnectorError, ErrorKind, Message, TableEvent, TableNoticeKind};
+use hermod_sdk::{ConnectorError, Message, TableEvent, TableNoticeKind, TableReport};
 
 use super::{
-    change_stream::{MongodbChangeStream, StreamStart},
+    change_stream::MongodbChangeStream,
     config::{MongodbSnapshot, MongodbSourceConfig},
     event::MongodbMessageConverter,
     filter::DocumentFilter,
     output::{LazyPosition, PositionStep, SourceOutput},
-    position::{MongodbPosition, encode_token},
+    position::MongodbPosition,
     query::CollectionQuery,
-    scope::{CollectionScope, ScopeSettings},
+    scope::{CollectionScope, ScopeSettings, TIME_SERIES_REASON},
     status::SharedSourceStatus,
 };
-use crate::mongodb::client::{MongodbClient, cursor::MongodbCursorBatch};
+use crate::mongodb::client::MongodbClient;
 use snapshot::CollectionScan;
 
 /// Reads the captured collections of a database.
@@ -89,12 +90,19 @@ impl MongodbReader {
             let is_replaced = reader.position.replaced.contains(name);
             reader.status.lock().set_replaced(name, is_replaced);
         }
-        if is_new {
+        for series in reader.scope.list_time_series(&reader.client).await? {
+            let name = format!("{}.{}", series.schema, series.name);
+            let report = TableReport::not_captured(name, TIME_SERIES_REASON);
+            reader.status.lock().uncaptured.push(report);
+        }
+
+        // After `snapshot: only`, the changes since the snapshot are unknown.
+        if is_new || (reader.follows_changes() && !reader.position.has_token()) {
             reader.position.scope = Some(reader.scope.settings.clone());
-            reader.start_over(false).await?;
+            reader.start_over(!is_new).await?;
         } else {
             reader.follow_scope(&collections).await?;
-            if reader.position.snapshot.is_some() {
+            if reader.position.snapshot.is_some() && reader.follows_changes() {
                 let checked = reader.check_history().await;
                 reader.recover_from_gap(checked).await?;
             }
@@ -113,59 +121,22 @@ impl MongodbReader {
             return self.fetch_documents().await;
         }
         let fetched = self.fetch_changes().await;
-        self.recover_from_gap(fetched).await
+        self.recover_from_gap(fetched).await?;
+        // A snapshot that has just become due is reported before its position is read.
+        self.plan_snapshot().await
+    }
+
+    /// Returns whether there is nothing left to fetch.
+    pub(super) fn has_ended(&self) -> bool {
+        !self.follows_changes() && self.position.snapshot.is_none()
+    }
+
+    fn follows_changes(&self) -> bool {
+        self.config.snapshot != MongodbSnapshot::Only
     }
 
     fn takes_snapshots(&self) -> bool {
         self.config.snapshot != MongodbSnapshot::Never
-    }
-
-    /// Moves the position to the present, before a snapshot of everything unless that is disabled.
-    async fn start_over(&mut self, truncates: bool) -> Result<(), ConnectorError> {
-        let mut stream = self.open_stream(&StreamStart::Now).await?;
-        let batch = stream.cursor.next().await;
-        let batch = batch.map_err(|failure| self.classify(failure))?;
-        let token = batch.as_ref().and_then(MongodbCursorBatch::resume_token);
-        let token = token.ok_or_else(|| {
-            let message = "the server did not return a resume token for the change stream";
-            ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
-        })?;
-        self.position.set_token(encode_token(token)?);
-        self.cluster_time = batch.as_ref().and_then(MongodbCursorBatch::cluster_time);
-        self.stream = Some(stream);
-        if self.takes_snapshots() {
-            self.begin_snapshot(Vec::new(), truncates);
-        }
-        if !truncates {
-            self.position.round = 0;
-        }
-        self.emit_position();
-        Ok(())
-    }
-
-    /// Finishing a snapshot is pointless if the changes since its start are gone.
-    async fn check_history(&mut self) -> Result<(), ConnectorError> {
-        let mut stream = self.open_stream(&self.position.stream_start()?).await?;
-        let batch = stream.cursor.next().await;
-        let batch = batch.map_err(|failure| self.classify(failure))?;
-        self.cluster_time = batch.and_then(|batch| batch.cluster_time());
-        Ok(())
-    }
-
-    async fn recover_from_gap(
-        &mut self,
-        result: Result<(), ConnectorError>,
-    ) -> Result<(), ConnectorError> {
-        match result {
-            Err(gap) if gap.is_gap() && self.config.snapshot == MongodbSnapshot::WhenNeeded => {
-                tracing::warn!(
-                    error = gap.report(),
-                    "changes are missing; taking a new snapshot"
-                );
-                self.start_over(true).await
-            }
-            result => result,
-        }
     }
 
     /// Snapshots what the configuration has added since the position was stored.
@@ -181,6 +152,7 @@ impl MongodbReader {
             return Ok(());
         }
         self.position.has_foreign_token = true;
+        self.position.last_change = None;
         let has_other_filter = previous.as_ref().and_then(|old| old.filter) != current.filter;
         let previous = previous.map(CollectionScope::new).transpose()?;
         let mut added = collections.to_vec();
@@ -202,15 +174,6 @@ impl MongodbReader {
         }
         self.emit_position();
         Ok(())
-    }
-
-    async fn open_stream(
-        &mut self,
-        start: &StreamStart,
-    ) -> Result<MongodbChangeStream, ConnectorError> {
-        let stream =
-            MongodbChangeStream::open(&self.client, &self.scope, self.config.images, start);
-        stream.await.map_err(|failure| self.classify(failure))
     }
 
     /// Returns a query that sees every change up to the position.

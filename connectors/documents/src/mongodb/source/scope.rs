@@ -1,6 +1,6 @@
 //! Which collections and documents the source captures.
 
-use hermod_sdk::{ConnectorError, ErrorKind, fingerprint};
+use hermod_sdk::{ConnectorError, Dataset, ErrorKind, fingerprint};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +18,9 @@ const INTERNAL: [&str; 7] = [
     "tmp*.convertToCapped.*",
     ORIGINS_COLLECTION,
 ];
+
+pub(crate) const TIME_SERIES_REASON: &str =
+    "the source cannot read time series collections; add it to `exclude_collections`";
 
 /// The settings that determine what is captured. They are stored in the position, so that a change
 /// to them is noticed.
@@ -117,6 +120,24 @@ impl CollectionScope {
         names.sort();
         names.dedup();
         Ok(names)
+    }
+
+    /// Lists the time series collections that a pattern matches.
+    pub(crate) async fn list_time_series(
+        &self,
+        client: &MongodbClient,
+    ) -> Result<Vec<Dataset>, ConnectorError> {
+        if self.single().is_some() {
+            return Ok(Vec::new());
+        }
+
+        let mut datasets = client.list_collections().await?;
+        datasets.retain(|dataset| {
+            dataset.kind == "timeseries"
+                && self.contains(&dataset.name)
+                && self.named().all(|name| *name != *dataset.name)
+        });
+        Ok(datasets)
     }
 }
 

@@ -9,6 +9,8 @@ use hermod_sdk::{
     SnapshotProgress, SourceReport, TableNotice, TableNoticeKind, TablePhase, TableReport,
 };
 
+use super::config::{MongodbSnapshot, MongodbSourceConfig};
+
 /// I9: maximum number of notices that wait for the engine.
 const NOTICES_MAX: usize = 10_000;
 
@@ -23,15 +25,23 @@ pub(super) struct SharedSourceStatus(Arc<Mutex<SourceStatus>>);
 pub(super) struct SourceStatus {
     database: String,
     tables: BTreeMap<String, TableReport>,
+    /// The phase of a collection that awaits no snapshot.
+    pub(super) final_phase: TablePhase,
+    /// The selected collections that cannot be read.
+    pub(super) uncaptured: Vec<TableReport>,
     pub(super) progress: Option<SnapshotProgress>,
     pub(super) warning: Option<String>,
     pub(super) notices: Vec<TableNotice>,
 }
 
 impl SharedSourceStatus {
-    pub(super) fn new(database: &str) -> Self {
+    pub(super) fn new(config: &MongodbSourceConfig) -> Self {
         Self(Arc::new(Mutex::new(SourceStatus {
-            database: database.to_owned(),
+            database: config.server.database.clone(),
+            final_phase: match config.snapshot {
+                MongodbSnapshot::Only => TablePhase::Copied,
+                _ => TablePhase::Streaming,
+            },
             ..SourceStatus::default()
         })))
     }
@@ -46,7 +56,7 @@ impl SourceStatus {
     pub(super) fn table(&mut self, collection: &str) -> &mut TableReport {
         let name = format!("{}.{collection}", self.database);
         let entry = self.tables.entry(collection.to_owned());
-        entry.or_insert_with(|| TableReport::new(name, TablePhase::Streaming))
+        entry.or_insert_with(|| TableReport::new(name, self.final_phase))
     }
 
     pub(super) fn is_listed(&self, collection: &str) -> bool {
@@ -72,11 +82,17 @@ impl SourceStatus {
         let mut report = SourceReport::default();
         report.phase = match self.progress {
             Some(_) => "snapshotting".into(),
+            None if self.final_phase == TablePhase::Copied => "finished".into(),
             None => "streaming changes".into(),
         };
         report.snapshot.clone_from(&self.progress);
         report.warning.clone_from(&self.warning);
-        report.tables = self.tables.values().cloned().collect();
+        report.tables = self
+            .tables
+            .values()
+            .chain(&self.uncaptured)
+            .cloned()
+            .collect();
         report
     }
 }

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bson::rawdoc;
 use hermod_sdk::{
-    ConnectorError, Dataset, ErrorKind, Position, SourceContext,
+    ConnectorError, Dataset, ErrorKind, FindingSeverity, Position, PreflightFinding, SourceContext,
     scan::{SourceWatermark, TableScan, TableSource, VerifiableSource},
 };
 use tokio::sync::OnceCell;
 
 use super::{
-    MongodbPosition, MongodbSource, MongodbSourceConfig,
-    scope::{CollectionScope, ScopeSettings},
+    MongodbPosition, MongodbSnapshot, MongodbSource, MongodbSourceConfig,
+    scope::{CollectionScope, ScopeSettings, TIME_SERIES_REASON},
 };
 use crate::mongodb::{
     client::MongodbClient,
@@ -42,6 +42,34 @@ impl MongodbTableSource {
     fn scope(&self) -> Result<CollectionScope, ConnectorError> {
         CollectionScope::new(ScopeSettings::of(&self.config))
     }
+
+    async fn watermark_of(
+        &self,
+        client: &MongodbClient,
+    ) -> Result<SourceWatermark, ConnectorError> {
+        let mut now = None;
+        if self.config.snapshot != MongodbSnapshot::Only {
+            let response = client
+                .run_command(rawdoc! {"ping": 1})
+                .await
+                .map_err(|error| error.into_connector_error("reading the time"))?;
+            now = Some(response.get_timestamp("operationTime").map_err(|error| {
+                let message = "the server does not report its cluster time";
+                ConnectorError::new(ErrorKind::Invalid, message).with_source(error)
+            })?);
+        }
+
+        Ok(SourceWatermark::Position(Box::new(
+            move |position: &Position| {
+                position
+                    .decode::<MongodbPosition>()
+                    .is_ok_and(|at| match now {
+                        Some(now) => at.has_reached(now),
+                        None => at.snapshot.is_none(),
+                    })
+            },
+        )))
+    }
 }
 
 #[async_trait]
@@ -51,6 +79,13 @@ impl TableSource for MongodbTableSource {
         for name in self.scope()?.list(client).await? {
             let mut table = Dataset::new("collection", &*client.database, &*name);
             table.rows = client.estimate_count(&name).await;
+            tables.push(table);
+        }
+        for mut table in self.scope()?.list_time_series(client).await? {
+            table.findings.push(PreflightFinding::new(
+                FindingSeverity::Fault,
+                TIME_SERIES_REASON,
+            ));
             tables.push(table);
         }
         Ok(tables)
@@ -71,16 +106,11 @@ impl TableSource for MongodbTableSource {
     }
 
     async fn watermark(&self) -> Result<SourceWatermark, ConnectorError> {
-        let response = self.client().await?.run_command(rawdoc! {"ping": 1}).await;
-        let response = response.map_err(|error| error.into_connector_error("reading the time"))?;
-        let now = response.get_timestamp("operationTime").map_err(|error| {
-            let message = "the server does not report its cluster time";
-            ConnectorError::new(ErrorKind::Invalid, message).with_source(error)
-        })?;
-        let is_reached = move |position: &Position| {
-            let position = position.decode::<MongodbPosition>();
-            position.is_ok_and(|at| at.snapshot.is_none() && at.timestamp() >= Some(now))
-        };
-        Ok(SourceWatermark::Position(Box::new(is_reached)))
+        self.watermark_of(self.client().await?).await
+    }
+
+    async fn cutover_watermark(&self) -> Result<SourceWatermark, ConnectorError> {
+        // A secondary may not have every committed write yet.
+        self.watermark_of(&self.client().await?.on_primary()).await
     }
 }

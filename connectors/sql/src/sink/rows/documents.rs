@@ -26,7 +26,11 @@ pub(crate) fn is_document(message: &Message) -> bool {
     let has_document_id = columns
         .first()
         .is_some_and(|first| first.key && first.name == "_id");
-    let is_mongodb_type = |column: &Column| MONGODB_TYPES.contains(&&*column.native);
+    let is_mongodb_type = |column: &Column| {
+        // Binary data may have its subtype in parentheses.
+        let name = column.native.split('(').next().unwrap_or_default();
+        MONGODB_TYPES.contains(&&*column.native) || matches!(name, "binData" | "bson")
+    };
     columns.iter().any(|column| column.dynamic)
         || (has_document_id
             && message.schema.is_empty()

@@ -18,12 +18,16 @@ impl MongodbReader {
     pub(super) async fn fetch_changes(&mut self) -> Result<(), ConnectorError> {
         let mut stream = match self.stream.take() {
             Some(stream) => stream,
-            None => self.open_stream(&self.position.stream_start()?).await?,
+            None => Box::pin(self.resume_stream()).await?,
         };
-        let batch = stream.cursor.next().await;
-        let Some(batch) = batch.map_err(|failure| self.classify(failure))? else {
-            return Ok(());
+        let batch = match stream.next().await {
+            Ok(Some(batch)) => batch,
+            Ok(None) => return Ok(()),
+            Err(failure) => return self.handle_stream_failure(failure),
         };
+        // Whoever waits for the source to catch up need not wait for a heartbeat.
+        let has_just_drained = stream.is_drained && !self.position.is_drained;
+        self.position.is_drained = stream.is_drained;
         self.cluster_time = batch.cluster_time();
         let (mut events, end_token) = stream.events(&batch)?;
         self.stream = Some(stream);
@@ -59,7 +63,8 @@ impl MongodbReader {
         self.advance(end_token.filter(|token| self.position.precedes(token)))?;
         if !self.output.is_empty() {
             self.position_emitted_at = Instant::now();
-        } else if self.position_emitted_at.elapsed().as_millis() >= self.config.heartbeat_ms.into()
+        } else if has_just_drained
+            || self.position_emitted_at.elapsed().as_millis() >= self.config.heartbeat_ms.into()
         {
             self.emit_position();
         }
@@ -81,6 +86,7 @@ impl MongodbReader {
     ) {
         if let Some(message) = self.converter.convert_event(event) {
             self.position.number += 1;
+            self.position.record_change(token);
             let position = LazyPosition {
                 base: Arc::clone(base),
                 number: self.position.number,

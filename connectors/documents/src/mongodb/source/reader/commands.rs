@@ -1,6 +1,10 @@
 //! Executes users' commands between two fetches.
 
-use bson::{raw::RawBson, rawdoc};
+use bson::{
+    raw::{RawBson, RawBsonRef},
+    rawdoc,
+    spec::{BinarySubtype, ElementType},
+};
 use hermod_sdk::{ConnectorError, ErrorKind, SourceCommand, Text};
 use serde_json::{Map, Value};
 
@@ -9,6 +13,13 @@ use crate::mongodb::key::{canonical_id, id_candidates};
 
 fn invalid(message: String) -> ConnectorError {
     ConnectorError::new(ErrorKind::Invalid, message)
+}
+
+fn id_type(id: RawBsonRef<'_>) -> (ElementType, Option<BinarySubtype>) {
+    (
+        id.element_type(),
+        id.as_binary().map(|binary| binary.subtype),
+    )
 }
 
 impl MongodbReader {
@@ -21,7 +32,7 @@ impl MongodbReader {
             return Err(invalid(message.to_owned()));
         }
         // The stream may not have been opened yet.
-        if self.cluster_time.is_none() {
+        if self.cluster_time.is_none() && self.follows_changes() {
             self.check_history().await?;
         }
         match command {
@@ -61,7 +72,9 @@ impl MongodbReader {
         collection: &str,
         keys: &[Map<String, Value>],
     ) -> Result<(), ConnectorError> {
-        let candidates = |key: &Map<String, Value>| key.get("_id").map(id_candidates);
+        let subtypes = self.client.binary_id_subtypes(collection).await?;
+        let candidates =
+            |key: &Map<String, Value>| key.get("_id").map(|id| id_candidates(id, &subtypes));
         let keys: Option<Vec<Vec<RawBson>>> = keys.iter().map(candidates).collect();
         let keys = keys.ok_or_else(|| invalid("every key must have an `_id`".to_owned()))?;
         let (query, ids) = (self.query(collection), keys.concat());
@@ -70,14 +83,14 @@ impl MongodbReader {
         let sample = rawdoc! {"find": collection, "projection": {"_id": 1}, "limit": 1};
         let sample = self.client.fetch_all(sample, "reading a sample").await?;
         let usual_id = sample.first().and_then(|sample| sample.get("_id").ok()?);
-        let usual_type = usual_id.map(|id| id.element_type());
+        let usual_type = usual_id.map(id_type);
         for candidates in keys {
             let ids = candidates.iter().map(RawBson::as_raw_bson_ref);
             let documents = ids.clone().filter_map(|id| found.remove(&canonical_id(id)));
             let mut messages: Vec<_> = documents
                 .map(|document| self.converter.convert_document(collection, &document))
                 .collect();
-            let usual = ids.clone().find(|id| Some(id.element_type()) == usual_type);
+            let usual = ids.clone().find(|id| Some(id_type(*id)) == usual_type);
             if let (Some(id), true) = (usual.or(ids.clone().next()), messages.is_empty()) {
                 messages.push(self.converter.convert_absence(collection, id)?);
             }

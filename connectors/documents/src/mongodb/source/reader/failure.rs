@@ -3,9 +3,31 @@
 use hermod_sdk::{ConnectorError, ErrorKind};
 
 use super::MongodbReader;
-use crate::mongodb::error::MongodbCommandError;
+use crate::mongodb::{error::MongodbCommandError, source::history::HistoryBreak};
 
 impl MongodbReader {
+    /// Returns the error for changes that can no longer be read.
+    pub(super) fn gap(&self, cause: HistoryBreak) -> ConnectorError {
+        self.gap_because(match cause {
+            HistoryBreak::Expired => "are no longer in the oplog, which has limited retention",
+            HistoryBreak::Replaced => {
+                "cannot be read, because the deployment was restored from a backup, rebuilt or replaced"
+            }
+        })
+    }
+
+    fn gap_because(&self, explanation: &str) -> ConnectorError {
+        let name = self.scope.single().unwrap_or(&self.client.database);
+        let since = self
+            .position
+            .time()
+            .map_or_else(|| "the stored position".to_owned(), |time| time.to_string());
+        ConnectorError::gap(format!(
+            "changes to `{name}` since {since} {explanation}; set `snapshot: when_needed` to take a \
+             new snapshot"
+        ))
+    }
+
     pub(super) fn classify(&self, failure: MongodbCommandError) -> ConnectorError {
         let server_error = match failure {
             MongodbCommandError::Connection(error) => return error,
@@ -17,16 +39,10 @@ impl MongodbReader {
             ConnectorError::new(kind, message).with_remedy(remedy)
         };
         match server_error.code {
-            // ChangeStreamFatalError, ChangeStreamHistoryLost, and the latter's predecessor.
-            280 | 286 | 40_576 => {
-                let since = self.position.time().map(|time| time.to_string());
-                let since = since.as_deref().unwrap_or("the stored position");
-                ConnectorError::gap(format!(
-                    "changes to `{name}` since {since} are no longer in the oplog, which has \
-                     limited retention: {server_error}; set `snapshot: when_needed` to take a new \
-                     snapshot"
-                ))
-            }
+            // ChangeStreamHistoryLost, and its predecessor.
+            286 | 40_576 => self.gap(HistoryBreak::Expired),
+            // ChangeStreamFatalError.
+            280 => self.gap_because(&format!("cannot be read: {server_error}")),
             40_573 => unreadable(
                 ErrorKind::ACTION_REQUIRED,
                 "change streams require a replica set; to convert a standalone server, set \

@@ -20,6 +20,9 @@ use crate::mongodb::{
     },
 };
 
+/// Maximum number of collections whose size is estimated before their turn.
+const ESTIMATES_MAX: usize = 200;
+
 /// The scan of one collection. It fetches the next batch while the previous one is converted.
 pub(super) struct CollectionScan {
     collection: String,
@@ -84,12 +87,22 @@ impl MongodbReader {
         progress.tables_done = progress.tables - names.len() as u64;
         // Counts from different opens are not comparable.
         cursor.opened_ms = now_ms().max(cursor.opened_ms + 1);
-        let mut status = self.status.lock();
-        for name in &names {
+
+        for (index, name) in names.iter().enumerate() {
+            let estimate = if index < ESTIMATES_MAX {
+                self.client.estimate_count(name).await
+            } else {
+                None
+            };
+            progress.rows += estimate.unwrap_or_default();
+
+            let mut status = self.status.lock();
             let table = status.table(name);
-            (table.phase, table.rows_copied) = (TablePhase::Pending, 0);
+            table.phase = TablePhase::Pending;
+            table.rows_copied = 0;
+            table.rows_estimated = estimate;
         }
-        status.progress = Some(progress);
+        self.status.lock().progress = Some(progress);
         self.remaining = Some(names.into());
         Ok(())
     }
@@ -104,7 +117,7 @@ impl MongodbReader {
         })?;
         let Some(batch) = batch.map_err(|failure| self.classify(failure))? else {
             let mut status = self.status.lock();
-            status.table(&scan.collection).phase = TablePhase::Streaming;
+            status.table(&scan.collection).phase = status.final_phase;
             if let Some(progress) = &mut status.progress {
                 progress.tables_done += 1;
             }
@@ -123,6 +136,9 @@ impl MongodbReader {
         else {
             (self.remaining, self.position.snapshot) = (None, None);
             self.status.lock().progress = None;
+            if !self.follows_changes() {
+                self.emit_position();
+            }
             return Ok(());
         };
         // Positions from earlier releases name no collection.
@@ -143,9 +159,11 @@ impl MongodbReader {
         let scan = scan.await.map_err(|failure| self.classify(failure))?;
         let mut status = self.status.lock();
         let table = status.table(&name);
-        (table.phase, table.rows_estimated) = (TablePhase::Snapshotting, estimate);
+        table.phase = TablePhase::Snapshotting;
+        let planned = std::mem::replace(&mut table.rows_estimated, estimate);
         if let Some(progress) = &mut status.progress {
-            progress.rows += estimate.unwrap_or_default();
+            progress.rows = progress.rows.saturating_sub(planned.unwrap_or_default())
+                + estimate.unwrap_or_default();
         }
         self.scan = Some(CollectionScan::start(name, after.as_ref(), scan));
         Ok(())
