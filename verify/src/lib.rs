@@ -2,7 +2,8 @@
 //!
 //! A table is compared in key ranges, by checksum. A row that does not match is only a *suspect*,
 //! because a change may be in flight. It becomes a *difference* once the sink has repeatedly caught
-//! up with the source, and the copy has neither come to match nor changed.
+//! up with the source, and one of its columns has not come to match. A row that can be neither
+//! cleared nor shown to differ makes its table inconclusive.
 //!
 //! This crate depends on no connector: it reads through the traits of [`hermod_sdk::scan`].
 //!
@@ -19,8 +20,10 @@
 //! | `pipeline` | The running workflow, and waiting for a sink to catch up |
 //! | `pair` | A source table with its target: columns, expected rows, and reading both |
 //! | `settle` | Telling differences from changes in flight |
+//! | `access` | Taking turns at the databases, so that the waits of tables overlap |
 //! | `run` | Comparing and repairing the tables of a workflow, with checkpoints |
 
+mod access;
 mod interruption;
 mod pace;
 mod pair;

@@ -4,13 +4,14 @@
 //! rows by key; [`keyless`] compares them as a multiset if no key links the two tables. Both read
 //! through [`page`].
 
+mod connection;
 mod keyed;
 mod keyless;
 mod layout;
 mod page;
 mod steps;
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
 use hermod_engine::{RowSteps, WorkflowPlan};
 use hermod_sdk::{
@@ -25,6 +26,7 @@ use crate::{
     report::{RowDifference, UncheckedColumn},
     value::payload_value,
 };
+use connection::TableConnection;
 use layout::Layout;
 use page::Pager;
 use steps::{Projection, Sample};
@@ -39,6 +41,7 @@ const CHECKSUM_ROWS_MAX: usize = 200_000;
 pub(crate) type RowId = u128;
 
 /// A row that did not match when it was read.
+#[derive(Clone)]
 pub(crate) struct Suspect {
     pub(crate) id: RowId,
     /// Its key, in the order of the source's index. Empty if there is none.
@@ -47,11 +50,42 @@ pub(crate) struct Suspect {
 
 /// How a suspect differs at the moment.
 pub(crate) struct Mismatch {
-    /// A value that changes whenever the row's copy does.
-    pub(crate) copy_state: u128,
+    /// The values that differ, in column order. For a changed row, they correspond to the columns
+    /// of `difference`. Without a key, the only value is how often the row occurs.
+    pub(crate) values: Vec<ValueMismatch>,
     /// Number of identical rows that are affected.
     pub(crate) rows: u64,
     pub(crate) difference: RowDifference,
+}
+
+impl Mismatch {
+    /// Returns a column's values if they differ.
+    pub(crate) fn value(&self, column: usize) -> Option<ValueMismatch> {
+        let index = self
+            .values
+            .binary_search_by_key(&column, |value| value.column)
+            .ok()?;
+        Some(self.values[index])
+    }
+
+    pub(crate) fn retain_columns(&mut self, columns: &HashSet<usize>) {
+        let mut is_kept = self
+            .values
+            .iter()
+            .map(|value| columns.contains(&value.column));
+        self.difference
+            .columns
+            .retain(|_| is_kept.next() == Some(true));
+        self.values.retain(|value| columns.contains(&value.column));
+    }
+}
+
+/// The checksums of a column's value on both sides. Zero stands for a row that does not exist.
+#[derive(Clone, Copy)]
+pub(crate) struct ValueMismatch {
+    pub(crate) column: usize,
+    pub(crate) expected: u64,
+    pub(crate) actual: u64,
 }
 
 /// The way from one source to one sink.
@@ -62,6 +96,7 @@ pub(crate) struct Route {
     pub(crate) sink: String,
     pub(crate) tables: Arc<dyn TableSource>,
     pub(crate) target: Arc<dyn TableTarget>,
+    pub(crate) rows_per_second: Option<u64>,
 }
 
 /// What is known about a table besides its definition.
@@ -90,8 +125,8 @@ pub(crate) enum Opened {
 
 /// A source table and its copy, both open for reading.
 pub(crate) struct Pair {
-    source: Box<dyn TableScan>,
-    target: Box<dyn TableScan>,
+    source: TableConnection,
+    target: TableConnection,
     layout: Layout,
     projection: Projection,
     pace: Pace,
@@ -100,6 +135,8 @@ pub(crate) struct Pair {
     rows_without_checksum: usize,
     /// Number of consecutive checksums that did not match.
     checksum_mismatches: u32,
+    /// Number of suspects without a key that changed before they could be judged.
+    pub(crate) lost_suspects: u64,
     pub(crate) hints: Hints,
     pub(crate) target_name: String,
     /// Why rows that only the copy has are expected, if they are.
@@ -113,7 +150,6 @@ impl Pair {
         route: &Route,
         table: &Dataset,
         hints: Hints,
-        rows_per_second: Option<u64>,
     ) -> Result<Opened, Interruption> {
         let unverifiable = |reason: &str| Interruption::Unverifiable(reason.to_owned());
         let steps = RowSteps::new(&route.plan, &route.source_step, &route.sink);
@@ -121,7 +157,7 @@ impl Pair {
         let steps = steps.ok_or_else(|| unverifiable("no path leads to the sink"))?;
         let source = route.tables.open(table).await?;
         let mut source = source.ok_or_else(|| unverifiable("the source no longer reads it"))?;
-        let mut pace = Pace::new(PAGE_ROWS_MAX, rows_per_second);
+        let mut pace = Pace::new(PAGE_ROWS_MAX, route.rows_per_second);
         let mut projection = Projection::new(steps, source.description());
         let sample = Sample::take(&mut *source, &mut projection, &mut pace).await?;
         let request = TargetRequest {
@@ -149,19 +185,35 @@ impl Pair {
             sample.drops_deletes.then_some("the steps drop deletes")
         };
         Ok(Opened::Pair(Box::new(Self {
-            source,
-            target: scan,
+            source: TableConnection::new(source),
+            target: TableConnection::new(scan),
             layout,
             projection,
             pace,
-            checksum_pace: Pace::new(CHECKSUM_ROWS_MAX, rows_per_second),
+            checksum_pace: Pace::new(CHECKSUM_ROWS_MAX, route.rows_per_second),
             rows_without_checksum: 0,
             checksum_mismatches: 0,
+            lost_suspects: 0,
             hints,
             target_name: target.name,
             extra_rows_reason,
             skips_unsupported_values: target.replaces_unsupported_values,
         })))
+    }
+
+    pub(crate) fn is_connected(&self) -> bool {
+        self.source.is_connected()
+    }
+
+    pub(crate) fn disconnect(&mut self) {
+        self.source.disconnect();
+        self.target.disconnect();
+    }
+
+    /// Continues with the connections of a pair that has the same tables.
+    pub(crate) fn take_connections(&mut self, other: Self) {
+        self.source = other.source;
+        self.target = other.target;
     }
 
     /// Returns whether a key links the rows of the two tables.

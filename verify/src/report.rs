@@ -16,6 +16,9 @@ const LISTED_MAX: usize = 2_000;
 /// Precedes the part of a message that comes from a database or a connector, and may quote data.
 const CAUSE: &str = "; the error was: ";
 
+/// The name of a comparison that stands for all tables of a source.
+pub(crate) const ALL_TABLES: &str = "*";
+
 /// What to verify, and how.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(deny_unknown_fields)]
@@ -61,11 +64,11 @@ pub enum VerificationState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum VerificationOutcome {
-    /// Every table that can be verified equals its copy.
+    /// Every row of every selected table was compared, and equals its copy.
     Equal,
     /// At least one table differs from its copy.
     Different,
-    /// No difference is known, but a table could not be compared.
+    /// No difference is known, but a table or a row could not be compared.
     Inconclusive,
 }
 
@@ -137,7 +140,8 @@ impl Verification {
         let has = |outcome| self.tables.iter().any(|table| table.outcome == outcome);
         let outcome = if has(TableOutcome::Different) {
             VerificationOutcome::Different
-        } else if has(TableOutcome::Equal) && !has(TableOutcome::Inconclusive) {
+        } else if has(TableOutcome::Equal) && self.tables.iter().all(|table| self.is_proven(table))
+        {
             VerificationOutcome::Equal
         } else {
             VerificationOutcome::Inconclusive
@@ -145,6 +149,19 @@ impl Verification {
         self.outcome = (state == VerificationState::Done).then_some(outcome);
         (self.state, self.message) = (state, message);
         (self.activity, self.ended_ms) = (None, Some(now_ms()));
+    }
+
+    /// I12: a table may be skipped in one sink only if another has an equal copy of it.
+    fn is_proven(&self, table: &TableComparison) -> bool {
+        match table.outcome {
+            TableOutcome::Equal => true,
+            TableOutcome::Skipped => self.tables.iter().any(|other| {
+                other.outcome == TableOutcome::Equal
+                    && other.source == table.source
+                    && (other.table == table.table || table.table == ALL_TABLES)
+            }),
+            _ => false,
+        }
     }
 
     /// Removes the checkpoints, which are of no use to a reader.
@@ -374,4 +391,35 @@ pub(crate) fn with_cause(failure: &str, cause: &str) -> String {
 pub(crate) fn now_ms() -> u64 {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH);
     since_epoch.unwrap_or_default().as_millis() as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn i12_table_that_is_skipped_in_every_sink_is_inconclusive() {
+        for (source, table, expected) in [
+            ("db", "orders", VerificationOutcome::Equal),
+            ("db", ALL_TABLES, VerificationOutcome::Equal),
+            ("db", "items", VerificationOutcome::Inconclusive),
+            ("other", ALL_TABLES, VerificationOutcome::Inconclusive),
+        ] {
+            let comparison = |source: &str, table: &str, outcome| TableComparison {
+                source: source.to_owned(),
+                table: table.to_owned(),
+                outcome,
+                ..TableComparison::default()
+            };
+            let options = VerificationOptions::default();
+            let mut verification = Verification::new("v".to_owned(), "w", options, "me");
+            verification.tables = vec![
+                comparison("db", "orders", TableOutcome::Equal),
+                comparison(source, table, TableOutcome::Skipped),
+            ];
+
+            verification.end(VerificationState::Done, None);
+            assert_eq!(verification.outcome, Some(expected), "{source} {table}");
+        }
+    }
 }

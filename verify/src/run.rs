@@ -1,21 +1,27 @@
-//! Runs a verification: lists the workflow's tables, and compares them one after the other.
+//! Runs a verification: lists the workflow's tables, and compares them.
 
 mod repair;
 mod table;
 
-use std::{sync::Arc, thread, time::Duration};
+use std::{cell::RefCell, collections::HashMap, rc::Rc, sync::Arc, thread, time::Duration};
 
+use futures_util::{StreamExt as _, stream};
 use hermod_engine::{RowSteps, SinkPlan, StepDocument, WorkflowPlan};
-use hermod_sdk::{Dataset, SourceContext, SourceOpener, scan::TableSource};
-use tokio::{runtime::Handle, sync::oneshot, time::sleep};
+use hermod_sdk::{Dataset, FindingSeverity, SourceContext, SourceOpener, scan::TableSource};
+use tokio::{
+    runtime::Handle,
+    sync::{Mutex, oneshot},
+    time::sleep,
+};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    access::ReadPermits,
     pair::{Hints, Route},
-    pipeline::{Barrier, Pipeline},
+    pipeline::{Barrier, NOTICE_DELAY, Pipeline},
     report::{
-        SharedVerification, TableComparison, TableOutcome, VerificationOptions, VerificationState,
-        with_cause,
+        ALL_TABLES, SharedVerification, TableComparison, TableOutcome, VerificationOptions,
+        VerificationState, now_ms, with_cause,
     },
 };
 use table::TableRun;
@@ -25,6 +31,9 @@ const STACK_BYTES: usize = 8 << 20;
 
 /// Maximum number of pairs of a table and a sink (I9).
 const COMPARISONS_MAX: usize = 2_000;
+
+/// Maximum number of tables whose waits overlap (I9).
+const CONCURRENT_TABLES_MAX: usize = 32;
 
 const DEFAULT_STALL_TIMEOUT_SECONDS: u64 = 60;
 
@@ -84,60 +93,93 @@ fn is_named(table: &Dataset, name: &str) -> bool {
     *table.name == *name || qualified_name(table) == name
 }
 
+fn is_selected(table: &Dataset, names: &[String]) -> bool {
+    names.is_empty() || names.iter().any(|name| is_named(table, name))
+}
+
+/// Returns why a source does not capture a table that its configuration selects.
+fn capture_fault(table: &Dataset) -> Option<&str> {
+    table
+        .findings
+        .iter()
+        .find(|finding| finding.weight == FindingSeverity::Fault)
+        .map(|finding| finding.text.as_str())
+}
+
+fn all_tables<'a>(sources: &'a [Source<'_>]) -> impl Iterator<Item = &'a Dataset> {
+    sources.iter().flat_map(|source| &source.datasets)
+}
+
 async fn run(
     plan: Arc<WorkflowPlan>,
     pipeline: Arc<dyn Pipeline>,
     verification: SharedVerification,
 ) -> Result<(), String> {
     let options = verification.update(|verification| verification.options.clone());
-    let sources = list_sources(&plan).await?;
+    let mut sources = list_sources(&plan).await?;
+    if all_tables(&sources)
+        .any(|table| is_selected(table, &options.tables) && capture_fault(table).is_some())
+    {
+        // The table may be so new that the source has yet to notice it.
+        sleep(NOTICE_DELAY).await;
+        sources = list_sources(&plan).await?;
+    }
     if verification.update(|verification| verification.tables.is_empty()) {
         let tables = list_comparisons(&plan, &sources, &options)?;
         verification.update(|verification| verification.tables = tables);
     }
+
     let tables = verification.update(|verification| verification.tables.clone());
-    let all_tables = || sources.iter().flat_map(|source| &source.datasets);
     let stall_timeout = options
         .stall_timeout_seconds
         .unwrap_or(DEFAULT_STALL_TIMEOUT_SECONDS);
-    let mut barriers: Vec<(String, Barrier)> = Vec::new();
-    for (index, table) in tables
-        .iter()
-        .enumerate()
-        .filter(|(_, table)| !table.has_ended())
-    {
-        let Some((route, dataset)) = find_route(&plan, &sources, table) else {
+    let mut barriers = HashMap::new();
+    let mut pending = Vec::new();
+    for (index, table) in tables.iter().enumerate() {
+        if table.has_ended() {
+            continue;
+        }
+        let Some((route, dataset)) = find_route(&plan, &sources, table, &options) else {
             let table = skipped(table.clone(), "the workflow no longer copies it".to_owned());
             verification.update(|verification| verification.tables[index] = table);
             continue;
         };
-        let is_own = |(source, barrier): &(String, Barrier)| {
-            *source == route.source && barrier.sink == route.sink
-        };
-        let mut barrier = match barriers.iter().position(is_own) {
-            Some(position) => barriers.swap_remove(position).1,
-            None => Barrier {
-                pipeline: pipeline.clone(),
-                tables: route.tables.clone(),
-                verification: verification.clone(),
-                member: (sources.len() > 1).then(|| route.source.clone()),
-                sink: route.sink.clone(),
-                stall_timeout: Duration::from_secs(stall_timeout),
-                stalled_at: None,
-            },
-        };
-        let namesakes = all_tables().filter(|other| qualified_name(other) == table.table);
-        let hints = Hints {
-            has_siblings: all_tables().count() > 1,
-            has_namesake: namesakes.count() > 1,
-            ..Hints::default()
-        };
-        TableRun::new(&route, dataset, &mut barrier, index, hints)
-            .run()
-            .await;
-        barriers.push((route.source, barrier));
+        let barrier = barriers
+            .entry((&table.source, &table.sink))
+            .or_insert_with(|| {
+                Rc::new(Barrier {
+                    pipeline: pipeline.clone(),
+                    tables: route.tables.clone(),
+                    verification: verification.clone(),
+                    member: (sources.len() > 1).then(|| route.source.clone()),
+                    sink: route.sink.clone(),
+                    stall_timeout: Duration::from_secs(stall_timeout),
+                    stalled_at: RefCell::default(),
+                    watermark: Mutex::default(),
+                })
+            });
+        pending.push((index, route, dataset, Rc::clone(barrier)));
     }
+
+    let permits = ReadPermits::new();
+    stream::iter(&pending)
+        .for_each_concurrent(CONCURRENT_TABLES_MAX, |(index, route, dataset, barrier)| {
+            let hints = hints(&sources, dataset);
+            Box::pin(TableRun::new(route, dataset, barrier, &permits, *index, hints).run())
+        })
+        .await;
     Ok(())
+}
+
+fn hints(sources: &[Source<'_>], table: &Dataset) -> Hints {
+    let captured = || all_tables(sources).filter(|other| capture_fault(other).is_none());
+    let namesakes =
+        captured().filter(|other| other.schema == table.schema && other.name == table.name);
+    Hints {
+        has_siblings: captured().count() > 1,
+        has_namesake: namesakes.count() > 1,
+        ..Hints::default()
+    }
 }
 
 async fn list_sources(plan: &WorkflowPlan) -> Result<Vec<Source<'_>>, String> {
@@ -197,8 +239,7 @@ fn list_comparisons(
     options: &VerificationOptions,
 ) -> Result<Vec<TableComparison>, String> {
     for name in &options.tables {
-        let mut tables = sources.iter().flat_map(|source| &source.datasets);
-        if !tables.any(|table| is_named(table, name)) {
+        if !all_tables(sources).any(|table| is_named(table, name)) {
             return Err(format!("the workflow reads no table `{name}`"));
         }
     }
@@ -206,12 +247,12 @@ fn list_comparisons(
     if let Some(id) = options.sinks.iter().find(is_unknown) {
         return Err(format!("the workflow has no sink `{id}`"));
     }
-    let is_selected = |sink: &&SinkPlan| {
+    let is_selected_sink = |sink: &&SinkPlan| {
         options.sinks.is_empty() || options.sinks.iter().any(|id| **id == *sink.id)
     };
     let mut comparisons = Vec::new();
     for source in sources {
-        for sink in plan.written().filter(is_selected) {
+        for sink in plan.written().filter(is_selected_sink) {
             comparisons.extend(comparisons_between(plan, source, sink, &options.tables));
         }
     }
@@ -236,6 +277,14 @@ fn comparisons_between(
         sink: sink.id.to_string(),
         ..TableComparison::default()
     };
+    let datasets = source
+        .datasets
+        .iter()
+        .filter(|table| is_selected(table, selected));
+    if !selected.is_empty() && datasets.clone().next().is_none() {
+        return Vec::new();
+    }
+
     let obstacle = match RowSteps::new(plan, &source.step.id, &sink.id) {
         Ok(None) => return Vec::new(),
         _ if source.tables.is_none() => {
@@ -247,22 +296,25 @@ fn comparisons_between(
         }
         Err(reason) => reason,
         Ok(Some(_)) => {
-            let is_selected = |table: &&Dataset| {
-                selected.is_empty() || selected.iter().any(|name| is_named(table, name))
-            };
-            let pending = |table: &Dataset| TableComparison {
-                rows_estimated: table.rows,
-                ..comparison(qualified_name(table))
-            };
-            return source
-                .datasets
-                .iter()
-                .filter(is_selected)
-                .map(pending)
+            return datasets
+                .map(|dataset| listed(comparison(qualified_name(dataset)), dataset))
                 .collect();
         }
     };
-    vec![skipped(comparison("*".to_owned()), obstacle)]
+    vec![skipped(comparison(ALL_TABLES.to_owned()), obstacle)]
+}
+
+/// Adds what the source's listing says about a table.
+fn listed(mut table: TableComparison, dataset: &Dataset) -> TableComparison {
+    table.rows_estimated = dataset.rows;
+    // I12: whatever the target has now, it will not follow this table.
+    if let Some(reason) = capture_fault(dataset) {
+        table.outcome = TableOutcome::Inconclusive;
+        table.message = Some(format!("the table is selected but not copied: {reason}"));
+        table.started_ms = Some(now_ms());
+        table.ended_ms = table.started_ms;
+    }
+    table
 }
 
 /// Returns `None` if the workflow has changed since the table was listed.
@@ -270,6 +322,7 @@ fn find_route<'a>(
     plan: &Arc<WorkflowPlan>,
     sources: &'a [Source<'_>],
     table: &TableComparison,
+    options: &VerificationOptions,
 ) -> Option<(Route, &'a Dataset)> {
     let source = sources
         .iter()
@@ -284,6 +337,7 @@ fn find_route<'a>(
         sink: table.sink.clone(),
         tables: source.tables.clone()?,
         target: sink.factory.table_target()?,
+        rows_per_second: options.rows_per_second,
     };
     Some((route, dataset))
 }

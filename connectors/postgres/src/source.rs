@@ -11,13 +11,14 @@
 //! - [`snapshot`]: initial and incremental snapshots; [`stream`]: the replication stream. Both send
 //!   messages through [`output`] and its [`queue`], and report to [`progress`].
 //! - [`setup`]: preflight checks, discovery and cleanup; [`connector`]: the `Source`
-//!   implementation.
+//!   implementation; [`cutover`]: what a target needs before it replaces the source.
 
 pub(crate) mod catalog;
 pub(crate) mod client;
 pub(crate) mod codec;
 mod config;
 mod connector;
+pub(crate) mod cutover;
 pub(crate) mod error;
 mod output;
 mod position;
@@ -25,7 +26,7 @@ mod progress;
 mod publication;
 mod queue;
 mod schema;
-mod scope;
+pub(crate) mod scope;
 mod setup;
 mod slot;
 pub(crate) mod snapshot;

@@ -1,5 +1,7 @@
 //! `hermod verify` against real databases.
 
+mod completeness;
+
 use std::{
     collections::BTreeSet,
     path::Path,

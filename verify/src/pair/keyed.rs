@@ -10,7 +10,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{
-    Mismatch, Pair, RowId, Suspect, all_columns,
+    Mismatch, Pair, RowId, Suspect, ValueMismatch, all_columns,
     layout::{Layout, preview},
     page::{Page, read_page},
 };
@@ -86,7 +86,6 @@ impl PageRows {
 
 /// A suspect's row on one side, without the bulk of its values.
 struct SeenRow {
-    checksum: u128,
     /// The checksum of each value, unless it is unknown, and its start.
     values: Vec<(Option<u128>, String)>,
 }
@@ -99,29 +98,45 @@ fn see(layout: &Layout, side: Side, row: &ScannedRow) -> (RowId, SeenRow) {
         (checksum, preview(row.get(index)))
     };
     let values = (0..layout.columns.len()).map(value).collect();
-    let checksum = layout.hash_values(side, row, &mut buffer);
-    (
-        layout.hash_key(side, row, &mut buffer),
-        SeenRow { checksum, values },
-    )
+    (layout.hash_key(side, row, &mut buffer), SeenRow { values })
 }
 
-fn differing_columns(
+/// Compares a row that may be absent on one side. An unknown value matches any other.
+fn differing_values(
     layout: &Layout,
+    expected: Option<&SeenRow>,
+    actual: Option<&SeenRow>,
+) -> Vec<ValueMismatch> {
+    let checksum = |row: Option<&SeenRow>, column: usize| match row {
+        Some(row) => row.values[column].0.map(|checksum| checksum as u64),
+        None => Some(0),
+    };
+    (0..layout.columns.len())
+        .filter_map(|column| {
+            Some(ValueMismatch {
+                column,
+                expected: checksum(expected, column)?,
+                actual: checksum(actual, column)?,
+            })
+        })
+        .filter(|value| value.expected != value.actual)
+        .collect()
+}
+
+fn describe_values(
+    layout: &Layout,
+    values: &[ValueMismatch],
     expected: &SeenRow,
     actual: &SeenRow,
 ) -> Vec<ColumnDifference> {
-    let values = expected.values.iter().zip(&actual.values);
     let mut differences = Vec::new();
-    for (column, (expected, actual)) in layout.columns.iter().zip(values) {
-        if expected.0.is_some() && expected.0 != actual.0 {
-            let is_previewed = differences.len() < PREVIEWED_COLUMNS_MAX;
-            differences.push(ColumnDifference {
-                column: column.name.clone(),
-                expected: is_previewed.then(|| expected.1.clone()),
-                actual: is_previewed.then(|| actual.1.clone()),
-            });
-        }
+    for value in values {
+        let is_previewed = differences.len() < PREVIEWED_COLUMNS_MAX;
+        differences.push(ColumnDifference {
+            column: layout.columns[value.column].name.clone(),
+            expected: is_previewed.then(|| expected.values[value.column].1.clone()),
+            actual: is_previewed.then(|| actual.values[value.column].1.clone()),
+        });
     }
     differences
 }
@@ -341,9 +356,10 @@ impl Pair {
         suspect: &Suspect,
         (expected, actual): (Option<&SeenRow>, Option<&SeenRow>),
     ) -> Option<Mismatch> {
+        let values = differing_values(&self.layout, expected, actual);
         let (kind, columns) = match (expected, actual) {
             (Some(expected), Some(actual)) => {
-                let columns = differing_columns(&self.layout, expected, actual);
+                let columns = describe_values(&self.layout, &values, expected, actual);
                 (!columns.is_empty()).then_some((DifferenceKind::Changed, columns))?
             }
             (Some(_), None) => (DifferenceKind::Missing, Vec::new()),
@@ -363,7 +379,7 @@ impl Pair {
             });
         let key = key.collect();
         Some(Mismatch {
-            copy_state: actual.map_or(0, |actual| actual.checksum),
+            values,
             rows: 1,
             difference: RowDifference { kind, key, columns },
         })

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use tokio::time::Instant;
 
 use super::{
-    Mismatch, Pair, RowId, Suspect, all_columns,
+    Mismatch, Pair, RowId, Suspect, ValueMismatch, all_columns,
     layout::{Layout, preview},
     page::Pager,
 };
@@ -64,10 +64,12 @@ fn first_columns(layout: &Layout, row: &ScannedRow) -> Map<String, Value> {
 }
 
 impl Pair {
-    /// Reads both tables whole, and returns the number of source rows.
+    /// Reads both tables whole, and returns the number of source rows. `progress` is told how many
+    /// rows have been read on both sides together.
     async fn read_both(
         &mut self,
         mut visit: impl FnMut(&Layout, Side, RowId, &ScannedRow) + Send,
+        progress: impl Fn(u64),
     ) -> Result<u64, Interruption> {
         let (columns, mut buffer) = (all_columns(&*self.source), Vec::new());
         let (mut pager, mut source_rows) = (Pager::default(), 0);
@@ -89,9 +91,13 @@ impl Pair {
             };
             self.check_steps()?;
             source_rows += rows as u64;
+            progress(source_rows);
             self.pace.finish_range(started, rows).await;
         }
-        let (mut pager, layout) = (Pager::default(), &self.layout);
+
+        let layout = &self.layout;
+        let mut pager = Pager::default();
+        let mut all_rows = source_rows;
         loop {
             let emit = |row: &ScannedRow| {
                 let id = layout.hash_values(Side::Actual, row, &mut buffer);
@@ -102,12 +108,18 @@ impl Pair {
             let Some(rows) = page.await? else {
                 return Ok(source_rows);
             };
+            all_rows += rows as u64;
+            progress(all_rows);
             self.pace.finish_range(started, rows).await;
         }
     }
 
-    /// Finds the rows that occur more often on one side than on the other.
-    pub(crate) async fn compare_multisets(&mut self) -> Result<UnmatchedRows, Interruption> {
+    /// Finds the rows that occur more often on one side than on the other. `progress` is told
+    /// how many rows are done, where a row counts half for each side.
+    pub(crate) async fn compare_multisets(
+        &mut self,
+        progress: impl Fn(u64),
+    ) -> Result<UnmatchedRows, Interruption> {
         let (mut buckets, mut rows) = (vec![0_u64; BUCKETS], 0_usize);
         let sum = |_: &Layout, side: Side, id: RowId, _: &ScannedRow| {
             let (bucket, checksum) = (&mut buckets[bucket_of(id)], (id >> 64) as u64);
@@ -117,7 +129,7 @@ impl Pair {
             };
             rows += 1;
         };
-        let source_rows = self.read_both(sum).await?;
+        let source_rows = self.read_both(sum, |rows| progress(rows / 2)).await?;
         let mut has_more = false;
         let uneven = buckets.iter_mut().filter(|bucket| **bucket != 0);
         for bucket in uneven.skip(COUNTED_ROWS_MAX / (rows / BUCKETS + 1)) {
@@ -131,7 +143,7 @@ impl Pair {
                         if side == Side::Expected { 1 } else { -1 };
                 }
             };
-            self.read_both(count).await?;
+            self.read_both(count, |_| {}).await?;
         }
         let judges_extra_rows = self.extra_rows_reason.is_none();
         surpluses.retain(|_, surplus| *surplus > 0 || (*surplus < 0 && judges_extra_rows));
@@ -165,7 +177,15 @@ impl Pair {
                 Side::Actual => occurrences.actual += 1,
             }
         };
-        self.read_both(count).await?;
+        self.read_both(count, |_| {}).await?;
+
+        // A sink finds a row without a key by all its values, so one that is gone was right. With a
+        // key, the row may live on under another checksum, and still be wrong.
+        if !self.target.description().key.is_empty() {
+            let gone = rows.values().filter(|row| row.expected + row.actual == 0);
+            self.lost_suspects += gone.count() as u64;
+        }
+
         let judges_extra_rows = self.extra_rows_reason.is_none();
         let mismatch = |(id, row): (RowId, Occurrences)| {
             let kind = if row.expected > row.actual {
@@ -175,7 +195,11 @@ impl Pair {
             };
             let (key, columns) = (row.columns, Vec::new());
             let mismatch = Mismatch {
-                copy_state: row.actual.into(),
+                values: vec![ValueMismatch {
+                    column: 0,
+                    expected: row.expected,
+                    actual: row.actual,
+                }],
                 rows: row.expected.abs_diff(row.actual),
                 difference: RowDifference { kind, key, columns },
             };

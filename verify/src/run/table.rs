@@ -3,14 +3,18 @@
 use std::time::Duration;
 
 use hermod_sdk::Dataset;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::SemaphorePermit,
+    time::{Instant, sleep},
+};
 
 use crate::{
+    access::{PairAccess, ReadPermits},
     interruption::Interruption,
     pair::{Hints, Opened, Pair, Route, Suspect},
     pipeline::{Barrier, NOTICE_DELAY},
     report::{ResumePoint, TableComparison, TableOutcome, VerificationOptions, now_ms, with_cause},
-    settle::settle,
+    settle::{Difference, settle},
 };
 
 /// Number of suspects that are settled together (I9).
@@ -26,11 +30,15 @@ const DIFFERENCES_MAX: u64 = 50_000;
 /// Number of attempts without a new checkpoint. Their delays add up to half a minute.
 const ATTEMPTS_MAX: u32 = 6;
 
+/// How often a table without a key is read if its rows change before they can be judged.
+const KEYLESS_PASSES_MAX: u32 = 3;
+
 /// The comparison of one table.
 pub(super) struct TableRun<'a> {
     route: &'a Route,
     dataset: &'a Dataset,
-    pub(super) barrier: &'a mut Barrier,
+    pub(super) barrier: &'a Barrier,
+    permits: &'a ReadPermits,
     /// Its index in the verification.
     index: usize,
     pub(super) hints: Hints,
@@ -39,6 +47,8 @@ pub(super) struct TableRun<'a> {
     /// The results so far, which may be ahead of the last checkpoint.
     pub(super) report: TableComparison,
     pub(super) progress: ResumePoint,
+    /// The differences that a repair has not removed yet. Other rows may be in their way.
+    pub(super) unrepaired: Vec<Difference>,
     failed_attempts: u32,
 }
 
@@ -46,26 +56,26 @@ impl<'a> TableRun<'a> {
     pub(super) fn new(
         route: &'a Route,
         dataset: &'a Dataset,
-        barrier: &'a mut Barrier,
+        barrier: &'a Barrier,
+        permits: &'a ReadPermits,
         index: usize,
         hints: Hints,
     ) -> Self {
-        let (options, report) = barrier.verification.update(|verification| {
-            let table = &mut verification.tables[index];
-            table.outcome = TableOutcome::Running;
-            table.started_ms.get_or_insert_with(now_ms);
-            (verification.options.clone(), table.clone())
-        });
+        let shared = &barrier.verification;
+        let options = shared.update(|verification| verification.options.clone());
+        let report = shared.update(|verification| verification.tables[index].clone());
         Self {
             route,
             dataset,
             barrier,
+            permits,
             index,
             hints,
             options,
             name: report.table.clone(),
             report,
             progress: ResumePoint::default(),
+            unrepaired: Vec::new(),
             failed_attempts: 0,
         }
     }
@@ -73,9 +83,15 @@ impl<'a> TableRun<'a> {
     /// Compares the table, and records its outcome.
     pub(super) async fn run(mut self) {
         let (outcome, message) = loop {
-            let result = self.attempt().await;
+            let result = Box::pin(self.attempt()).await;
             self.failed_attempts += 1;
             let reason = match result {
+                // I12: a row that was not judged may be wrong.
+                Ok(None) if self.report.in_flight > 0 => format!(
+                    "{} of its rows kept changing and could not be judged; verify again when they \
+                     change less often",
+                    self.report.in_flight
+                ),
                 Ok(None) => break (TableOutcome::Equal, None),
                 Ok(Some(difference)) => break (TableOutcome::Different, Some(difference)),
                 Err(Interruption::Unverifiable(reason)) => {
@@ -84,7 +100,9 @@ impl<'a> TableRun<'a> {
                 Err(Interruption::Inconclusive(reason)) => reason,
                 Err(Interruption::Reopen) if self.failed_attempts < ATTEMPTS_MAX => continue,
                 Err(Interruption::Reopen) => "the tables keep being altered".to_owned(),
-                Err(Interruption::Failed(error)) if self.failed_attempts < ATTEMPTS_MAX => {
+                Err(Interruption::Failed(error))
+                    if !error.is_denied() && self.failed_attempts < ATTEMPTS_MAX =>
+                {
                     tracing::debug!(
                         table = self.name,
                         error = error.report(),
@@ -99,6 +117,9 @@ impl<'a> TableRun<'a> {
             };
             break (TableOutcome::Inconclusive, Some(reason));
         };
+
+        let unrepaired = std::mem::take(&mut self.unrepaired);
+        self.record(unrepaired);
         let has_differences = self.report.difference_count() > 0;
         self.report.outcome = if has_differences {
             TableOutcome::Different
@@ -113,7 +134,9 @@ impl<'a> TableRun<'a> {
             );
         }
         self.report.message = message;
-        (self.report.resume, self.report.ended_ms) = (None, Some(now_ms()));
+        self.report.resume = None;
+        self.report.started_ms.get_or_insert_with(now_ms);
+        self.report.ended_ms = Some(now_ms());
         self.publish();
     }
 
@@ -122,19 +145,26 @@ impl<'a> TableRun<'a> {
         let (verification, index) = (&self.barrier.verification, self.index);
         self.report = verification.update(|verification| verification.tables[index].clone());
         self.progress = self.report.resume.clone().unwrap_or_default();
+        self.unrepaired.clear();
+
         self.barrier.wait_for_snapshot(&self.name).await?;
+        let mut turn = self.take_turn().await;
         let mut opened = self.open().await?;
         if let Opened::NoTarget {
             expects_rows: true, ..
         } = opened
         {
+            drop(turn);
             sleep(NOTICE_DELAY).await;
             self.barrier.pass(&self.name).await?;
+            turn = self.take_turn().await;
             opened = self.open().await?;
         }
-        let mut pair = match opened {
+
+        let pair = match opened {
             Opened::Pair(pair) => pair,
             Opened::NoTarget { name, expects_rows } => {
+                drop(turn);
                 let difference = format!("the target table `{name}` does not exist");
                 self.report.target = Some(name);
                 if expects_rows {
@@ -146,12 +176,16 @@ impl<'a> TableRun<'a> {
                 return Ok(expects_rows.then_some(difference));
             }
         };
+
         self.begin(&pair);
-        let result = if pair.is_keyed() {
-            self.compare_by_key(&mut pair).await
+        let mut access = PairAccess::new(pair, self.route, self.dataset, self.permits, turn);
+        let result = if access.pair.is_keyed() {
+            self.compare_by_key(&mut access).await
         } else {
-            self.compare_without_key(&mut pair).await
+            self.compare_without_key(&mut access).await
         };
+
+        let pair = &access.pair;
         self.hints = pair.hints;
         self.report.unchecked_columns = pair.unchecked_columns();
         match result {
@@ -163,9 +197,17 @@ impl<'a> TableRun<'a> {
         }
     }
 
+    async fn take_turn(&mut self) -> SemaphorePermit<'a> {
+        let permits = self.permits;
+        let turn = permits.scan_turn().await;
+        self.report.outcome = TableOutcome::Running;
+        self.report.started_ms.get_or_insert_with(now_ms);
+        self.publish();
+        turn
+    }
+
     async fn open(&self) -> Result<Opened, Interruption> {
-        let rate = self.options.rows_per_second;
-        Pair::open(self.route, self.dataset, self.hints, rate).await
+        Pair::open(self.route, self.dataset, self.hints).await
     }
 
     fn begin(&mut self, pair: &Pair) {
@@ -189,7 +231,7 @@ impl<'a> TableRun<'a> {
                 "no key links the two tables, so a changed row counts as one missing and one extra row",
             );
         }
-        self.show_progress();
+        self.show_progress(self.report.rows);
     }
 
     /// Forgets the rows compared so far.
@@ -198,6 +240,7 @@ impl<'a> TableRun<'a> {
         (report.rows, report.in_flight) = (0, 0);
         (report.changed, report.missing, report.extra) = (0, 0, 0);
         report.differences.clear();
+        self.unrepaired.clear();
         self.progress = ResumePoint {
             is_resnapshotted: self.progress.is_resnapshotted,
             ..ResumePoint::default()
@@ -216,16 +259,22 @@ impl<'a> TableRun<'a> {
         verification.update(|verification| verification.tables[self.index] = table);
     }
 
-    fn show_progress(&self) {
+    fn show_progress(&self, rows: u64) {
         self.barrier.verification.update(|verification| {
-            verification.tables[self.index].rows = self.report.rows;
+            verification.tables[self.index].rows = rows;
             verification.activity = Some(format!("comparing `{}`", self.name));
         });
     }
 
-    async fn compare_by_key(&mut self, pair: &mut Pair) -> Result<(), Interruption> {
-        let (mut suspects, mut settled) = (Vec::new(), Instant::now());
+    async fn compare_by_key(&mut self, access: &mut PairAccess<'_>) -> Result<(), Interruption> {
+        let mut suspects = Vec::new();
+        let mut settled = Instant::now();
         loop {
+            let pair = access.scan().await?;
+            if suspects.is_empty() {
+                settled = Instant::now();
+            }
+
             let after = self.progress.after.take();
             self.progress.after = if self.progress.in_target {
                 pair.search_copy(after.as_ref(), &mut suspects).await?.last
@@ -235,44 +284,64 @@ impl<'a> TableRun<'a> {
                 page.last
             };
             self.report.rows = self.progress.rows;
+            self.show_progress(self.report.rows);
+
             if self.progress.after.is_none() {
                 if self.progress.in_target || !pair.needs_search_of_copy() {
-                    return self.judge_in_batches(pair, suspects).await;
+                    self.judge_in_batches(access, suspects).await?;
+                    return Box::pin(self.finish_repairs(access)).await;
                 }
                 self.progress.in_target = true;
             }
             if suspects.len() >= SUSPECTS_MAX || settled.elapsed() >= SETTLE_INTERVAL {
-                self.judge_in_batches(pair, std::mem::take(&mut suspects))
+                self.judge_in_batches(access, std::mem::take(&mut suspects))
                     .await?;
             }
-            if suspects.is_empty() {
+            if suspects.is_empty() && self.unrepaired.is_empty() {
                 self.checkpoint();
-                settled = Instant::now();
             }
-            self.show_progress();
         }
     }
 
-    async fn compare_without_key(&mut self, pair: &mut Pair) -> Result<(), Interruption> {
-        let unmatched = pair.compare_multisets().await?;
-        self.report.rows = unmatched.source_rows;
-        self.judge(pair, unmatched.suspects).await?;
-        if unmatched.has_more {
-            let reason = "more rows did not match than can be tracked without a key";
-            return Err(Interruption::Inconclusive(reason.to_owned()));
+    async fn compare_without_key(
+        &mut self,
+        access: &mut PairAccess<'_>,
+    ) -> Result<(), Interruption> {
+        for _ in 0..KEYLESS_PASSES_MAX {
+            let pair = access.scan().await?;
+            pair.lost_suspects = 0;
+            let unmatched = pair
+                .compare_multisets(|rows| self.show_progress(rows))
+                .await?;
+            self.report.rows = unmatched.source_rows;
+            self.report.in_flight = 0;
+            self.show_progress(self.report.rows);
+
+            self.judge(access, unmatched.suspects).await?;
+            if unmatched.has_more {
+                let reason = "more rows did not match than can be tracked without a key";
+                return Err(Interruption::Inconclusive(reason.to_owned()));
+            }
+            self.report.in_flight += access.pair.lost_suspects;
+            if access.pair.lost_suspects == 0 || self.report.difference_count() > 0 {
+                break;
+            }
         }
         Ok(())
     }
 
     async fn judge_in_batches(
         &mut self,
-        pair: &mut Pair,
+        access: &mut PairAccess<'_>,
         suspects: Vec<Suspect>,
     ) -> Result<(), Interruption> {
         let mut suspects = suspects.into_iter().peekable();
         while suspects.peek().is_some() {
-            self.judge(pair, suspects.by_ref().take(SUSPECTS_MAX).collect())
+            self.judge(access, suspects.by_ref().take(SUSPECTS_MAX).collect())
                 .await?;
+            if self.unrepaired.len() >= SUSPECTS_MAX {
+                Box::pin(self.finish_repairs(access)).await?;
+            }
             if self.report.difference_count() >= DIFFERENCES_MAX {
                 let reason = format!("the comparison stopped after {DIFFERENCES_MAX} differences");
                 return Err(Interruption::Inconclusive(reason));
@@ -281,33 +350,41 @@ impl<'a> TableRun<'a> {
         Ok(())
     }
 
-    /// Starts over if a table has been altered, such as a copy that has gained a column it lacked.
-    async fn check_unaltered(&self, pair: &Pair) -> Result<(), Interruption> {
-        match self.open().await? {
-            Opened::Pair(current) if current.has_same_tables(pair) => Ok(()),
-            _ => Err(Interruption::Reopen),
+    /// Settles suspects, and repairs or records the differences.
+    async fn judge(
+        &mut self,
+        access: &mut PairAccess<'_>,
+        suspects: Vec<Suspect>,
+    ) -> Result<(), Interruption> {
+        let differences = self.find_differences(access, suspects).await?;
+        if self.options.repair && !differences.is_empty() {
+            return Box::pin(self.repair(access, differences)).await;
         }
+        self.record(differences);
+        Ok(())
     }
 
-    /// Settles suspects, repairs the differences if that is wanted, and records those that remain.
-    async fn judge(&mut self, pair: &mut Pair, suspects: Vec<Suspect>) -> Result<(), Interruption> {
+    pub(super) async fn find_differences(
+        &mut self,
+        access: &mut PairAccess<'_>,
+        suspects: Vec<Suspect>,
+    ) -> Result<Vec<Difference>, Interruption> {
         if suspects.is_empty() {
-            return Ok(());
+            return Ok(Vec::new());
         }
-        let verdicts = settle(pair, self.barrier, &self.name, suspects).await?;
+
+        let verdicts = Box::pin(settle(access, self.barrier, &self.name, suspects)).await?;
         self.report.in_flight += verdicts.in_flight;
-        if verdicts.differences.is_empty() {
-            return Ok(());
+        if !verdicts.differences.is_empty() {
+            access.check_unaltered().await?;
         }
-        self.check_unaltered(pair).await?;
-        let remaining = self.repair(pair, verdicts.differences).await?;
-        if self.options.repair && !remaining.is_empty() {
-            self.check_unaltered(pair).await?;
-        }
-        for (_, mismatch) in remaining {
+        Ok(verdicts.differences)
+    }
+
+    pub(super) fn record(&mut self, differences: Vec<Difference>) {
+        for (_, mismatch) in differences {
             self.report
                 .add_difference(mismatch.difference, mismatch.rows);
         }
-        Ok(())
     }
 }

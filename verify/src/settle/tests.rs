@@ -1,6 +1,9 @@
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, Ordering},
+use std::{
+    cell::RefCell,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use async_trait::async_trait;
@@ -14,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::*;
 use crate::{
     DeliveryStatus, DifferenceKind, Pipeline, PipelineStatus, RowDifference, SharedVerification,
-    Verification, VerificationOptions,
+    Verification, VerificationOptions, pair::ValueMismatch,
 };
 
 #[derive(Serialize, Deserialize)]
@@ -71,18 +74,26 @@ impl TableSource for BusyWorkflow {
     }
 }
 
-/// Returns the source's and the copy's value of a row.
+/// Returns the source's and the copy's value for each column of a row.
 struct Rows<F>(F);
 
-impl<F: FnMut(RowId) -> (u64, u64)> Recheck for Rows<F> {
+impl<F: FnMut(RowId) -> Vec<(u64, u64)>> Recheck for Rows<F> {
     async fn recheck(
         &mut self,
         suspects: &[&Suspect],
     ) -> Result<HashMap<RowId, Mismatch>, Interruption> {
         let mismatches = suspects.iter().filter_map(|suspect| {
-            let (source, copy) = (self.0)(suspect.id);
+            let values = (self.0)(suspect.id)
+                .into_iter()
+                .enumerate()
+                .map(|(column, (expected, actual))| ValueMismatch {
+                    column,
+                    expected,
+                    actual,
+                })
+                .filter(|value| value.expected != value.actual);
             let mismatch = Mismatch {
-                copy_state: copy.into(),
+                values: values.collect(),
                 rows: 1,
                 difference: RowDifference {
                     kind: DifferenceKind::Changed,
@@ -90,9 +101,20 @@ impl<F: FnMut(RowId) -> (u64, u64)> Recheck for Rows<F> {
                     columns: Vec::new(),
                 },
             };
-            (source != copy).then_some((suspect.id, mismatch))
+            (!mismatch.values.is_empty()).then_some((suspect.id, mismatch))
         });
         Ok(mismatches.collect())
+    }
+
+    fn can_sample(&self) -> bool {
+        true
+    }
+
+    async fn sample(
+        &mut self,
+        suspects: &[&Suspect],
+    ) -> Result<HashMap<RowId, Mismatch>, Interruption> {
+        self.recheck(suspects).await
     }
 }
 
@@ -109,24 +131,34 @@ fn workflow(lag: u64, is_paused: bool) -> Arc<BusyWorkflow> {
 async fn differences(
     workflow: &Arc<BusyWorkflow>,
     count: RowId,
-    values: impl FnMut(RowId) -> (u64, u64),
+    mut values: impl FnMut(RowId) -> (u64, u64),
 ) -> Result<Vec<RowId>, Interruption> {
+    let verdicts = verdicts(workflow, count, |row| vec![values(row)]).await?;
+    assert_eq!(verdicts.in_flight, 0);
+    Ok(verdicts.differences.iter().map(|(row, _)| row.id).collect())
+}
+
+async fn verdicts(
+    workflow: &Arc<BusyWorkflow>,
+    count: RowId,
+    values: impl FnMut(RowId) -> Vec<(u64, u64)>,
+) -> Result<Verdicts, Interruption> {
     let verification = Verification::new("v".to_owned(), "w", VerificationOptions::default(), "me");
-    let mut barrier = Barrier {
+    let barrier = Barrier {
         pipeline: workflow.clone(),
         tables: workflow.clone(),
         verification: SharedVerification::new(verification),
         member: None,
         sink: "copy".to_owned(),
         stall_timeout: Duration::from_secs(5),
-        stalled_at: None,
+        stalled_at: RefCell::default(),
+        watermark: tokio::sync::Mutex::default(),
     };
     let suspects = (0..count).map(|id| Suspect {
         id,
         key: Vec::new(),
     });
-    let verdicts = settle(&mut Rows(values), &mut barrier, "t", suspects.collect()).await?;
-    Ok(verdicts.differences.iter().map(|(row, _)| row.id).collect())
+    settle(&mut Rows(values), &barrier, "t", suspects.collect()).await
 }
 
 #[tokio::test(start_paused = true)]
@@ -180,4 +212,30 @@ async fn i12_schema_change_that_the_source_has_yet_to_notice_is_no_difference() 
     let values = |_| (1, u64::from(tokio::time::Instant::now() >= noticed));
     let found = differences(&workflow(1, false), 1, values).await;
     assert!(found.unwrap().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn i12_each_column_of_a_busy_row_is_judged_on_its_own() {
+    let began = Instant::now();
+    let values = |row| {
+        let counter = 1_000_000 + began.elapsed().as_millis() as u64 / 3;
+        let other = match row {
+            0 => (1, 1),
+            1 => (1, 2),
+            // The target overwrites the column with every change.
+            2 => (1, counter),
+            // The copy is further behind than the sink is.
+            _ => (counter, counter - 100_000),
+        };
+        vec![(counter, counter - 7), other]
+    };
+
+    let found = verdicts(&workflow(3, false), 4, values).await.unwrap();
+    let wrong: Vec<_> = found
+        .differences
+        .iter()
+        .flat_map(|(row, mismatch)| mismatch.values.iter().map(|value| (row.id, value.column)))
+        .collect();
+    assert_eq!(wrong, [(1, 1), (2, 1)]);
+    assert_eq!(found.in_flight, 1);
 }

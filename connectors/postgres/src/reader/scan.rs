@@ -18,19 +18,20 @@ use tokio_postgres::{Error, SimpleQueryMessage, SimpleQueryRow};
 
 use super::{PostgresReader, text};
 use crate::{
-    client::{connect, connect_read_only},
+    client::{READ_ONLY_SETTINGS, connect, connect_read_only},
     config::{PgConnectionFields, address::PgConnectSettings},
     error::connector_error,
     name::quoted,
     quote::literal,
 };
 
-/// Values have the same text format as in CDC, and row security raises an error instead of hiding
-/// rows. I11: a scan takes at most one of the server's cores.
-const SESSION_SETTINGS: &str = "SET default_transaction_read_only = on; SET TimeZone = 'UTC'; \
-    SET DateStyle = 'ISO, YMD'; SET IntervalStyle = 'postgres'; SET bytea_output = 'hex'; \
-    SET extra_float_digits = 3; SET row_security = off; SET max_parallel_workers_per_gather = 0; \
-    SET jit = off";
+/// Row security raises an error instead of hiding rows. I11: a scan takes at most one of the
+/// server's cores.
+const SCAN_SETTINGS: [(&str, &str); 3] = [
+    ("row_security", "off"),
+    ("max_parallel_workers_per_gather", "0"),
+    ("jit", "off"),
+];
 
 /// The collation of each column of a table, with the database's default spelled out. The name of
 /// the locale column depends on the server's version.
@@ -51,11 +52,17 @@ pub struct PgScanReader {
 
 impl PgScanReader {
     /// Wraps a session.
-    pub async fn new(reader: PostgresReader) -> Result<Self, ConnectorError> {
-        let settings =
-            format!("SET statement_timeout = {STATEMENT_TIMEOUT_MS}; {SESSION_SETTINGS}");
-        let configured = reader.client.batch_execute(&settings).await;
-        configured.map_err(connector_error)?;
+    pub async fn new(mut reader: PostgresReader) -> Result<Self, ConnectorError> {
+        let timeout = STATEMENT_TIMEOUT_MS.to_string();
+        let mut settings = vec![("statement_timeout", timeout.as_str())];
+        settings.extend(READ_ONLY_SETTINGS);
+        settings.extend(SCAN_SETTINGS);
+        reader
+            .client
+            .configure(&settings)
+            .await
+            .map_err(connector_error)?;
+
         let columns = Vec::new();
         Ok(Self { reader, columns })
     }
@@ -118,6 +125,16 @@ impl PgScanReader {
 
 /// Source: PostgreSQL manual, appendix A.
 fn scan_error(error: Error) -> ConnectorError {
+    // It has the same code as a missing privilege, and its message may be translated.
+    if let Some(cause) = error.as_db_error()
+        && cause.routine() == Some("check_enable_rls")
+    {
+        let message = format!("row-level security could hide rows: {}", cause.message());
+        return ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
+            .denied()
+            .with_remedy("let the user read all rows with `ALTER ROLE … BYPASSRLS`");
+    }
+
     // Data exceptions, and violations of a domain's constraints. Their text would quote the value.
     let code = error.code().map(|code| code.code().to_owned());
     match code.filter(|code| code.starts_with("22") || code.starts_with("23")) {

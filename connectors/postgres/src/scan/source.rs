@@ -1,31 +1,26 @@
-//! The tables that the `postgres_cdc` source captures: those of its publication.
+//! The tables that the `postgres_cdc` source captures.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_connectors_sql::{
-    filter::{ColumnFilter, TableFilter},
-    name::SqlTableName,
-    query::reader::SqlQueryOrigin,
+    filter::ColumnFilter, name::SqlTableName, query::reader::SqlQueryOrigin,
     scan::table::SqlTableScan,
 };
 use hermod_sdk::{
-    ConnectorError, Dataset, ErrorKind, Position, SourceContext,
+    ConnectorError, Dataset, ErrorKind, Position, SourceContext, SourceSequence,
     scan::{SourceWatermark, TableScan, TableSource, VerifiableSource},
 };
-use tokio_postgres::SimpleQueryRow;
 
+use super::listing::{invalid_pattern, list_tables};
 use crate::{
     quote::literal,
     reader::scan::PgScanReader,
     source::{
-        Lsn, PostgresCdcConfig, PostgresCdcPosition, PostgresCdcSource, catalog::key_index_join,
+        Lsn, PostgresCdcConfig, PostgresCdcPosition, PostgresCdcSource, PostgresSnapshot,
+        catalog::key_index_join, cutover,
     },
 };
-
-/// The published tables as `p`, with their catalog entries as `c`.
-const PUBLISHED: &str = "pg_publication_tables p JOIN pg_namespace n ON n.nspname = p.schemaname \
-    JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename";
 
 struct PgTableSource {
     config: PostgresCdcConfig,
@@ -44,47 +39,37 @@ impl PgTableSource {
         PgScanReader::connect(self.config.connection_fields()).await
     }
 
-    /// Returns the publication's name as a literal.
-    fn publication(&self) -> Result<String, ConnectorError> {
-        Ok(literal(
-            &self.config.replication_task(&self.cx)?.publication,
-        ))
+    fn is_snapshot_only(&self) -> bool {
+        self.config.snapshot == PostgresSnapshot::Only
     }
-}
 
-fn invalid_pattern(message: String) -> ConnectorError {
-    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
+    /// Returns the name of the source's publication, if it uses one.
+    fn publication(&self) -> Result<Option<String>, ConnectorError> {
+        if self.is_snapshot_only() {
+            return Ok(None);
+        }
+        Ok(Some(self.config.replication_task(&self.cx)?.publication))
+    }
 }
 
 #[async_trait]
 impl TableSource for PgTableSource {
     async fn tables(&self) -> Result<Vec<Dataset>, ConnectorError> {
-        let filter = TableFilter::parse(&[], &self.config.exclude_tables, None);
-        let filter = filter.map_err(invalid_pattern)?;
-        let sql = format!(
-            "SELECT p.schemaname, p.tablename, c.reltuples::bigint FROM {PUBLISHED} \
-             WHERE p.pubname = {} ORDER BY 1, 2",
-            self.publication()?
-        );
-        let rows = self.connect().await?.rows(&sql).await?;
-        if rows.is_empty() {
-            let message = "the source's publication is empty or does not exist";
-            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
-                .with_remedy("run the workflow first, which creates it"));
-        }
-        let dataset = |row: &SimpleQueryRow| {
-            let mut dataset = Dataset::new("table", row.get(0)?, row.get(1)?);
-            // `reltuples` is -1 if the table has never been analyzed.
-            dataset.rows = row.get(2)?.parse().ok();
-            (!filter.excludes(&dataset.schema, &dataset.name)).then_some(dataset)
-        };
-        Ok(rows.iter().filter_map(dataset).collect())
+        let reader = self.connect().await?;
+        list_tables(&reader, &self.config, self.publication()?.as_deref()).await
     }
 
     async fn open(&self, table: &Dataset) -> Result<Option<Box<dyn TableScan>>, ConnectorError> {
         let (config, schema, name) = (&self.config, &*table.schema, &*table.name);
         let filter = ColumnFilter::parse(&config.columns, &config.exclude_columns);
         let filter = filter.map_err(invalid_pattern)?;
+        let published = match self.publication()? {
+            Some(name) => format!(
+                "JOIN pg_publication_tables p ON p.pubname = {}",
+                literal(&name)
+            ),
+            None => "LEFT JOIN pg_publication_tables p ON false".to_owned(),
+        };
         // Column lists and row filters exist since version 15. Generated columns are captured even
         // where the publication cannot list them.
         let sql = format!(
@@ -92,10 +77,11 @@ impl TableSource for PgTableSource {
              FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND a.attgenerated = '' \
              AND NOT (to_jsonb(p)->'attnames' ? a.attname::text)), (SELECT jsonb_agg(a.attname ORDER BY o.at) \
              FROM unnest(k.columns) WITH ORDINALITY o (number, at) \
-             JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = o.number) FROM {PUBLISHED} {} \
-             WHERE p.pubname = {} AND p.schemaname = {} AND p.tablename = {}",
+             JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = o.number) \
+             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+             {published} AND p.schemaname = n.nspname AND p.tablename = c.relname {} \
+             WHERE n.nspname = {} AND c.relname = {}",
             key_index_join(),
-            self.publication()?,
             literal(schema),
             literal(name)
         );
@@ -129,7 +115,20 @@ impl TableSource for PgTableSource {
         Ok(Some(Box::new(scan)))
     }
 
+    async fn cutover_watermark(&self) -> Result<SourceWatermark, ConnectorError> {
+        cutover::watermark(&self.config).await
+    }
+
+    async fn sequences(&self) -> Result<Vec<SourceSequence>, ConnectorError> {
+        cutover::sequences(&self.config, &self.tables().await?).await
+    }
+
     async fn watermark(&self) -> Result<SourceWatermark, ConnectorError> {
+        if self.is_snapshot_only() {
+            // The sinks have caught up only when the workflow has finished.
+            return Ok(SourceWatermark::Position(Box::new(|_| false)));
+        }
+
         let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
                    ELSE pg_current_wal_flush_lsn() END";
         let end = self.connect().await?.value(sql).await?;

@@ -1,6 +1,6 @@
 //! Prints a verification as text.
 
-use hermod_verify::{RowDifference, TableComparison, Verification};
+use hermod_verify::{RowDifference, TableComparison, Verification, VerificationOutcome};
 use serde::Serialize;
 use serde_json::json;
 
@@ -11,17 +11,7 @@ fn name(variant: &impl Serialize) -> String {
     output::cell(&json!(variant))
 }
 
-pub(super) fn progress(verification: &Verification) {
-    let activity = verification.activity.as_deref();
-    output::error_line(format!(
-        "{} rows compared, {} differ; {}",
-        verification.rows,
-        verification.differences,
-        activity.unwrap_or("waiting for a node to run it")
-    ));
-}
-
-pub(super) fn report(verification: &Verification) {
+pub(in crate::cli) fn report(verification: &Verification) {
     let row = |table: &TableComparison| {
         [
             table.table.clone(),
@@ -58,6 +48,9 @@ pub(super) fn report(verification: &Verification) {
         verification.differences,
         verification.repaired
     ));
+    if outcome == Some(&VerificationOutcome::Inconclusive) {
+        output::line("not everything could be compared, so the copies may still differ");
+    }
 }
 
 fn details(table: &TableComparison) -> Vec<String> {
@@ -66,12 +59,6 @@ fn details(table: &TableComparison) -> Vec<String> {
         lines.push(format!(
             "column `{}` is not checked: {}",
             unchecked.column, unchecked.reason
-        ));
-    }
-    if table.in_flight > 0 {
-        lines.push(format!(
-            "{} rows kept changing and were not judged",
-            table.in_flight
         ));
     }
     lines.extend(table.differences.iter().map(describe));
