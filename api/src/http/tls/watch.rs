@@ -78,12 +78,14 @@ impl Tls {
         match reloaded {
             Ok(None) => warnings.last_error = None,
             Ok(Some(loaded)) => {
+                let expires_at = loaded.expires_at;
+                *self.loaded.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(loaded);
+
                 tracing::info!(
                     certificate = %self.files.certificate.display(),
-                    ends = clock::rfc3339(UNIX_EPOCH + Duration::from_secs(loaded.expires_at)),
+                    ends = clock::rfc3339(UNIX_EPOCH + Duration::from_secs(expires_at)),
                     "reloaded the changed TLS files"
                 );
-                *self.loaded.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(loaded);
                 *warnings = TlsWarningState::default();
             }
             Err(error) => warnings.warn_on_load_error(error.to_string()),
