@@ -51,6 +51,7 @@ fn invalid_or_missing_signature_returns_401_without_leaking_secret() {
         client.post("in", valid, b"the payload").unwrap().status,
         200
     );
+    drop(client);
     let stderr = node.stderr();
     node.stop();
     assert!(!stderr.contains("hunter2"), "{stderr}");

@@ -89,6 +89,14 @@ impl TestPlatform {
         wait_for("delivery", || {
             (lines(&directory.join("out.ndjson")) == expected).then_some(())
         });
+        self.wait_for_empty_buffer();
+    }
+
+    /// A stop does not wait long for the last confirmation, because of the short `drain_timeout`.
+    fn wait_for_empty_buffer(&self) {
+        wait_for("an empty buffer", || {
+            self.call("GET", WORKFLOW, &Value::Null).json()["status"]["buffered"] == 0
+        });
     }
 }
 
@@ -156,6 +164,7 @@ fn i3_dead_letters_move_to_a_remote_buffer() {
     );
     platform.run(&file);
     assert_eq!(post(platform.node.address, "in", br#"{"n":"text"}"#), 200);
+    platform.wait_for_empty_buffer();
     assert_eq!(platform.switch_to(&nats)["dead_letters"], 1);
     platform.expect_refusal(&file, "1 open dead letters");
 }
@@ -216,7 +225,7 @@ fn i8_data_quota_limits_the_cluster_buffer_and_deleting_a_workflow_frees_it() {
     let bytes = group_bytes(directory);
     assert!((16 << 20..=64 << 20).contains(&bytes), "{bytes}");
 
-    platform.expect_success("POST", &format!("{WORKFLOW}/stop"), &json!({}));
+    platform.stop_workflow("orders");
     assert_eq!(platform.delete(""), 409);
     assert_eq!(platform.delete("?discard=true"), 204);
     platform.expect_start(&bundle);

@@ -40,7 +40,10 @@ use crate::{
     documents::webhook_to_file,
     http::{SseStream, TestHttpClient},
     platform::{PASSWORD, call, create_token, post, when_store_is_available},
-    process::{HERMOD_BINARY, NodeProcess, command_for, run, run_json, text, wait_for},
+    process::{
+        HERMOD_BINARY, NodeProcess, command_for, prioritize_cluster_nodes, run, run_json, text,
+        wait_for,
+    },
 };
 
 const NAMES: [&str; 3] = ["n1", "n2", "n3"];
@@ -123,7 +126,23 @@ struct NodeProcessCluster {
 
 impl NodeProcessCluster {
     fn start() -> Self {
-        Self::with_binaries([HERMOD_BINARY; 3].map(PathBuf::from))
+        let cluster = Self::with_binaries([HERMOD_BINARY; 3].map(PathBuf::from));
+
+        // A workflow that starts earlier moves as soon as the last worker appears.
+        for (_, node) in cluster.running_nodes() {
+            wait_for("all workers", || cluster.knows_all_workers(node));
+        }
+        cluster
+    }
+
+    fn knows_all_workers(&self, node: &NodeProcess) -> bool {
+        self.get(node, "/api/workers")["data"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|worker| worker["alive"] == true)
+            .count()
+            >= NAMES.len()
     }
 
     /// Starts three nodes, each with its own binary.
@@ -187,9 +206,7 @@ impl NodeProcessCluster {
             members[0],
             members[1],
         ];
-        // Nodes hold an election after 350 ms without a heartbeat, so they must not queue behind the
-        // servers of other tests. They inherit this thread's priority, which only root can raise.
-        rustix::process::setpriority_process(None, -5).ok();
+        prioritize_cluster_nodes();
 
         let directory = self.node_dir(index);
         NodeProcess::start_with_command(
@@ -212,7 +229,8 @@ impl NodeProcessCluster {
     /// Sends a GET request to `node`. Returns null if the resource does not exist yet or is
     /// temporarily unavailable.
     fn get(&self, node: &NodeProcess, path: &str) -> Value {
-        let response = call(node.address, &self.token, "GET", path, &Value::Null);
+        let response =
+            when_store_is_available(|| call(node.address, &self.token, "GET", path, &Value::Null));
         match response.status {
             200 => response.json(),
             404 | 503 => Value::Null,
@@ -260,9 +278,9 @@ impl NodeProcessCluster {
         assert_eq!(response.status, 200, "{}", text(&response.body));
     }
 
-    /// Waits until all nodes agree on which node runs the workflow, and returns its index.
+    /// Waits until all nodes agree on which of them runs the workflow, and returns its index.
     fn wait_for_owner(&self) -> usize {
-        let owner = wait_for("all nodes to agree on an owner", || {
+        wait_for("all nodes to agree on an owner", || {
             let reported_owners: BTreeSet<_> = self
                 .running_nodes()
                 .map(|(_, node)| {
@@ -273,13 +291,30 @@ impl NodeProcessCluster {
                         workflow["status"]["state"] == "running" && status["state"] == "running";
                     let is_consistent = workflow["status"]["node"] == workflow["owner"]
                         && status["node"] == workflow["owner"];
-                    let owner = workflow["owner"].as_str()?.to_owned();
+                    // A killed node is reported as the owner until its lease expires.
+                    let (owner, _) = self
+                        .running_nodes()
+                        .find(|(index, _)| workflow["owner"] == NAMES[*index])?;
                     (is_running && is_consistent).then_some(owner)
                 })
                 .collect();
             (reported_owners.len() == 1).then(|| reported_owners.into_iter().next().flatten())?
-        });
-        NAMES.iter().position(|name| *name == owner).unwrap()
+        })
+    }
+
+    /// Stops the nodes one by one, and asserts that each exits cleanly.
+    fn stop(self) {
+        for node in self.nodes.into_iter().flatten() {
+            node.stop();
+        }
+    }
+
+    /// Ends a test that is not about shutdown. The last node waits several seconds for a quorum
+    /// when it stops, so the nodes are killed instead, except in a long run.
+    fn finish(self) {
+        if hermod_testkit::is_long_run() {
+            self.stop();
+        }
     }
 
     fn wait_for_fault_tolerance(&self, count: u64) {
@@ -339,7 +374,7 @@ impl ClusterScenario {
         let cluster = &mut self.cluster;
         cluster.nodes[owner].take().unwrap().stop();
         cluster.wait_for_fault_tolerance(0);
-        assert_ne!(cluster.wait_for_owner(), owner);
+        cluster.wait_for_owner();
         cluster.nodes[owner] = Some(cluster.start_node(owner));
         cluster.wait_for_fault_tolerance(1);
         // Hashing assigns the workflow to the same node whenever all nodes are up.
@@ -365,12 +400,13 @@ impl ClusterScenario {
             (backlog["data"][0]["messages"] == count).then_some(())
         });
         cluster.nodes[owner].take().unwrap().kill();
-        // The other nodes cannot tell that the owner is dead until its lease expires.
-        let next = wait_for("another owner", || {
-            Some(cluster.wait_for_owner()).filter(|next| *next != owner)
+        let next = cluster.wait_for_owner();
+        let backlog = wait_for("the backlog to be stranded", || {
+            let backlog =
+                cluster.get(cluster.running_node(next), "/api/backlogs")["data"][0].clone();
+            (backlog["stranded"] == true).then_some(backlog)
         });
-        let mut backlog = cluster.get(cluster.running_node(next), "/api/backlogs");
-        (next, backlog["data"][0].take())
+        (next, backlog)
     }
 
     fn wait_for_delivery(&self) {
@@ -379,12 +415,6 @@ impl ClusterScenario {
             received.is_superset(&self.expected).then_some(())
         });
         assert_eq!(self.service.received(), self.expected);
-    }
-
-    fn stop(self) {
-        for node in self.cluster.nodes.into_iter().flatten() {
-            node.stop();
-        }
     }
 }
 
@@ -401,7 +431,6 @@ fn i1_acknowledged_messages_survive_node_stop_and_kill() {
 
     // A node that is killed while its sink is unavailable leaves an orphaned backlog.
     let (next, backlog) = scenario.orphan_backlog(owner, 20);
-    assert_eq!(backlog["stranded"], true, "{backlog}");
     assert_eq!(backlog["node"], NAMES[owner]);
     scenario.send(next, "meanwhile".to_owned());
     scenario.service.unavailable.store(false, Ordering::SeqCst);
@@ -440,7 +469,7 @@ fn i1_acknowledged_messages_survive_node_stop_and_kill() {
             .get(scenario.cluster.running_node(next), "/api/backlogs");
         (backlog["data"] == json!([])).then_some(())
     });
-    scenario.stop();
+    scenario.cluster.stop();
 }
 
 #[test]
@@ -474,16 +503,17 @@ fn any_node_serves_owner_status_and_live_tap() {
         (&json!(NAMES[owner]), &passed)
     );
     let mut events = SseStream::open(address, &token, "/api/events?workflow=orders");
-    assert_eq!(events.next_named("status")[0]["edges"], passed);
+    wait_for("the counts in the event stream", || {
+        events.next_named("status")[0]["edges"] == passed
+    });
 
     // When the workflow moves, subscribers are notified and see the status of the new run.
     scenario.cluster.nodes[owner].take().unwrap().stop();
     let end = tap.next_named("end");
     assert!(end["reason"].is_string(), "{end}");
     let next = scenario.cluster.wait_for_owner();
-    assert_ne!(next, owner);
     wait_for("the counts of the new run", || {
         (events.next_named("status")[0]["node"] == NAMES[next]).then_some(())
     });
-    scenario.stop();
+    scenario.cluster.finish();
 }

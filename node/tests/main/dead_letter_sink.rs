@@ -44,7 +44,9 @@ fn i3_rejected_rows_are_replayed_on_next_start_even_after_disk_loss() {
                 .is_ok_and(|rows| rows == "open|500");
             exists.then_some(())
         });
-        assert_eq!(database.sql("SELECT count(*) FROM orders"), "2");
+        wait_for("the valid orders", || {
+            database.sql("SELECT count(*) FROM orders") == "2"
+        });
         node.kill();
 
         if disk_lost {

@@ -318,6 +318,7 @@ fn warns_about_missing_idempotency_key_when_required() {
     assert_eq!(response.json()["id"], "k-1");
     assert!(!node.stderr().contains("idempotency"), "{}", node.stderr());
     assert_eq!(client.post("in", "", b"without").unwrap().status, 200);
+    drop(client);
     wait_for("the warning", || {
         node.stderr().contains("idempotency key").then_some(())
     });

@@ -116,6 +116,6 @@ fn editing_tags_notes_or_layout_does_not_restart_workflow() {
     update_resource(&platform, WORKFLOW, |workflow| {
         workflow["acknowledge"] = json!("delivered");
     });
-    assert_ne!(wait_for_version(3)["epoch"], epoch);
+    wait_for("a new epoch", || wait_for_version(3)["epoch"] != epoch);
     platform.node.stop();
 }

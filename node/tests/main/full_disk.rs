@@ -103,6 +103,7 @@ fn i8_full_disk_applies_backpressure_and_recovers() {
 }
 
 #[test]
+#[ignore = "long: writes 400 MiB twice; the small quotas cover the same behavior"]
 fn i8_full_quota_applies_backpressure_and_recovers() {
     assert_recovers_from_full_quota("400MiB", 1 << 20);
 }
@@ -138,6 +139,7 @@ fn assert_recovers_from_full_quota(quota: &str, body_bytes: usize) {
         (503, "HMD-0107")
     );
     assert!(rejected.header("retry-after").is_some());
+    drop(client);
     drop(lock);
     post_until_accepted(&node, "at last");
     node.stop();

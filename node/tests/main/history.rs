@@ -1,5 +1,7 @@
 //! Metrics history, event history and retention of delivered messages.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use serde_json::{Value, json};
 
 use crate::{
@@ -24,6 +26,23 @@ fn events(platform: &TestPlatform, kind: &str) -> Vec<Value> {
         .collect()
 }
 
+/// Returns the recent samples of a metric. A longer range would lag by up to a minute.
+fn samples(platform: &TestPlatform, metric: &str) -> Vec<u64> {
+    let from = UNIX_EPOCH
+        .elapsed()
+        .unwrap()
+        .saturating_sub(Duration::from_mins(30));
+    let path = format!("/api/history?workflow=orders&from_ms={}", from.as_millis());
+    let history = get(platform, &path);
+
+    history["whole"][metric]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(Value::as_u64)
+        .collect()
+}
+
 #[test]
 fn history_records_outage_and_kill_times_and_counts_every_message() {
     let directory = tempfile::tempdir().unwrap();
@@ -40,6 +59,9 @@ fn history_records_outage_and_kill_times_and_counts_every_message() {
         (&outage["part"], &outage["until_ms"]),
         (&json!("file"), &Value::Null)
     );
+    wait_for("a sample of the whole backlog", || {
+        samples(&platform, "waiting").contains(&4)
+    });
     drop(lock);
     let resolved = wait_for("the outage to end", || {
         let event = events(&platform, "sink_away").pop()?;
@@ -52,11 +74,7 @@ fn history_records_outage_and_kill_times_and_counts_every_message() {
     let started = events(&platform, "workflow_switched_on");
     assert_eq!(started[0]["by"], "admin");
 
-    let ingested = |platform: &TestPlatform| -> u64 {
-        let history = get(platform, "/api/history?workflow=orders");
-        let ingested = history["whole"]["taken"].as_array().unwrap().iter();
-        ingested.filter_map(Value::as_u64).sum()
-    };
+    let ingested = |platform: &TestPlatform| samples(platform, "taken").iter().sum::<u64>();
     wait_for("all are counted", || {
         (ingested(&platform) == 4).then_some(())
     });
@@ -156,10 +174,7 @@ fn retained_messages_can_be_searched_and_resent() {
         platform.call("POST", &resend_path, &body)
     };
     assert_eq!(send_to(&platform, json!(["nowhere"])).status, 422);
-    let sent = wait_for("the workflow runs", || {
-        let response = send_to(&platform, json!(["file"]));
-        (response.status == 200).then(|| response.json())
-    });
+    let sent = send_to(&platform, json!(["file"])).json();
     assert_eq!(sent, json!({"sent": 2}));
     let lowest = &matches["parts"][0]["first"];
     assert_eq!(*lowest, seq - 1);

@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::{
     documents::{directory_with, webhook_to_file},
     http::{TestHttpClient, get},
-    process::{NodeProcess, text},
+    process::{NodeProcess, text, wait_for},
 };
 
 #[test]
@@ -25,15 +25,17 @@ fn repeat_gets_the_first_answer_and_has_no_effect_after_a_restart() {
             let response = client.post("in", headers, body.as_bytes()).unwrap();
             assert_eq!((response.status, response.json()), (200, json!({"id": id})));
         }
-        let metrics = text(&get(node.address, "/metrics").body);
         for (name, value) in [
             ("repeats_total", repeats),
             ("stored_keys", 3),
             ("window_seconds", 7200),
         ] {
             let line = format!("hermod_idempotency_{name}{{workflow_id=\"orders\"}} {value}\n");
-            assert!(metrics.contains(&line), "{line} in {metrics}");
+            wait_for(&line, || {
+                text(&get(node.address, "/metrics").body).contains(&line)
+            });
         }
+        drop(client);
         node.stop();
     }
     let written = std::fs::read_to_string(directory.path().join("out.ndjson")).unwrap();

@@ -28,8 +28,12 @@ fn i10_live_tap_redacts_credentials() {
     let count = json!({"seen": 1, "shown": 1, "dropped": 0});
     assert_eq!(tap.next_named("count"), count);
 
-    let status = platform.call("GET", "/api/workflows/orders/status", &Value::Null);
-    let status = status.json();
+    let status = wait_for("the message to be counted", || {
+        let status = platform
+            .call("GET", "/api/workflows/orders/status", &Value::Null)
+            .json();
+        (status["nodes"][1]["processed"] == 1).then_some(status)
+    });
     assert_eq!(status["edges"], json!([{"id": "e", "passed": 1}]));
     let node = json!({"id": "out", "processed": 1, "errors": 0});
     assert_eq!(status["nodes"][1], node);
@@ -41,6 +45,7 @@ fn i10_live_tap_redacts_credentials() {
     platform.call("POST", "/api/workflows/orders/stop", &json!({}));
     let end = tap.next_named("end");
     assert_eq!(end, json!({"reason": "the workflow is not running"}));
+    drop((tap, events));
     platform.node.stop();
 }
 

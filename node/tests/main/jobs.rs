@@ -44,12 +44,12 @@ fn fix_sink(platform: &TestPlatform) {
     bundle["sinks"][0]["config"]["format"] = json!("json");
     let saved = platform.call("POST", path, &bundle);
     assert_eq!(saved.status, 201, "{}", text(&saved.body));
-    let before = get(platform, "/api/workflows/orders")["status"]["version"].clone();
     let started = platform.call("POST", "/api/workflows/orders/start", &json!({}));
     assert_eq!(started.status, 200);
     wait_for("the fixed workflow is running", || {
-        let status = get(platform, "/api/workflows/orders")["status"].clone();
-        (status["state"] == "running" && status["version"] != before).then_some(())
+        let workflow = get(platform, "/api/workflows/orders");
+        let status = &workflow["status"];
+        status["state"] == "running" && status["version"] == workflow["version"]
     });
 }
 

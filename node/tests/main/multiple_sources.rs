@@ -41,7 +41,7 @@ fn joins_rows_from_two_file_sources() {
         [3, 1, 4].map(row).concat(),
     )
     .unwrap();
-    let output = run(directory.path(), &["run", "w.json"]);
+    let output = run(directory.path(), &["run", "w.json", "--port=0"]);
     assert!(
         output.status.success(),
         "{}",

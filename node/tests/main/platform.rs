@@ -52,10 +52,43 @@ impl TestPlatform {
         NodeProcess::start(directory, &arguments)
     }
 
-    /// Kills the node and starts it again.
+    /// Kills the node, starts it again, and waits until it has started its active workflows.
     pub(crate) fn restart(&mut self, directory: &Path) {
         self.node.kill();
         self.node = Self::start_node(directory, &[]);
+
+        let workflows = self.call("GET", "/api/workflows", &Value::Null).json();
+        for workflow in workflows["data"].as_array().unwrap() {
+            if workflow["active"] == true {
+                self.wait_for_new_run(workflow["id"].as_str().unwrap());
+            }
+        }
+    }
+
+    /// Waits until the current process runs a workflow, or the workflow has ended.
+    ///
+    /// The state `running` does not prove that, because it may be the last report of a killed
+    /// process. Step counters are never stored, so only a live run has them.
+    fn wait_for_new_run(&self, id: &str) {
+        let path = format!("/api/workflows/{id}/status");
+        wait_for("the workflow to start again", || {
+            let status = self.call("GET", &path, &Value::Null).json();
+            let has_ended = status["state"] == "failed" || status["state"] == "completed";
+            (has_ended || status["nodes"][0].is_object())
+                .then_some(())
+                .ok_or(status)
+        });
+    }
+
+    /// Stops a workflow and waits until its owner has released it.
+    pub(crate) fn stop_workflow(&self, id: &str) {
+        let path = format!("/api/workflows/{id}");
+        let stopped = self.call("POST", &format!("{path}/stop"), &json!({}));
+        assert_eq!(stopped.status, 200, "{}", text(&stopped.body));
+
+        wait_for("the workflow to be released", || {
+            self.call("GET", &path, &Value::Null).json()["owner_id"].is_null()
+        });
     }
 
     pub(crate) fn call(&self, method: &str, path: &str, body: &Value) -> TestHttpResponse {
@@ -95,7 +128,12 @@ impl TestPlatform {
         let created = self.call("POST", "/api/workflows/import", bundle);
         assert_eq!(created.status, 201, "{}", text(&created.body));
         let id = bundle["workflow"]["id"].as_str().unwrap();
-        let started = self.call("POST", &format!("/api/workflows/{id}/start"), &json!({}));
+
+        // A separate worker reports that it is ready before its first heartbeat is stored.
+        let started = wait_for("a worker", || {
+            let response = self.call("POST", &format!("/api/workflows/{id}/start"), &json!({}));
+            (!text(&response.body).contains("no worker is available")).then_some(response)
+        });
         assert_eq!(started.status, 200, "{}", text(&started.body));
     }
 }
@@ -248,8 +286,8 @@ fn edited_workflow_runs_new_version_and_stopped_workflow_rejects_messages() {
     assert_eq!(saved.status, 200, "{}", text(&saved.body));
     assert_eq!(put(&headers).status, 412, "a stale edit is rejected");
     wait_for("the change has reached the engine", || {
-        (post(address, "in", b"after") == 200 && directory.path().join("other.ndjson").exists())
-            .then_some(())
+        post(address, "in", b"after") == 200
+            && !lines(&directory.path().join("other.ndjson")).is_empty()
     });
     let stopped = platform.call("POST", "/api/workflows/orders/stop", &json!({}));
     assert_eq!(stopped.status, 200, "{}", text(&stopped.body));
@@ -358,8 +396,14 @@ fn i10_secrets_are_encrypted_in_store_and_never_exposed() {
 }
 
 pub(crate) fn list_files(directory: &Path) -> Vec<std::path::PathBuf> {
+    let entries = match fs::read_dir(directory) {
+        // A running node may have removed it since its parent was listed.
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Vec::new(),
+        entries => entries.unwrap(),
+    };
+
     let mut files = Vec::new();
-    for entry in fs::read_dir(directory).unwrap() {
+    for entry in entries {
         let path = entry.unwrap().path();
         if path.is_dir() {
             files.extend(list_files(&path));

@@ -8,7 +8,7 @@ use std::{
 };
 
 pub(crate) use hermod_testkit::wait_for;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use serde_json::Value;
 
 /// Path of the built binary.
@@ -52,6 +52,14 @@ pub(crate) fn run_json(directory: &Path, arguments: &[&str]) -> Value {
 
 pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
+}
+
+/// Raises the priority of the nodes that this thread starts, which only root can do.
+///
+/// A cluster holds an election after 350 ms without a heartbeat, so its nodes must not queue behind
+/// the servers of other tests.
+pub(crate) fn prioritize_cluster_nodes() {
+    rustix::process::setpriority_process(None, -5).ok();
 }
 
 /// A node process that runs in the background and is killed on drop.
@@ -113,8 +121,11 @@ impl NodeProcess {
         wait_for(message, || find_log_line(&self.stderr_path, message))
     }
 
+    /// Returns the complete lines that the node has logged.
     pub(crate) fn stderr(&self) -> String {
-        fs::read_to_string(&self.stderr_path).unwrap()
+        let mut log = text(&fs::read(&self.stderr_path).unwrap());
+        log.truncate(log.rfind('\n').map_or(0, |end| end + 1));
+        log
     }
 
     pub(crate) fn id(&self) -> u32 {
@@ -130,16 +141,25 @@ impl NodeProcess {
         self.child.wait().unwrap();
     }
 
+    /// Sends a signal. After `STOP`, waits until all threads have stopped, since they keep running
+    /// until one of them is scheduled to handle it.
     pub(crate) fn signal(&self, signal: Signal) {
-        let pid = i32::try_from(self.id()).unwrap();
-        kill_process(Pid::from_raw(pid).unwrap(), signal).unwrap();
+        let pid = Pid::from_child(&self.child);
+        kill_process(pid, signal).unwrap();
+
+        if signal == Signal::STOP {
+            wait_for("the node to be suspended", || {
+                waitpid(Some(pid), WaitOptions::UNTRACED | WaitOptions::NOHANG).unwrap()
+            });
+        }
     }
 
     pub(crate) fn wait(&mut self) -> ExitStatus {
         wait_for("the node to exit", || self.child.try_wait().unwrap())
     }
 
-    /// Sends SIGTERM and asserts that the node exits cleanly.
+    /// Sends SIGTERM and asserts that the node exits cleanly. An idle connection delays the exit
+    /// by three seconds, so drop clients first.
     pub(crate) fn stop(mut self) {
         self.terminate();
         let status = self.wait();
@@ -164,7 +184,7 @@ impl Drop for NodeProcess {
 }
 
 fn find_log_line(file: &Path, message: &str) -> Option<Value> {
-    let log = fs::read_to_string(file).unwrap();
+    let log = text(&fs::read(file).unwrap());
     let lines = log
         .lines()
         .filter_map(|line| serde_json::from_str::<Value>(line).ok());

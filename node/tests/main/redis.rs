@@ -40,6 +40,7 @@ fn duplicate_message_is_written_once_using_configured_namespace() {
     }
     let response = client.post("in", "Idempotency-Key: k-2\r\n", b"{}");
     assert_eq!(response.unwrap().status, 200);
+    drop(client);
     node.stop();
     assert_eq!(server.cli(&["XLEN", "orders"]), "3");
     let names = server.cli(&["KEYS", "shop:{orders}:orders/stream:*"]);

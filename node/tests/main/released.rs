@@ -111,6 +111,7 @@ fn data_directory_of_every_release_opens_intact() {
             let login = login.to_string();
             let response = client.request("POST", "/api/login", headers, login.as_bytes());
             assert_eq!(response.unwrap().status, 200, "{context}: the user exists");
+            drop(client);
 
             let list_args = ["dlq", "list", "--workflow", "refused", "--output", "json"];
             let dead_letters = run_json(directory, &list_args);

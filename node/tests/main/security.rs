@@ -72,6 +72,7 @@ fn unsigned_request_body_is_never_stored() {
     let signature = format!("x-hub-signature-256: sha256={}\r\n", "0".repeat(64));
     let forged = client.post("in", &signature, body).unwrap();
     assert_eq!(forged.status, 401);
+    drop(client);
     platform.node.stop();
     assert!(lines(&directory.path().join("out.ndjson")).is_empty());
     for file in crate::platform::list_files(directory.path()) {

@@ -61,12 +61,17 @@ fn trace_is_propagated_and_exported_to_collector() {
     };
     let traces = wait_for_export("/v1/traces", b"send shop");
     assert_eq!(traces.header("x-key"), Some("k"));
-    let count = traces
-        .body
-        .windows(16)
+
+    // The two spans may be exported separately.
+    wait_for_export("/v1/traces", b"receive orders");
+    let count = collector
+        .seen()
+        .iter()
+        .flat_map(|request| request.body.windows(trace.len()))
         .filter(|window| *window == trace)
         .count();
     assert_eq!(count, 2, "ingested and sent");
+    drop(client);
     node.stop();
     wait_for_export("/v1/metrics", b"hermod_engine_sink_writes_total");
 }

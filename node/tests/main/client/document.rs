@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::{ClientFixture, bundle};
 use crate::{
+    documents::lines,
     http,
     process::{hermod, text, wait_for},
 };
@@ -63,7 +64,7 @@ fn creates_starts_watches_and_stops_workflow() {
         .stdout(fs::File::create(fixture.path().join("watched")).unwrap())
         .spawn()
         .unwrap();
-    let watched = || fs::read_to_string(fixture.path().join("watched")).unwrap();
+    let watched = || lines(&fixture.path().join("watched")).join("\n");
     wait_for("the first status", || {
         watched().contains("\"running\"").then_some(())
     });
@@ -270,6 +271,9 @@ fn watch_exits_when_stdout_is_closed() {
     let fixture = ClientFixture::signed_in();
     fixture.write("orders.json", &bundle());
     fixture.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
+    wait_for("a running workflow", || {
+        fixture.json(&["workflow", "status", "orders"])["state"] == "running"
+    });
     let mut watch = hermod(fixture.path())
         .args(["workflow", "status", "--watch"])
         .stdout(Stdio::piped())

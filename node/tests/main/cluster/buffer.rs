@@ -123,14 +123,7 @@ impl NodeProcessCluster {
             let mut bundle = webhook_to_file();
             bundle["workflow"]["buffer"] = json!({"type": "cluster"});
             let is_ready = |index: usize| {
-                let workers = self.get(self.running_node(index), "/api/workers");
-                let alive = workers["data"].as_array().map_or(0, |workers| {
-                    workers
-                        .iter()
-                        .filter(|worker| worker["alive"] == true)
-                        .count()
-                });
-                alive >= NAMES.len()
+                self.knows_all_workers(self.running_node(index))
                     && self.post_to(index, "/api/workflows/validate", &bundle)["valid"] == true
             };
             (0..NAMES.len()).all(is_ready).then_some(())
@@ -162,7 +155,7 @@ fn i1_backlog_and_dead_letters_survive_losing_two_owners_and_their_disks() {
     scenario.cluster.post(&replay, &json!({"all": true}));
     scenario.expected.extend(rejected);
     scenario.wait_for_delivery();
-    scenario.stop();
+    scenario.cluster.finish();
 }
 
 #[test]
@@ -188,8 +181,10 @@ fn i4_frozen_owner_delivers_nothing_after_its_successor() {
     scenario.service.unavailable.store(false, Ordering::SeqCst);
     scenario.send_range(40..60);
     scenario.assert_delivered_in_order();
-    assert_eq!(scenario.get("/api/backlogs")["data"], json!([]));
-    scenario.stop();
+    wait_for("no backlog to be reported", || {
+        scenario.get("/api/backlogs")["data"] == json!([])
+    });
+    scenario.cluster.finish();
 }
 
 #[test]
@@ -206,7 +201,7 @@ fn i1_nothing_is_acknowledged_without_a_majority() {
     scenario.cluster.nodes[others[0]] = Some(scenario.cluster.start_node(others[0]));
     scenario.send_range(5..10);
     scenario.assert_delivered_in_order();
-    scenario.stop();
+    scenario.cluster.finish();
 }
 
 #[test]
@@ -231,7 +226,7 @@ fn i4_backlog_moves_with_a_draining_worker_and_a_stopping_node() {
     assert_eq!(scenario.cluster.wait_for_owner(), 3 - first - second);
     scenario.service.unavailable.store(false, Ordering::SeqCst);
     scenario.assert_delivered_in_order();
-    scenario.stop();
+    scenario.cluster.stop();
 }
 
 #[test]
@@ -291,7 +286,7 @@ fn i3_migration_keeps_backlog_and_dead_letters_in_both_directions() {
     });
     scenario.send_range(40..45);
     scenario.assert_delivered_in_order();
-    scenario.stop();
+    scenario.cluster.finish();
 }
 
 #[test]

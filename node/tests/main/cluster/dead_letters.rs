@@ -47,9 +47,11 @@ fn wait_for_job(cluster: &NodeProcessCluster, index: usize, job: &str) -> Value 
 }
 
 #[test]
+#[ignore = "long: waits for a job to give up on a node"]
 fn i3_multi_node_replay_reports_remainder_on_killed_node() {
     let mut scenario = ClusterScenario::start();
     let owner = scenario.cluster.wait_for_owner();
+    scenario.wait_for_delivery();
     scenario.service.rejecting.store(true, Ordering::SeqCst);
     scenario.send_rejected(owner, 30);
     // While the owner is down, another node runs the workflow and stores the dead letters from that
@@ -106,5 +108,5 @@ fn i3_multi_node_replay_reports_remainder_on_killed_node() {
     );
     scenario.wait_for_delivery();
     wait_for_groups(&scenario.cluster, other, 0);
-    scenario.stop();
+    scenario.cluster.finish();
 }

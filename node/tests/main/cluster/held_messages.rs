@@ -51,7 +51,7 @@ fn i3_held_messages_prevent_removing_their_step_or_workflow() {
             let status = status();
             (status["sinks"][1]["held"] == 3 && status["buffered"] == 0).then_some(())
         });
-        call("POST", "/stop", &json!({}));
+        platform.stop_workflow("orders");
         wait_for("the stop", || {
             (status()["state"] == "stopped").then_some(())
         });

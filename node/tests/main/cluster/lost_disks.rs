@@ -114,7 +114,7 @@ fn assert_survives_disk_loss(engine: &str, sink: &Value, servers: &mut [impl Buf
         servers[down].restart();
         eprintln!("{engine}: round {round}, all delivered {downtime:.1?} after the kill");
     }
-    scenario.stop();
+    scenario.cluster.finish();
 }
 
 #[test]

@@ -1,16 +1,28 @@
 //! Stateful operators in a cluster: each message is counted exactly once, regardless of which node
 //! runs the workflow.
 
-use std::{fs, io::Write as _, time::Duration};
+use std::{fs, io::Write as _, net::SocketAddr, time::Duration};
 
 use hermod_testkit::NatsTestServer;
 use serde_json::{Value, json};
 
 use super::{ClusterScenario, MockHttpService, NAMES, NodeProcessCluster};
-use crate::{documents::webhook_to_file, platform::post, process::wait_for};
+use crate::{documents::webhook_to_file, http::TestHttpClient, process::wait_for};
 
 /// Noon UTC on an arbitrary day, in milliseconds since the Unix epoch.
 const NOON: i64 = 1_767_268_800_000;
+
+/// Repeats a message until it is accepted. Without its key, a request whose outcome was unknown
+/// could be counted twice.
+fn send_once(address: SocketAddr, at_ms: i64, number: i64) {
+    let header = format!("idempotency-key: {at_ms}\r\n");
+    let body = json!({"at": at_ms, "n": number}).to_string();
+
+    wait_for("a message to be accepted", || {
+        let mut client = TestHttpClient::connect(address).unwrap();
+        client.post("in", &header, body.as_bytes()).unwrap().status == 200
+    });
+}
 
 impl ClusterScenario {
     /// Starts three nodes with a workflow that counts messages per hour. The source defaults to a
@@ -54,18 +66,14 @@ impl ClusterScenario {
     pub(super) fn send_numbers(&self, numbers: std::ops::Range<i64>) {
         for n in numbers {
             let (_, node) = self.cluster.running_nodes().nth(n as usize % 2).unwrap();
-            let body = json!({"at": NOON + n, "n": n}).to_string();
-            wait_for("a message to be accepted", || {
-                (post(node.address, "in", body.as_bytes()) == 200).then_some(())
-            });
+            send_once(node.address, NOON + n, n);
         }
     }
 
     /// Closes the one-hour window and returns its aggregate.
     pub(super) fn close_window(&self) -> Value {
         let (_, node) = self.cluster.running_nodes().next().unwrap();
-        let body = json!({"at": NOON + 3_600_000, "n": 0}).to_string();
-        assert_eq!(post(node.address, "in", body.as_bytes()), 200);
+        send_once(node.address, NOON + 3_600_000, 0);
         let emitted = wait_for("the hour is emitted", || {
             self.service.received().pop_first()
         });
@@ -98,7 +106,7 @@ fn assert_aggregation_resumes(mut scenario: ClusterScenario) {
     let hour = scenario.close_window();
     assert_eq!((&hour["count"], &hour["sum"]), (&json!(40), &json!(820)));
     assert_eq!(scenario.service.received().len(), 1);
-    scenario.stop();
+    scenario.cluster.finish();
 }
 
 #[test]
@@ -135,9 +143,7 @@ fn aggregation_resumes_on_new_owner_with_replayable_source() {
         }
         let owner = scenario.cluster.wait_for_owner();
         scenario.cluster.nodes[owner].take().unwrap().kill();
-        wait_for("another node to take over", || {
-            (scenario.cluster.wait_for_owner() != owner).then_some(())
-        });
+        scenario.cluster.wait_for_owner();
         scenario.cluster.nodes[owner] = Some(scenario.cluster.start_node(owner));
         scenario.cluster.wait_for_fault_tolerance(1);
     }
@@ -151,7 +157,7 @@ fn aggregation_resumes_on_new_owner_with_replayable_source() {
         (&json!(expected), &json!(420))
     );
     assert_eq!(scenario.service.received().len(), 1);
-    scenario.stop();
+    scenario.cluster.finish();
 }
 
 #[test]
@@ -173,5 +179,5 @@ fn workflow_waits_for_node_that_holds_its_operator_state() {
     scenario.send_numbers(21..41);
     let hour = scenario.close_window();
     assert_eq!((&hour["count"], &hour["sum"]), (&json!(40), &json!(820)));
-    scenario.stop();
+    scenario.cluster.finish();
 }

@@ -51,7 +51,5 @@ fn survivor_forms_new_cluster_that_others_can_join() {
     // The node was killed with the first message in flight, so it may be delivered twice.
     out.dedup();
     assert_eq!(out, ["before", "after"]);
-    for node in cluster.nodes.iter_mut().filter_map(Option::take) {
-        node.stop();
-    }
+    cluster.finish();
 }

@@ -57,6 +57,29 @@ impl NodeProcessCluster {
     }
 }
 
+/// Waits until every node reports the conflict of a buffer group, and returns the group.
+fn wait_for_conflict(scenario: &ClusterScenario, intact: usize) -> String {
+    let cluster = &scenario.cluster;
+    let group = wait_for("the group to stop, and the alert", || {
+        let conflicts =
+            cluster.get(cluster.running_node(intact), "/api/cluster")["conflicts"].take();
+        let status = scenario.get("/api/workflows/orders/status").to_string();
+        let alerts = scenario.get("/api/alerts").to_string();
+        (conflicts[1].is_object()
+            && status.contains("replicas conflict")
+            && alerts.contains("replica_conflict"))
+        .then(|| conflicts[0]["group"].clone())
+    });
+
+    for (_, node) in cluster.running_nodes() {
+        wait_for("every node to report the conflict", || {
+            let status = cluster.get(node, "/api/cluster");
+            status["survives"] == 0 && status["conflicts"][0]["group"] == group
+        });
+    }
+    group.to_string()
+}
+
 #[test]
 fn i6_messages_that_a_restored_disk_cost_the_group_are_reported_and_delivered() {
     let mut scenario = ClusterScenario::with_buffer(&json!({"type": "cluster"}));
@@ -84,21 +107,7 @@ fn i6_messages_that_a_restored_disk_cost_the_group_are_reported_and_delivered() 
     scenario.send_range(15..20);
 
     scenario.cluster.nodes[intact] = Some(scenario.cluster.start_node(intact));
-    wait_for("the group to stop, and the alert", || {
-        let conflicts = scenario
-            .cluster
-            .get(scenario.cluster.running_node(intact), "/api/cluster")["conflicts"]
-            .take();
-        let status = scenario.get("/api/workflows/orders/status").to_string();
-        let alerts = scenario.get("/api/alerts").to_string();
-        (conflicts[1].is_object()
-            && status.contains("replicas conflict")
-            && alerts.contains("replica_conflict"))
-        .then_some(())
-    });
-    let status = scenario.get("/api/cluster");
-    assert_eq!(status["survives"], 0);
-    let group = status["conflicts"][0]["group"].to_string();
+    let group = wait_for_conflict(&scenario, intact);
 
     let command = |index: usize, arguments: &[&str]| {
         run(

@@ -43,7 +43,5 @@ fn sse_stream_is_readable_on_any_node_and_survives_owner_kill() {
     );
     let third = reader.next_event();
     assert_eq!((&*third.name, &*third.data), ("message", "3"));
-    for node in cluster.nodes.into_iter().flatten() {
-        node.stop();
-    }
+    cluster.finish();
 }

@@ -28,7 +28,5 @@ fn any_node_forwards_test_message_to_owner() {
     wait_for("the owner delivers the message", || {
         lines(&file).contains(&"1".to_owned()).then_some(())
     });
-    for node in cluster.nodes.into_iter().flatten() {
-        node.stop();
-    }
+    cluster.finish();
 }

@@ -197,9 +197,7 @@ fn upgrade_under_load(old_binary: &Path) {
     wait_for("full delivery", || {
         sent.is_subset(&service.received()).then_some(())
     });
-    for node in cluster.nodes.into_iter().flatten() {
-        node.stop();
-    }
+    cluster.stop();
 }
 
 #[test]
@@ -234,9 +232,7 @@ fn i2_source_moves_between_second_release_and_current_members() {
     rows.append_and_verify("an earlier member after an upgraded one");
     cluster.upgrade(1);
     rows.append_and_verify("the same member, upgraded");
-    for node in cluster.nodes.into_iter().flatten() {
-        node.stop();
-    }
+    cluster.stop();
 }
 
 #[test]
@@ -280,7 +276,5 @@ fn i2_first_release_and_current_members_share_a_cluster() {
     });
     let (_, created) = cluster.create_sink(2, "new", &plain);
     assert_eq!(created["config"]["guard_formulas"], true, "{created}");
-    for node in cluster.nodes.into_iter().flatten() {
-        node.stop();
-    }
+    cluster.stop();
 }

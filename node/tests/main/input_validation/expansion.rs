@@ -45,7 +45,10 @@ fn i9_message_that_expands_beyond_limits_becomes_one_dead_letter() {
         let file = directory.path().join(format!("{format}.ndjson"));
         wait_for("the next message is delivered", || lines(&file).pop());
         let path = format!("/api/workflows/{format}/dead-letters");
-        let dead_letters = platform.call("GET", &path, &Value::Null).json();
+        let dead_letters = wait_for("the dead letter", || {
+            let page = platform.call("GET", &path, &Value::Null).json();
+            page["data"][0].is_object().then_some(page)
+        });
         assert_eq!(dead_letters["total"], 1, "{dead_letters}");
         let reason = dead_letters["data"][0]["reason"].as_str().unwrap();
         assert!(reason.contains("is too large"), "{format}: {reason}");

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::standalone;
 use crate::{
     platform::{PASSWORD, call, create_token},
-    process::{run, text, wait_for},
+    process::{prioritize_cluster_nodes, run, text, wait_for},
 };
 
 fn status(node_dir: &Path) -> (Option<i32>, Value) {
@@ -41,6 +41,7 @@ fn cluster_status_and_api_report_quorum_loss() {
             &peers,
             secret,
         ];
+        prioritize_cluster_nodes();
         (standalone(&node_dir, &arguments), node_dir)
     };
     let mut nodes = Vec::from(std::thread::scope(|scope| {
@@ -77,14 +78,16 @@ fn cluster_status_and_api_report_quorum_loss() {
         "{}",
         text(&table.stdout)
     );
-    let cluster = call(
-        survivor.address,
-        &token,
-        "GET",
-        "/api/cluster",
-        &Value::Null,
-    )
-    .json();
-    assert_eq!(cluster["writable"], false, "{cluster}");
+    let cluster = wait_for("the store to be read-only", || {
+        let cluster = call(
+            survivor.address,
+            &token,
+            "GET",
+            "/api/cluster",
+            &Value::Null,
+        )
+        .json();
+        (cluster["writable"] == false).then_some(cluster)
+    });
     assert!(cluster["outlook"].as_str().unwrap().starts_with(expected));
 }

@@ -20,7 +20,8 @@ fn dead_letter_alert_is_sent_and_failed_notification_is_retried() {
     let platform = TestPlatform::start(directory.path(), &[]);
     let service = MockHttpServer::start();
     service.script([MockHttpAction::status(500)]);
-    let rules = json!({"dead_letters": {"limit": 0}});
+    // The disk that the test runs on may be nearly full.
+    let rules = json!({"dead_letters": {"limit": 0}, "disk": false});
     assert_eq!(put_setting(&platform, "alert_rules", &rules), 200);
     assert_eq!(
         put_setting(&platform, "alert_rules", &json!({"dead_leters": {}})),

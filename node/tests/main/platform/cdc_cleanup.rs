@@ -77,8 +77,7 @@ fn deleting_workflow_removes_cdc_objects_after_server_outage() {
     assert_eq!(server.psql(COUNT_CDC_OBJECTS).trim(), "2");
 
     server.kill();
-    let stopped = platform.call("POST", "/api/workflows/orders/stop", &json!({}));
-    assert!(stopped.status < 300, "{}", text(&stopped.body));
+    platform.stop_workflow("orders");
     delete(&platform, "orders");
     server.restart();
     wait_for("slot and publication are gone", || {
@@ -96,6 +95,9 @@ fn clean_up_flag_removes_cdc_objects_without_store() {
     // Cleanup fails while a running workflow still needs the objects.
     assert!(!clean_up().status.success());
     node.kill();
+    wait_for("the server to notice", || {
+        server.psql("SELECT count(*) FROM pg_replication_slots WHERE active") == "0"
+    });
     assert_eq!(server.psql(COUNT_CDC_OBJECTS).trim(), "2");
     let cleaned = clean_up();
     assert!(cleaned.status.success(), "{}", text(&cleaned.stderr));

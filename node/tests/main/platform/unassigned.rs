@@ -3,7 +3,10 @@
 use serde_json::{Value, json};
 
 use super::TestPlatform;
-use crate::{documents::webhook_to_file, process::wait_for};
+use crate::{
+    documents::webhook_to_file,
+    process::{text, wait_for},
+};
 
 fn bundle(id: &str) -> Value {
     let mut bundle = webhook_to_file();
@@ -49,7 +52,7 @@ fn unassigned_workflow_reports_reason_and_hint() {
     let waiting = wait_for("one hashes to the other shard", || {
         ids.iter().find(|id| {
             let response = platform.call("GET", &format!("/api/workflows/{id}"), &Value::Null);
-            response.json()["status"]["state"] == "waiting"
+            text(&response.body).contains("worker index 1 of 2")
         })
     });
     let message = wait_for_reason(&platform, waiting, "worker index 1 of 2");

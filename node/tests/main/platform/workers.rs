@@ -86,7 +86,7 @@ fn local_worker_needs_only_platform_url() {
     });
     platform.node = TestPlatform::start_node(directory.path(), &arguments);
     post_until_accepted(platform.node.address, "through the platform again");
-    assert_eq!(owner(&platform).as_deref(), Some("w1"));
+    assert_eq!(wait_for("an owner", || owner(&platform)), "w1");
 
     node.kill();
     let node = start_worker(directory.path(), "w1", &url, &[]);

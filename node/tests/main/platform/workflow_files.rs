@@ -74,11 +74,6 @@ impl WorkflowFileFixture {
             .status
             == 204
     }
-
-    fn request(&self, method: &str, path: &str) {
-        let response = self.platform.call(method, path, &json!({}));
-        assert!(response.status < 300, "{path}: {}", text(&response.body));
-    }
 }
 
 fn workflow_named(name: &str) -> Value {
@@ -99,7 +94,7 @@ fn edit_stop_and_delete_persist_until_file_changes() {
     );
     assert_eq!(edited["active"], true);
 
-    fixture.request("POST", "/api/workflows/orders/stop");
+    fixture.platform.stop_workflow("orders");
     fixture.restart();
     assert_eq!(
         fixture.workflow()["active"],

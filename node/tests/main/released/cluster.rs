@@ -9,7 +9,7 @@ use super::{extract_archive, releases};
 use crate::{
     cluster::MockHttpService,
     http::TestHttpClient,
-    process::{NodeProcess, run, run_json, wait_for},
+    process::{NodeProcess, prioritize_cluster_nodes, run, run_json, wait_for},
 };
 
 // These ports are stored in the archive. `free_port` never returns them.
@@ -31,6 +31,7 @@ fn start_member(directory: &Path, peer: &str) -> NodeProcess {
         &format!("--cluster-listen={address}"),
         &format!("--peers={PEERS}"),
     ];
+    prioritize_cluster_nodes();
     NodeProcess::start(&logs, &arguments)
 }
 
