@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { after, before, test } from "node:test";
-import { launchBrowser, openPage, completeSetup, newPage } from "./fixtures/browser.mjs";
+import { apiRequest, launchBrowser, openPage, completeSetup, newPage } from "./fixtures/browser.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { waitForValue } from "./fixtures/wait.mjs";
 
@@ -22,6 +22,8 @@ before(async () => {
   browser = await launchBrowser();
   page = await newPage(browser, node);
   await completeSetup(page, node);
+  // The disk that the test runs on may be nearly full.
+  await apiRequest(page, "PUT", "/api/settings/alert_rules", { value: { disk: false } });
 });
 after(async () => {
   await browser?.close();
@@ -43,6 +45,8 @@ test("a notification channel can be configured and tested, and keeps its secret"
   // The secret survives a save that does not change it.
   await form.getByLabel("SMTP host").fill("mail.example.org");
   await form.getByRole("button", { name: "Save" }).click();
+  // Once saved, the form is reset, along with the results of any test.
+  await form.getByText(/^Webhook: sent in/).waitFor({ state: "detached" });
   await form.getByRole("button", { name: "Send test notification" }).click();
   await form.getByText(/^Webhook: sent in/).waitFor();
   assert.equal(notifications.length, 2);

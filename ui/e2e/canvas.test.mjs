@@ -13,6 +13,7 @@ import {
 } from "./fixtures/browser.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { startPostgres } from "./fixtures/postgres.mjs";
+import { waitForValue } from "./fixtures/wait.mjs";
 import { waitForFocus } from "./journeys/first-message.mjs";
 import { ORDERS, buildWebhookToPostgres } from "./journeys/webhook-to-postgres.mjs";
 
@@ -65,8 +66,10 @@ test("notes can be written, moved, colored, copied and undone by keyboard and po
   await page.mouse.down();
   await page.mouse.move(origin.x + 120, origin.y + 90, { steps: 4 });
   await page.mouse.up();
-  const moved = await bar.boundingBox();
-  assert.deepEqual([moved.x - origin.x, moved.y - origin.y].map(Math.round), [100, 80]);
+  await waitForValue(async () => {
+    const moved = await bar.boundingBox();
+    return [moved.x - origin.x, moved.y - origin.y].map(Math.round).join();
+  }, "100,80");
   await bar.press("ArrowDown");
   await bar.press("Shift+ArrowRight");
   await page.keyboard.press("Control+c");

@@ -128,7 +128,11 @@ test("a CDC stream is validated, mapped, enriched, joined and aggregated, counti
   }
   // Later events advance the watermark and close the earlier windows.
   insertMinute(99);
-  const sums = () => messages(node, "data/workflow.ndjson").map(({ country, paid }) => `${country} ${paid}`);
+  // A kill can make the sink repeat a line. Each window must still have exactly one result.
+  const sums = () => {
+    const results = new Map(messages(node, "data/workflow.ndjson").map((row) => [JSON.stringify(row), row]));
+    return [...results.values()].map(({ country, paid }) => `${country} ${paid}`);
+  };
   const expected = ["de 26.25", "se 31.25"].flatMap((sum) => Array(MINUTES).fill(sum));
   await expectEventually(node, () => sums().sort(), expected);
   await page.reload();

@@ -112,11 +112,13 @@ test("replays a whole cause in four interactions and reports the result", async 
     .first()
     .waitFor();
   assert.ok(user.count() <= 4, `${user.count()} interactions`);
-  await waitForAccepted(before + 30);
+  // The previous test left one more with the same cause.
+  await waitForAccepted(before + 31);
 });
 
 test("D16: a job survives a reload, and reports its progress when canceled", async () => {
-  await postRejected(20);
+  // At one per second, the job outlasts the slowest reload.
+  await postRejected(120);
   await openPage(page, "/dead-letters?workflow=payments");
   await page.getByRole("button", { name: /^Replay all \d+ matching/ }).click();
   const dialog = page.getByRole("dialog");

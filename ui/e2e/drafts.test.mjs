@@ -6,7 +6,7 @@ import { bundle } from "./bench/large-graph.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { waitForFocus } from "./journeys/first-message.mjs";
-import { waitForValue } from "./fixtures/wait.mjs";
+import { waitFor, waitForValue } from "./fixtures/wait.mjs";
 
 const notes = {
   workflow: {
@@ -105,12 +105,14 @@ test("the picker for an off-screen step opens within the viewport", async () => 
   await page.mouse.down();
   await page.mouse.move(x + 20, gap, { steps: 5 });
   await page.mouse.up();
-  const bounds = await first.boundingBox();
-  assert.ok(bounds.x + bounds.width < x);
+  await waitFor("the step to leave the viewport", async () => {
+    const bounds = await first.boundingBox();
+    return bounds.x + bounds.width < x;
+  });
   await page.keyboard.press("c");
   const picker = page.getByRole("combobox", { name: "Connect keep-0-0 to" });
   await picker.waitFor();
-  assert.ok((await picker.boundingBox()).x >= x);
+  await waitFor("the picker to be in the viewport", async () => (await picker.boundingBox()).x >= x);
 });
 
 test("D20: a zoomed-out graph mounts few steps, yet all are reachable by pointer, keyboard and box selection", async () => {

@@ -19,7 +19,7 @@ import {
   waitForFocus,
   messages,
 } from "./journeys/first-message.mjs";
-import { waitForValue } from "./fixtures/wait.mjs";
+import { waitFor, waitForValue } from "./fixtures/wait.mjs";
 
 let node, browser, page;
 before(async () => {
@@ -185,14 +185,16 @@ test("edges of a large graph attach to their steps at every zoom level", async (
   const { x, y, width, height } = await sketch.boundingBox();
   await page.mouse.move(x + width / 2, y + height / 2);
   await box("n60").waitFor();
-  const zoomedOut = await page.evaluate(countDetachedEdges);
-  assert.ok(zoomedOut.drawn > 0, "edges near the pointer are rendered");
-  assert.equal(zoomedOut.detached, 0);
+  await waitFor("attached edges near the pointer", async () => {
+    const { drawn, detached } = await page.evaluate(countDetachedEdges);
+    return drawn > 0 && detached === 0;
+  });
   await openPage(page, `/workflows/long/edit?node=${first}`);
   await page.locator('.canvas:not([data-size="dots"])').waitFor();
-  const zoomedIn = await page.evaluate(countDetachedEdges);
-  assert.ok(zoomedIn.drawn > 0 && zoomedIn.drawn < edges.length, `${zoomedIn.drawn} edges are rendered`);
-  assert.equal(zoomedIn.detached, 0);
+  await waitFor("attached edges in the viewport only", async () => {
+    const { drawn, detached } = await page.evaluate(countDetachedEdges);
+    return drawn > 0 && drawn < edges.length && detached === 0;
+  });
 });
 
 test("the editor is read-only for a Viewer and explains why", async () => {

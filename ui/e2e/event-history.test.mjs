@@ -88,14 +88,15 @@ test("the restart event shows the node and its recovery", async () => {
 });
 
 test("the failover event names the workflow and both nodes, and the lost node is shown first", async () => {
-  const { workflow, from, to, fromMs, untilMs } = recorded.failover;
+  const { workflow, from, to, fromMs, untilMs, startedMs, lastHeartbeatMs } = recorded.failover;
   await rows("workflow_taken_over").getByText(`${workflow} failed over from ${from} to ${to}`).waitFor();
-  assertCloseTo(await startTime("workflow_taken_over"), untilMs, "the failover");
+  assert.ok(fromMs <= startedMs && startedMs <= untilMs, JSON.stringify(recorded.failover));
+  assertCloseTo(await startTime("workflow_taken_over"), startedMs, "the failover");
   assert.match(
     await rows("alert").innerText(),
     new RegExp(`\\(ongoing\\): node ${from} has stopped sending heartbeats`),
   );
-  assertCloseTo(await startTime("alert"), fromMs, "the node failure");
+  assertCloseTo(await startTime("alert"), lastHeartbeatMs, "the node failure");
   await page.getByTestId("quorum").getByText(`${from} is unreachable. 2 of 3 nodes`).waitFor();
   await page.getByText(`Events from ${from} are missing`).waitFor();
 });
@@ -133,9 +134,9 @@ test("each event links to the logs and messages of its minute", async () => {
     await inspectButton(kind).click();
     await moment.getByRole("link", { name: "View logs for this minute" }).waitFor();
     const messages = moment.getByRole("link", { name: /^View messages in/ });
-    assert.deepEqual(
-      await messages.allInnerTexts(),
-      workflow ? [`View messages in ${workflow} for this minute`] : [],
+    await waitForValue(
+      async () => (await messages.allInnerTexts()).join(),
+      workflow ? `View messages in ${workflow} for this minute` : "",
     );
   }
   assert.deepEqual(await auditPage(page), []);

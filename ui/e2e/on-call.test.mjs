@@ -3,16 +3,11 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { launchBrowser, auditPage, MOBILE, completeSetup, newPage } from "./fixtures/browser.mjs";
 import { startNode } from "./fixtures/node.mjs";
-import {
-  triggerAlerts,
-  diagnoseRejectingSink,
-  diagnoseUnreachableSink,
-  FLAGS,
-} from "./journeys/diagnose-alert.mjs";
+import { triggerAlerts, diagnoseRejectingSink, diagnoseUnreachableSink } from "./journeys/diagnose-alert.mjs";
 
 let node, browser, phone, links;
 before(async () => {
-  node = await startNode({ flags: FLAGS });
+  node = await startNode();
   browser = await launchBrowser();
   const page = await newPage(browser, node);
   await completeSetup(page, node);

@@ -34,7 +34,11 @@ before(async () => {
   await apiRequest(page, "POST", "/api/sources", {
     id: "shop",
     type: "postgres_cdc",
-    config: { connection_string: server.url("shop"), tables: ["public.customers", "public.orders"] },
+    config: {
+      connection_string: server.url("shop"),
+      tables: ["public.customers", "public.orders"],
+      heartbeat_ms: 1_000,
+    },
   });
   await apiRequest(page, "POST", "/api/sinks", {
     id: "copy",

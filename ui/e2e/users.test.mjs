@@ -11,6 +11,7 @@ import {
   newPage,
 } from "./fixtures/browser.mjs";
 import { startNode } from "./fixtures/node.mjs";
+import { waitForFocus } from "./journeys/first-message.mjs";
 
 let node, browser, page;
 before(async () => {
@@ -166,7 +167,7 @@ test("D12, D13: settings keep exact numbers and never show secrets", async () =>
 test("Ctrl+K finds and opens a page", async () => {
   await openPage(page, "/profile");
   await page.keyboard.press("Control+k");
-  await page.getByRole("dialog").waitFor();
+  await waitForFocus(page, "[role=dialog] input");
   await page.keyboard.type("user");
   await page.keyboard.press("Enter");
   await page.getByRole("heading", { name: "Users", level: 1 }).waitFor();

@@ -13,7 +13,6 @@ import {
   triggerAlerts,
   diagnoseRejectingSink,
   diagnoseUnreachableSink,
-  FLAGS,
 } from "../journeys/diagnose-alert.mjs";
 import { fixAndReplayAll, seedRejectedOrders } from "../journeys/replay-dead-letters.mjs";
 import { ORDERS, buildWebhookToPostgres } from "../journeys/webhook-to-postgres.mjs";
@@ -93,7 +92,7 @@ async function search(report, browser) {
 }
 
 async function alert(report, browser) {
-  const node = await startNode({ flags: FLAGS });
+  const node = await startNode();
   try {
     const page = await newPage(browser, node);
     await completeSetup(page, node);

@@ -9,9 +9,6 @@ import { waitFor } from "../fixtures/wait.mjs";
 /** Messages sent to each workflow. */
 const SENT = 7;
 
-/** Keeps shutdown from waiting long for the unreachable sink. */
-export const FLAGS = ["--drain-timeout=1s"];
-
 /** A workflow from a webhook to an HTTP sink. */
 const bundle = (id, name, url) => ({
   workflow: {
