@@ -29,6 +29,17 @@ use packets::MysqlPacketStream;
 
 pub(crate) use rows::{MysqlTextRow, quote_identifier, quote_literal, read_length_encoded};
 
+/// Results must not depend on the server's defaults. `sql_select_limit` would silently cut them
+/// short, and the other limits would make a statement fail every time it is tried.
+const SESSION_SETTINGS: &str = "SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = '', autocommit = 1, \
+    completion_type = 0, sql_safe_updates = 0, sql_select_limit = 18446744073709551615, sql_big_selects = 1, \
+    sql_auto_is_null = 0, sql_buffer_result = 0, sql_quote_show_create = 1, wait_timeout = 28800";
+
+/// The timeouts to disable, in comments that only the versions that have them execute.
+const MYSQL_TIMEOUTS: &str = "/*!50708 , max_execution_time = 0 */";
+const MARIADB_TIMEOUTS: &str = "/*M!100303 , max_statement_time = 0, idle_transaction_timeout = 0, \
+    idle_readonly_transaction_timeout = 0, idle_write_transaction_timeout = 0 */";
+
 /// An open session, closed on drop.
 pub(crate) struct MysqlSession {
     packets: MysqlPacketStream,
@@ -41,7 +52,7 @@ pub(crate) struct MysqlSession {
 }
 
 impl MysqlSession {
-    /// Connects and sets the session to UTF-8 and UTC.
+    /// Connects and sets the session to UTF-8 and UTC, without the server's limits and modes.
     pub(crate) async fn connect(options: &MysqlConnectOptions) -> Result<Self, MysqlSessionError> {
         let time_limit = options.timeout;
         let connected = timeout(time_limit, auth::connect(options)).await;
@@ -55,9 +66,13 @@ impl MysqlSession {
             version,
             query_timeout: time_limit,
         };
-        // Results must not depend on the server's defaults.
+        let timeouts = if session.is_mariadb() {
+            MARIADB_TIMEOUTS
+        } else {
+            MYSQL_TIMEOUTS
+        };
         session
-            .run("SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = ''")
+            .run(&format!("{SESSION_SETTINGS} {timeouts}"))
             .await?;
         Ok(session)
     }

@@ -9,12 +9,16 @@
 //!   [`text_result`]: the same encoding for arbitrary queries.
 //! - [`snapshot`]: existing rows; [`stream`]: the binlog. Both send messages through [`output`].
 //! - [`schema`]: how sinks follow schema changes.
+//! - [`coverage`]: tables that cannot be captured; [`unverified`]: tables whose copies may differ;
+//!   [`cutover`]: what a target needs before it replaces the source.
 //! - [`setup`]: preflight checks; [`connector`]: the source trait implementation.
 
 mod catalog;
 pub(crate) mod codec;
 mod config;
 mod connector;
+mod coverage;
+pub(crate) mod cutover;
 mod dropped;
 mod output;
 mod position;
@@ -23,6 +27,7 @@ pub(crate) mod setup;
 mod snapshot;
 pub(crate) mod stream;
 pub(crate) mod text_result;
+mod unverified;
 
 pub use config::{MysqlCdcConfig, MysqlSnapshot};
 pub use connector::MysqlCdcSource;

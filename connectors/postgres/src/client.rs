@@ -1,9 +1,10 @@
 //! Connects to a server and configures the session for writing or for read-only use.
 
+mod session;
+
 use std::{
     hash::{BuildHasher as _, RandomState},
     io,
-    time::Duration,
 };
 
 use hermod_connectors_kit::connection::proxy::{ProxySelector, dial};
@@ -18,21 +19,41 @@ use tokio_postgres::{
 
 use super::error::{connector_error, hints, timed_out};
 use crate::config::address::{PgConnectSettings, PgHost};
+use session::first_column;
 
-/// Idle-in-transaction timeout. It aborts the transaction of an owner that is suspended while
-/// holding the lock on the offset row, so that the next owner is not blocked.
-const IDLE_IN_TRANSACTION: Duration = Duration::from_secs(15);
+pub(crate) use session::PgClient;
 
-/// Keepalive settings that let the server detect a dead client even during a COPY, where the
-/// timeout above does not apply. The server probes after 10 s of inactivity and gives up 15 s
-/// later.
-const KEEPALIVE: &str = "('tcp_keepalives_idle', '10'), ('tcp_keepalives_interval', '5'), \
-                         ('tcp_keepalives_count', '3'), ('tcp_user_timeout', '25000')";
+/// Settings of every session, so that statements mean the same whatever the server's defaults are.
+const COMMON_SETTINGS: [(&str, &str); 6] = [
+    ("TimeZone", "UTC"),
+    ("default_transaction_isolation", "read committed"),
+    ("array_nulls", "on"),
+    ("xmloption", "content"),
+    ("quote_all_identifiers", "off"),
+    ("exit_on_error", "off"),
+];
 
-/// Settings of a read-only session. Values use the same text format as in CDC, regardless of the
-/// server's defaults.
-const READ_ONLY_SETTINGS: &str = "SET default_transaction_read_only = on; SET TimeZone = 'UTC'; SET DateStyle = 'ISO, YMD'; \
-                       SET IntervalStyle = 'postgres'; SET bytea_output = 'hex'; SET extra_float_digits = 3";
+const WRITE_SETTINGS: [(&str, &str); 5] = [
+    // Aborts the transaction of an owner that is suspended while holding the lock on the offset row,
+    // so that the next owner is not blocked.
+    ("idle_in_transaction_session_timeout", "15s"),
+    // These let the server detect a dead client even during a COPY, where that timeout does not
+    // apply. The server probes after 10 s of inactivity and gives up 15 s later.
+    ("tcp_keepalives_idle", "10"),
+    ("tcp_keepalives_interval", "5"),
+    ("tcp_keepalives_count", "3"),
+    ("tcp_user_timeout", "25000"),
+];
+
+/// Settings of a read-only session. Values use the same text format as in CDC.
+pub(crate) const READ_ONLY_SETTINGS: [(&str, &str); 6] = [
+    ("default_transaction_read_only", "on"),
+    ("idle_in_transaction_session_timeout", "1min"),
+    ("DateStyle", "ISO, YMD"),
+    ("IntervalStyle", "postgres"),
+    ("bytea_output", "hex"),
+    ("extra_float_digits", "3"),
+];
 
 /// Whether a session writes or only reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -42,7 +63,7 @@ enum PgAccessMode {
 }
 
 /// A client and the task that drives its connection. Dropping the task closes the connection.
-pub(crate) type PgClientHandle = (Client, JoinSet<()>);
+pub(crate) type PgClientHandle = (PgClient, JoinSet<()>);
 
 /// Connects to the first writable server.
 pub(crate) async fn connect(
@@ -133,15 +154,11 @@ async fn connect_to(
             Err(error) => return Err(connect_error(settings, server, error)),
         }
     };
-    if access_mode == PgAccessMode::ReadOnly {
-        let session_sql =
-            format!("SET statement_timeout = {statement_timeout_ms}; {READ_ONLY_SETTINGS}");
-        let result = client.batch_execute(&session_sql).await;
-        result.map_err(connector_error)?;
-        return Ok((client, task));
+    if access_mode == PgAccessMode::ReadWrite {
+        ensure_writable(&client, server).await?;
     }
-    ensure_writable(&client, server).await?;
-    configure_session(&client, statement_timeout_ms)
+    let name = options.get_application_name().unwrap_or_default();
+    let client = configure_session(client, name, access_mode, statement_timeout_ms)
         .await
         .map_err(connector_error)?;
     Ok((client, task))
@@ -179,7 +196,7 @@ async fn open(
     server: &PgHost,
     options: &tokio_postgres::Config,
     stream: Option<TcpStream>,
-) -> Result<PgClientHandle, Error> {
+) -> Result<(Client, JoinSet<()>), Error> {
     let Some(stream) = stream else {
         let (client, connection) = options.connect(settings.tls.clone()).await?;
         return Ok((client, spawn_connection(connection)));
@@ -227,7 +244,7 @@ fn connect_error(settings: &PgConnectSettings, server: &PgHost, error: Error) ->
 async fn ensure_writable(client: &Client, server: &PgHost) -> Result<(), ConnectorError> {
     let query = "SELECT pg_is_in_recovery(), current_setting('transaction_read_only') = 'on'";
     let row = client
-        .query_one(query, &[])
+        .query_typed_one(query, &[])
         .await
         .map_err(connector_error)?;
     let is_standby: bool = row.try_get(0).map_err(connector_error)?;
@@ -244,19 +261,28 @@ async fn ensure_writable(client: &Client, server: &PgHost) -> Result<(), Connect
     Err(ConnectorError::new(ErrorKind::Unavailable, message))
 }
 
-async fn configure_session(client: &Client, statement_timeout_ms: u64) -> Result<(), Error> {
-    let idle = IDLE_IN_TRANSACTION.as_millis();
-    // Interpret timestamps without a time zone as UTC, regardless of the server's time zone. I3: a
-    // commit confirms a write only once it is on disk, on the primary and on its synchronous
-    // standbys, so override a weaker `synchronous_commit` default.
-    client
-        .batch_execute(&format!(
-            "SET statement_timeout = {statement_timeout_ms}; SET idle_in_transaction_session_timeout = {idle}; \
-             SET TimeZone = 'UTC'; \
-             SELECT set_config(name, value, false) FROM (VALUES {KEEPALIVE}) AS ours (name, value) \
-             JOIN pg_settings USING (name); \
-             SELECT set_config('synchronous_commit', 'on', false) \
-             WHERE current_setting('synchronous_commit') NOT IN ('on', 'remote_apply')"
-        ))
-        .await
+async fn configure_session(
+    client: Client,
+    application_name: &str,
+    access_mode: PgAccessMode,
+    statement_timeout_ms: u64,
+) -> Result<PgClient, Error> {
+    let statement_timeout = statement_timeout_ms.to_string();
+    let mut settings = vec![("statement_timeout", statement_timeout.as_str())];
+    settings.extend(COMMON_SETTINGS);
+
+    if access_mode == PgAccessMode::ReadOnly {
+        settings.extend(READ_ONLY_SETTINGS);
+    } else {
+        settings.extend(WRITE_SETTINGS);
+        // I3: a commit confirms a write only once it is on disk, on the primary and on its
+        // synchronous standbys, so override a weaker default.
+        if first_column(client.simple_query("SHOW synchronous_commit").await?) != ["remote_apply"] {
+            settings.push(("synchronous_commit", "on"));
+        }
+    }
+
+    let mut client = PgClient::new(client, application_name).await?;
+    client.configure(&settings).await?;
+    Ok(client)
 }

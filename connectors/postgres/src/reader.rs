@@ -15,13 +15,13 @@ use hermod_connectors_sql::query::{
 use hermod_sdk::{Column, ColumnKind, ConfigProblems, ConnectorError, Dataset, ErrorKind};
 use tokio::task::JoinSet;
 use tokio_postgres::{
-    Client, Error, SimpleQueryMessage, SimpleQueryRow,
+    Error, SimpleQueryMessage, SimpleQueryRow,
     types::{ToSql, Type},
 };
 
 use super::{error::connector_error, name::quoted};
 use crate::{
-    client::connect_read_only,
+    client::{PgClient, connect_read_only},
     config::{
         PgConnectionFields, address::PgConnectSettings, default_application_name, default_port,
     },
@@ -30,7 +30,7 @@ use crate::{
 
 /// A read-only session.
 pub struct PostgresReader {
-    client: Client,
+    client: PgClient,
     /// Drives the connection, and closes it when dropped.
     _connection: JoinSet<()>,
     columns: Vec<(ColumnKind, PgValueEncoder)>,
@@ -80,6 +80,9 @@ fn query_error(error: Error) -> ConnectorError {
     let hint = match &*code {
         "42P01" => "correct `table` or `query`; names are case-sensitive",
         "42703" => "correct `query`, `key` or `incremental_column`",
+        "42501" if db.routine() == Some("check_enable_rls") => {
+            "let the user read all rows with `ALTER ROLE … BYPASSRLS`"
+        }
         "42501" => "grant the user SELECT on the table and USAGE on its schema",
         "42601" | "42702" | "42P10" => {
             "correct `query`: it must be a single SELECT with unique column names"
@@ -302,7 +305,7 @@ impl SqlQueryReader for PostgresReader {
                 .map(|text| (text as &(dyn ToSql + Sync), Type::TEXT));
             let values: Vec<_> = values.collect();
             let declare = format!("DECLARE hermod_rows NO SCROLL CURSOR FOR {}", select.sql);
-            let started = self.client.batch_execute("BEGIN READ ONLY").await;
+            let started = self.client.begin("BEGIN READ ONLY").await;
             started.map_err(query_error)?;
             let declared = self.client.execute_typed(&declare, &values).await;
             declared.map_err(|error| self.parameter_error(error))?;

@@ -3,11 +3,15 @@
 //! In a pattern, `*` matches any number of characters within one part of a dotted name. A
 //! double-quoted part is matched literally.
 
+mod exclusions;
+
 use hermod_sdk::ConfigProblems;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::name::split_identifier;
+
+pub use exclusions::TableColumns;
 
 /// A part of a table's definition that is copied in addition to its columns and key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -169,6 +173,8 @@ impl TableFilter {
 /// A pattern of the form `[schema.]table.column`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct ColumnPattern {
+    /// The entry as it was configured.
+    text: String,
     table: TablePattern,
     column: NamePattern,
 }
@@ -178,7 +184,11 @@ impl ColumnPattern {
         let parsed = parse_parts(text).and_then(|mut parts| {
             let column = parts.pop()?;
             let table = TablePattern::from_parts(parts)?;
-            Some(Self { table, column })
+            Some(Self {
+                text: text.to_owned(),
+                table,
+                column,
+            })
         });
         parsed.ok_or_else(|| {
             format!(

@@ -11,6 +11,10 @@ impl MysqlTextRow {
         Self(packet)
     }
 
+    pub(crate) fn byte_len(&self) -> usize {
+        self.0.len()
+    }
+
     pub(crate) fn fields(&self) -> TextRowFields<'_> {
         TextRowFields(&self.0)
     }

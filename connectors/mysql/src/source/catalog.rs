@@ -1,6 +1,7 @@
 //! Reads current table definitions from `information_schema`.
 
 pub(crate) mod definition;
+pub(crate) mod foreign_keys;
 mod keys;
 pub(crate) mod scope;
 
@@ -35,6 +36,8 @@ pub(crate) struct MysqlCatalogTable {
     pub(crate) name: String,
     /// The captured columns.
     pub(crate) columns: Vec<MappedColumn>,
+    /// The names of all columns, captured or not.
+    pub(crate) column_names: Vec<String>,
     /// Key column names, in key order.
     pub(crate) key: Vec<String>,
     /// Whether the key is a declared primary key, rather than a unique index.
@@ -179,6 +182,7 @@ async fn try_list_tables(
             database: row.text(0),
             name: row.text(1),
             columns: Vec::new(),
+            column_names: Vec::new(),
             key: Vec::new(),
             has_primary_key: false,
             key_definitions: Vec::new(),
@@ -227,6 +231,7 @@ fn add_columns(
             continue;
         };
         let (name, native, charset) = (row.text(2), row.text(3), row.text(5));
+        table.column_names.push(name.clone());
         if let Some(index) = table.key.iter().position(|column| *column == name) {
             table.key_definitions.resize(table.key.len(), String::new());
             table.key_definitions[index] = format!("{name} {native} {}", row.text(6));

@@ -33,6 +33,8 @@ pub enum MysqlSnapshot {
     /// Like `initial`, and snapshot all tables again if the server no longer has the changes that
     /// the source needs.
     WhenNeeded,
+    /// Copy all rows once and finish. This needs only the SELECT privilege, and no binlog.
+    Only,
 }
 
 impl MysqlSnapshot {
@@ -61,7 +63,7 @@ pub struct MysqlCdcConfig {
     #[schemars(range(min = 1))]
     pub port: Option<u16>,
     /// The user to connect as. Requires the SELECT, REPLICATION SLAVE and REPLICATION CLIENT
-    /// privileges.
+    /// privileges, or just SELECT if `snapshot` is `only`.
     #[serde(default, alias = "username")]
     pub user: Option<String>,
     /// The user's password.

@@ -5,6 +5,7 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
+use hermod_connectors_sql::snapshot_only::SnapshotOnlyPosition;
 use hermod_sdk::{Text, TypedPosition};
 use serde::{Deserialize, Serialize};
 
@@ -89,6 +90,9 @@ pub struct MysqlCdcPosition {
     /// The ID of the repair that this position's message belongs to, for the same reason.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) repair: u64,
+    /// The progress of `snapshot: only`, which uses no other field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) once: Option<Box<SnapshotOnlyPosition>>,
 }
 
 /// Progress of a snapshot. Tables are read in name order, and rows in key order.
@@ -261,6 +265,11 @@ impl MysqlCdcPosition {
         compare_files(&self.file, file).then(self.at.cmp(&offset))
     }
 
+    /// Returns whether the binlog has been read up to `end`. Offsets are comparable only on one server.
+    pub(crate) fn has_reached(&self, end: &Self) -> bool {
+        self.server == end.server && self.compare(&end.file, end.at).is_ge()
+    }
+
     /// Queues a table for a snapshot, unless it is already queued.
     pub(crate) fn queue_snapshot(&mut self, request: MysqlSnapshotRequest) {
         let mut queued = self.again.iter_mut();
@@ -353,6 +362,12 @@ impl TypedPosition for MysqlCdcPosition {
     const VERSION: u16 = 1;
 
     fn covers(&self, other: &Self) -> bool {
+        match (&self.once, &other.once) {
+            (Some(ours), Some(theirs)) => return ours.covers(theirs),
+            (None, None) => {}
+            _ => return false,
+        }
+
         self.covers_snapshots(other) && self.covers_binlog(other) && self.covers_insertion(other)
     }
 }

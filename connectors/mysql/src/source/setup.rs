@@ -2,11 +2,15 @@
 
 mod privileges;
 mod tables;
+mod upstream;
 
 use hermod_sdk::{ConnectorError, Dataset, ErrorKind, FindingSeverity, Message, PreflightFinding};
 
 use super::{
-    catalog::{self, MysqlCatalogTable, scope::MysqlTableFilter},
+    catalog::{
+        self, MysqlCatalogTable, foreign_keys::unlogged_cascades, qualified_name,
+        scope::MysqlTableFilter,
+    },
     codec::{
         change::{MessageIds, RowMessageBuilder},
         table::MysqlCapturedTable,
@@ -14,6 +18,7 @@ use super::{
         value::charset::MysqlCharsets,
     },
     config::MysqlCdcConfig,
+    coverage::Coverage,
     snapshot::{chunk::TableChunkReader, keyless},
 };
 use crate::{
@@ -112,8 +117,9 @@ pub(crate) async fn check(
                 error.to_string(),
             ));
         }
-        findings.extend(check_table(&mut session, table, takes_snapshot).await?);
+        findings.extend(check_table(table, takes_snapshot));
     }
+    findings.extend(check_coverage(&mut session, scope, &tables).await?);
     findings.extend(hosting.check_retention(&mut session).await?);
     Ok(findings)
 }
@@ -144,22 +150,25 @@ async fn incorrect_settings(
 }
 
 /// Rejects a server whose binlog would be incomplete, since only a new snapshot can recover missed
-/// changes.
-pub(crate) async fn require_settings(session: &mut MysqlSession) -> Result<(), ConnectorError> {
-    match incorrect_settings(session).await?.into_iter().next() {
-        Some((text, hint)) => {
-            Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, text).with_remedy(hint))
-        }
-        None => Ok(()),
+/// changes. Returns a warning if it may become incomplete.
+pub(crate) async fn require_settings(
+    session: &mut MysqlSession,
+) -> Result<Option<String>, ConnectorError> {
+    if let Some((text, hint)) = incorrect_settings(session).await?.into_iter().next() {
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, text).with_remedy(hint));
+    }
+    match upstream::check(session).await? {
+        Some(finding) if finding.weight == FindingSeverity::Fault => Err(ConnectorError::new(
+            ErrorKind::ACTION_REQUIRED,
+            finding.text,
+        )
+        .with_remedy(finding.mend.unwrap_or_default())),
+        finding => Ok(finding.map(|finding| finding.text)),
     }
 }
 
 /// Returns the findings for a table to be captured.
-async fn check_table(
-    session: &mut MysqlSession,
-    table: &MysqlCatalogTable,
-    takes_snapshot: bool,
-) -> Result<Vec<PreflightFinding>, ConnectorError> {
+fn check_table(table: &MysqlCatalogTable, takes_snapshot: bool) -> Vec<PreflightFinding> {
     let name = format!("{}.{}", table.database, table.name);
     let mut findings = Vec::new();
     for (column, native) in &table.unsupported_columns {
@@ -191,36 +200,39 @@ async fn check_table(
         );
         findings.push(PreflightFinding::new(FindingSeverity::Warning, text));
     }
-    for key in cascading_keys(session, table).await? {
-        let text = format!(
-            "cascading updates and deletes in `{name}` caused by foreign key {key} are not \
-             recorded in the binlog"
-        );
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, text));
-    }
-    Ok(findings)
+    findings
 }
 
-/// Returns the quoted names of the foreign keys that cascade into a table. MariaDB's catalog hides
-/// them from accounts with only SELECT, so they are parsed from the table definition.
-async fn cascading_keys(
+/// Returns the findings about what the source would leave out or let through.
+async fn check_coverage(
     session: &mut MysqlSession,
-    table: &MysqlCatalogTable,
-) -> Result<Vec<String>, MysqlSessionError> {
-    let sql = format!("SHOW CREATE TABLE {}", table.quoted_name());
-    let definition = match session.row(&sql).await {
-        // A missing privilege is reported separately.
-        Err(MysqlSessionError::Server { .. }) => None,
-        row => row?.map(|row| row.text(1)),
-    };
-    let cascading = |line: &str| {
-        let constraint = line.trim_start().strip_prefix("CONSTRAINT ")?;
-        let (name, rest) = constraint.split_once(" FOREIGN KEY ")?;
-        let (_, actions) = rest.rsplit_once(')')?;
-        (actions.contains("CASCADE") || actions.contains("SET NULL")).then(|| name.to_owned())
-    };
-    let definition = definition.unwrap_or_default();
-    Ok(definition.lines().filter_map(cascading).collect())
+    mut scope: MysqlTableFilter,
+    tables: &[MysqlCatalogTable],
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let mut coverage = Coverage::apply(session, &mut scope, tables, None).await?;
+    for key in unlogged_cascades(session, &scope).await? {
+        if scope.contains(&key.child.0, &key.child.1) {
+            coverage.warnings.push(format!(
+                "cascading updates and deletes in `{}` caused by foreign key `{}` are not recorded in the binlog",
+                qualified_name(&key.child),
+                key.name
+            ));
+        }
+    }
+
+    let mut findings = Vec::from_iter(upstream::check(session).await?);
+    findings.extend(
+        coverage
+            .omissions()
+            .map(|text| PreflightFinding::new(FindingSeverity::Fault, text)),
+    );
+    findings.extend(
+        coverage
+            .warnings
+            .into_iter()
+            .map(|text| PreflightFinding::new(FindingSeverity::Warning, text)),
+    );
+    Ok(findings)
 }
 
 /// Reports how a snapshot affects writers of a table whose engine has only table-level locks.

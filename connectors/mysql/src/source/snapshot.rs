@@ -3,10 +3,12 @@
 //! [`chunk`] reads a range of keys, [`window`] reconciles it with concurrent changes, and
 //! [`partial_row`] handles what remains of such a row. [`keyless`] snapshots tables that have no
 //! key to chunk by. [`visibility`] and [`xa`] ensure, without locks, that a read sees everything in
-//! the binlog. [`repair`] reads individual rows in the same way.
+//! the binlog. [`repair`] reads individual rows in the same way. [`only`] copies the tables without
+//! the binlog.
 
 pub(crate) mod chunk;
 pub(crate) mod keyless;
+pub(crate) mod only;
 pub(crate) mod partial_row;
 pub(crate) mod repair;
 pub(crate) mod visibility;

@@ -3,6 +3,7 @@
 
 mod cases;
 mod contract;
+mod coverage;
 mod failover;
 mod kills;
 mod login;
@@ -15,6 +16,8 @@ mod safety;
 mod schema_changes;
 mod server;
 mod snapshot;
+mod snapshot_only;
+mod unverified;
 mod values;
 
 use std::{

@@ -125,16 +125,6 @@ impl PgScanReader {
 
 /// Source: PostgreSQL manual, appendix A.
 fn scan_error(error: Error) -> ConnectorError {
-    // It has the same code as a missing privilege, and its message may be translated.
-    if let Some(cause) = error.as_db_error()
-        && cause.routine() == Some("check_enable_rls")
-    {
-        let message = format!("row-level security could hide rows: {}", cause.message());
-        return ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
-            .denied()
-            .with_remedy("let the user read all rows with `ALTER ROLE … BYPASSRLS`");
-    }
-
     // Data exceptions, and violations of a domain's constraints. Their text would quote the value.
     let code = error.code().map(|code| code.code().to_owned());
     match code.filter(|code| code.starts_with("22") || code.starts_with("23")) {

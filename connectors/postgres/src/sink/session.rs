@@ -14,7 +14,7 @@ use super::{
     target::{PgTargetTable, missing_table_error},
 };
 use crate::{
-    client::connect,
+    client::{PgClient, connect},
     config::address::PgConnectSettings,
     error::{connector_error, timed_out},
 };
@@ -24,7 +24,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An open connection. Dropping it closes the connection and aborts any open transaction.
 pub(crate) struct PgSinkSession {
-    pub(crate) client: Client,
+    pub(crate) client: PgClient,
     pub(crate) workflow: Text,
     pub(crate) sink: Text,
     pub(crate) target: PgTargetTable,

@@ -5,6 +5,7 @@ use tokio_postgres::Client;
 
 use super::{PostgresMissing, PostgresOperationMode, PostgresOptions, offsets};
 use crate::{
+    client::PgClient,
     error::connector_error,
     name::{PgTableName, quoted},
 };
@@ -139,7 +140,7 @@ impl PgTargetTable {
     /// Inspects the table, creating it and the offset table if they are missing and `create_table`
     /// is set.
     pub(crate) async fn ensure(
-        client: &mut Client,
+        client: &mut PgClient,
         config: &PostgresOptions,
     ) -> Result<Self, ConnectorError> {
         let mut existing = Self::find(client, config).await?;
@@ -366,7 +367,7 @@ fn create_table_sql(config: &PostgresOptions, name: &PgTableName) -> String {
 /// Creates a table under an advisory lock, because two sessions that create the same table
 /// concurrently would both fail.
 async fn create(
-    client: &mut Client,
+    client: &mut PgClient,
     config: &PostgresOptions,
     name: &str,
     sql: &str,

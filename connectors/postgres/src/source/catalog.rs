@@ -37,6 +37,7 @@ use super::{
         },
     },
     error::gap,
+    position::lsn::Lsn,
     scope::CaptureScope,
 };
 use current_schema::CurrentTableNames;
@@ -66,6 +67,15 @@ pub(crate) fn key_index_join() -> String {
          AND NOT x.attnotnull AND x.attnum = ANY ({columns}))) \
          ORDER BY c.relreplident = 'i' AND i.indisreplident DESC, i.indisprimary DESC, i.indimmediate DESC, \
          i.indexrelid LIMIT 1) k ON true"
+    )
+}
+
+/// Returns the SQL expression for the number of rows of the `pg_class` row `alias`. A table that was
+/// never analyzed has only the count of the statistics collector.
+pub(crate) fn estimated_rows(alias: &str) -> String {
+    format!(
+        "CASE WHEN {alias}.reltuples > 0 THEN {alias}.reltuples::bigint \
+         ELSE coalesce(nullif(pg_stat_get_live_tuples({alias}.oid), 0), nullif({alias}.reltuples, -1)::bigint) END"
     )
 }
 
@@ -121,6 +131,16 @@ impl PgCatalog {
         let result = connection.query(sql).await;
         self.connection = Some(connection);
         Ok(result)
+    }
+
+    /// Returns the LSN of the next WAL record.
+    pub(crate) async fn current_lsn(&mut self) -> Result<Option<Lsn>, ConnectorError> {
+        let rows = self.query("SELECT pg_current_wal_insert_lsn()").await?;
+        Ok(rows
+            .into_iter()
+            .flatten()
+            .flatten()
+            .find_map(|lsn| lsn.parse().ok()))
     }
 
     /// Returns the server's major version, such as 15.

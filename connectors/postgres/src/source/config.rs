@@ -36,6 +36,9 @@ pub enum PostgresSnapshot {
     /// missing. The target tables are truncated and reloaded.
     #[serde(rename = "when_needed")]
     WhenNeeded,
+    /// Copy all rows once and finish. This needs only the SELECT privilege, and creates no slot or
+    /// publication.
+    Only,
 }
 
 /// Configuration of the `postgres_cdc` source.
@@ -58,7 +61,7 @@ pub struct PostgresCdcConfig {
     #[schemars(range(min = 1))]
     pub port: u16,
     /// User to connect as. Defaults to the operating system user that runs Hermod. The user needs
-    /// the REPLICATION attribute.
+    /// the REPLICATION attribute, unless `snapshot` is `only`.
     #[serde(default)]
     pub user: Option<String>,
     /// The user's password.
@@ -92,8 +95,8 @@ pub struct PostgresCdcConfig {
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
     /// Tables to capture, as `table` or `schema.table`. `*` matches any characters, and includes
-    /// tables that are created later. If empty, all tables in the publication `publication_name`
-    /// are captured.
+    /// tables that are created later. An entry without a schema refers to `public`, and `*.*`
+    /// selects all schemas. If empty, all tables in the publication `publication_name` are captured.
     #[schemars(example = ["public.orders"])]
     pub tables: Vec<String>,
     /// Tables to leave out, written like `tables`. An entry without a schema applies to every
@@ -254,7 +257,12 @@ impl ConnectorConfig for PostgresCdcConfig {
             let message = "must consist of 1 to 63 lowercase letters, digits and underscores";
             problems.add("/slot_name", message);
         }
-        if self.tables.is_empty() && self.publication_name.is_none() {
+        if self.tables.is_empty() && self.snapshot == PostgresSnapshot::Only {
+            problems.add(
+                "/tables",
+                "list the tables to copy; `*.*` selects all of them",
+            );
+        } else if self.tables.is_empty() && self.publication_name.is_none() {
             let message =
                 "list the tables to capture, or set `publication_name` to an existing publication";
             problems.add("/tables", message);

@@ -1,552 +1,79 @@
 //! The `Source` implementation of `postgres_cdc`.
 
+mod changes;
 mod registration;
 
-use std::{sync::Arc, time::Duration};
-
 use async_trait::async_trait;
-use hermod_connectors_kit::connection::message_queue::PositionedMessages;
+use hermod_connectors_sql::snapshot_only::SnapshotOnlySource;
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Message, Position, ReadLimit, ReadOutcome, Source, SourceBatch,
-    SourceCommand, SourceContext, SourceGauge, SourceReport, TableEvent, TableNotice, Text,
-};
-use tokio::{
-    sync::{
-        mpsc::{Sender, UnboundedSender, channel, unbounded_channel},
-        watch,
-    },
-    task::JoinSet,
-    time::timeout,
+    ConnectorError, Position, ReadLimit, ReadOutcome, Source, SourceCommand, SourceReport,
+    TableNotice,
 };
 
-use super::{
-    PostgresCdcConfig, PostgresCdcPosition, PostgresSnapshot,
-    catalog::{PgCatalog, layout::PublicationLayout, row_security, tables},
-    client::connect::PgCdcEndpoint,
-    output::{PgCdcBatchResult, PgCdcOutput},
-    position::{
-        PgCdcOffset,
-        pending::{self, PendingSnapshotTables},
-    },
-    progress::ReplicationProgress,
-    publication::{
-        self, PublicationSpec, first_start,
-        guard::{GuardStatus, LISTED_TABLES_MAX, PublicationGuard},
-        metadata::AddedTable,
-    },
-    queue::{ByteQueueReceiver, queue},
-    schema::{SchemaTracker, channel::LayoutChannel, status::TableStatuses},
-    scope::CaptureScope,
-    snapshot::{incremental::ResnapshotChannels, repair::RowRepair},
-    stream::{
-        replication::PgReplicationTask,
-        resync,
-        slot_monitor::{RetainedWal, SlotMonitor},
-    },
-};
-use crate::source::error::gap;
+use changes::PgChangeSource;
 
-/// Capacity of the output queue, in batches of about 1 MiB and in bytes.
-const QUEUE_BATCHES: usize = 4;
-const QUEUE_BYTES: u32 = 8 << 20;
-/// I9: maximum number of repairs that wait to be read.
-const REPAIRS_MAX: usize = 64;
-/// Timeout for a graceful shutdown of the replication stream.
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Captures changes from PostgreSQL tables through logical replication.
+/// Captures changes from PostgreSQL tables through logical replication, or copies them once.
 pub struct PostgresCdcSource {
-    batches: ByteQueueReceiver<PgCdcBatchResult>,
-    ready: PositionedMessages<PgCdcOffset>,
-    base: Arc<PostgresCdcPosition>,
-    progress: Arc<ReplicationProgress>,
-    /// The offset after the last read.
-    offset: PgCdcOffset,
-    statuses: Arc<TableStatuses>,
-    scope: Arc<CaptureScope>,
-    repairs: Sender<RowRepair>,
-    commands: UnboundedSender<PendingSnapshotTables>,
-    /// Snapshot requests received during the initial snapshot. The decoder handles them only
-    /// afterward, so they are added to positions here.
-    deferred_snapshots: PendingSnapshotTables,
-    /// The error that is blocking incremental snapshots, if any.
-    snapshot_error: watch::Receiver<Option<String>>,
-    generation: u64,
-    position_per_message: bool,
-    endpoint: PgCdcEndpoint,
-    publication: String,
-    /// Tables that were added to the publication later, until a position that includes them is
-    /// stored.
-    unconfirmed: Option<UnconfirmedTables>,
-    retained: watch::Receiver<RetainedWal>,
-    /// Describes which configured tables are not captured, and why.
-    warning: Option<String>,
-    guard: watch::Sender<GuardStatus>,
-    /// Both task sets are aborted when the source is dropped.
-    tasks: JoinSet<()>,
-    monitors: JoinSet<()>,
+    mode: CaptureMode,
 }
 
-/// Tables that were added to the publication and are not yet recorded in a stored position.
-struct UnconfirmedTables {
-    tables: Vec<u32>,
-    /// The first offset whose position includes them.
-    included_from: Option<PgCdcOffset>,
-}
-
-impl UnconfirmedTables {
-    /// Returns whether a position includes all the tables. The first position emitted after they
-    /// are queued does; later ones omit the tables that have completed.
-    fn is_included_in(&self, cdc_position: &PostgresCdcPosition) -> bool {
-        let pending = pending::decode(&cdc_position.waiting);
-        let mut tables = self.tables.iter();
-        tables.all(|table| {
-            pending.contains_key(table)
-                || cdc_position.again.iter().any(|state| state.table == *table)
-        })
-    }
-
-    /// Returns whether a stored position accounts for the tables. An older position may have the
-    /// same offset.
-    fn is_confirmed_by(&self, cdc_position: &PostgresCdcPosition) -> bool {
-        let included_from = self.included_from;
-        included_from.is_some_and(|included_from| {
-            cdc_position.offset() > included_from || self.is_included_in(cdc_position)
-        })
-    }
-}
-
-/// Creates or updates the publication, and checks that the initial snapshot can read its tables.
-async fn prepare_publication(
-    catalog: &mut PgCatalog,
-    spec: &PublicationSpec<'_>,
-    snapshot: PostgresSnapshot,
-) -> Result<publication::PublicationState, ConnectorError> {
-    let mut state = publication::ensure(catalog, spec).await?;
-    // I11: fail before creating a slot, which would retain WAL until the snapshot succeeds.
-    if spec.resume_lsn.is_none() && snapshot != PostgresSnapshot::Never {
-        row_security::require_bypass(catalog, spec.publication).await?;
-        state.baseline = first_start::exchange_baseline(catalog, spec).await?;
-    }
-    if spec.resume_lsn.is_none() && !catalog.scope.columns.is_empty() {
-        let layout = PublicationLayout::read(catalog, spec.publication, None).await?;
-        for table in layout.tables.values() {
-            let result = table.check_key(&catalog.scope);
-            result.map_err(|message| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message))?;
-        }
-    }
-    if let Some(warning) = &state.warning {
-        tracing::warn!(publication = spec.publication, "{warning}");
-    }
-    Ok(state)
-}
-
-fn schema_tracker(
-    replication: &PgReplicationTask,
-    state: &publication::PublicationState,
-) -> SchemaTracker {
-    let statuses = Arc::new(TableStatuses::default());
-    for (name, reason) in &state.uncaptured {
-        statuses.mark_uncaptured(name.clone(), (*reason).to_owned());
-    }
-    SchemaTracker {
-        publication: replication.publication.clone(),
-        policy: replication.scope.on_schema_change,
-        may_snapshot: replication.snapshot != PostgresSnapshot::Never,
-        known: std::collections::BTreeMap::new(),
-        channel: Arc::new(LayoutChannel::new(replication.run_id.clone())),
-        statuses,
-    }
-}
-
-/// The result of one read.
-pub(crate) enum PgCdcReadResult {
-    /// Messages, and the position after them.
-    Messages(Vec<Message>, PostgresCdcPosition),
-    /// An idle position, without messages.
-    Idle(PostgresCdcPosition),
+enum CaptureMode {
+    Changes(Box<PgChangeSource>),
+    SnapshotOnly(Box<SnapshotOnlySource>),
 }
 
 impl PostgresCdcSource {
-    /// Opens the source at a position, or starts CDC if there is none.
-    async fn open_at(
-        config: &PostgresCdcConfig,
-        position: Option<Position>,
-        cx: &SourceContext,
-    ) -> Result<Self, ConnectorError> {
-        let cdc_position = match position {
-            Some(position) => Some(position.decode::<PostgresCdcPosition>()?),
-            None => None,
-        };
-        let mut replication = config.replication_task(cx)?;
-        let is_resync_requested = cdc_position
-            .as_ref()
-            .is_some_and(|cdc_position| cdc_position.anew);
-        let may_resync =
-            is_resync_requested || replication.snapshot == PostgresSnapshot::WhenNeeded;
-        let result = if is_resync_requested {
-            Err(gap("a new snapshot was requested"))
-        } else {
-            Self::start(
-                replication.clone(),
-                &config.tables,
-                cdc_position,
-                cx.generation,
-            )
-            .await
-        };
-        match result {
-            Err(gap) if gap.is_gap() && may_resync => {
-                resync::drop_slot(&replication, &gap).await?;
-                replication.replaces = true;
-                Self::start(replication, &config.tables, None, cx.generation).await
-            }
-            result => result,
+    fn inner(&mut self) -> &mut dyn Source {
+        match &mut self.mode {
+            CaptureMode::Changes(source) => &mut **source,
+            CaptureMode::SnapshotOnly(source) => &mut **source,
         }
-    }
-
-    async fn start(
-        replication: PgReplicationTask,
-        tables: &[String],
-        cdc_position: Option<PostgresCdcPosition>,
-        generation: u64,
-    ) -> Result<Self, ConnectorError> {
-        let mut catalog = PgCatalog::new(replication.endpoint.clone(), Text::new())
-            .with_scope(&replication.scope);
-        let spec = PublicationSpec {
-            publication: &replication.publication,
-            slot: &replication.slot,
-            tables,
-            resume_lsn: cdc_position.as_ref().map(|cdc_position| cdc_position.lsn),
-        };
-        let state = prepare_publication(&mut catalog, &spec, replication.snapshot).await?;
-        // I11: the publication is now in effect, and creating the slot may take a long time.
-        let mut monitors = JoinSet::new();
-        let mut schemas = schema_tracker(&replication, &state);
-        let guard = PublicationGuard::new(catalog.with_new_session(), &spec, &state, &schemas);
-        let guard_status = guard.status.clone();
-        monitors.spawn(guard.run());
-        let mut acquired = replication.acquire_slot(cdc_position).await?;
-        let (position, is_stored) = (&mut acquired.position, spec.resume_lsn.is_some());
-        schemas
-            .resume(&mut catalog, &state, position, is_stored)
-            .await?;
-        let (repairs, repairs_rx) = channel(REPAIRS_MAX);
-        let (sender, batches) = queue(QUEUE_BATCHES, QUEUE_BYTES);
-        let (commands, commands_rx) = unbounded_channel();
-        let (error_tx, snapshot_error) = watch::channel(None);
-        let requests = ResnapshotChannels {
-            tables: commands_rx,
-            repairs: repairs_rx,
-            last_error: error_tx,
-        };
-        // The opening position may not have been delivered yet, so confirm nothing new to the
-        // server.
-        let progress = Arc::new(ReplicationProgress::starting_at(acquired.confirmed));
-        let output = PgCdcOutput::new(sender, acquired.position.clone(), generation);
-        let (retained_tx, retained) = watch::channel(RetainedWal::default());
-        let slot_monitor = SlotMonitor {
-            catalog,
-            slot: replication.slot.clone(),
-            has_heartbeat: replication.has_heartbeat,
-            interval: replication.idle_interval,
-            bytes_max: replication.retained_bytes_max,
-            progress: Arc::clone(&progress),
-            retained: retained_tx,
-        };
-        let mut source = Self {
-            batches,
-            ready: PositionedMessages::default(),
-            offset: acquired.position.offset(),
-            statuses: Arc::clone(&schemas.statuses),
-            scope: Arc::clone(&replication.scope),
-            repairs,
-            base: Arc::new(acquired.position.clone()),
-            progress: Arc::clone(&progress),
-            commands,
-            deferred_snapshots: PendingSnapshotTables::new(),
-            snapshot_error,
-            generation,
-            position_per_message: false,
-            endpoint: replication.endpoint.clone(),
-            publication: replication.publication.clone(),
-            unconfirmed: None,
-            retained,
-            warning: state.warning,
-            guard: guard_status,
-            tasks: JoinSet::new(),
-            monitors,
-        };
-        // Queue the backfills first, so that the task emits a position that includes them before
-        // anything else.
-        source.queue_backfills(&state.backfills)?;
-        let replication_task = replication.run(acquired, output, progress, requests, schemas);
-        source.tasks.spawn(replication_task);
-        source.monitors.spawn(slot_monitor.run());
-        Ok(source)
-    }
-
-    /// Queues backfills for tables that were added to the publication later.
-    fn queue_backfills(&mut self, tables: &[AddedTable]) -> Result<(), ConnectorError> {
-        if tables.is_empty() {
-            return Ok(());
-        }
-        self.request_snapshot(
-            tables
-                .iter()
-                .map(|added| (added.table, added.replaces))
-                .collect(),
-        )?;
-        self.unconfirmed = Some(UnconfirmedTables {
-            tables: tables.iter().map(|added| added.table).collect(),
-            included_from: None,
-        });
-        Ok(())
-    }
-
-    /// Returns the WAL retained for the slot, as of the last check.
-    fn retained(&self) -> RetainedWal {
-        *self.retained.borrow()
-    }
-
-    /// Waits for messages or an idle position.
-    ///
-    /// # Cancel safety
-    /// Dropping the future loses no data.
-    pub(crate) async fn next_batch(
-        &mut self,
-        limit: ReadLimit,
-    ) -> Result<PgCdcReadResult, ConnectorError> {
-        if self.ready.is_empty() {
-            let mut guard = self.guard.subscribe();
-            let must_reopen = async { guard.wait_for(|status| status.must_reopen).await.is_ok() };
-            let batch = tokio::select! {
-                biased;
-                true = must_reopen => return Err(tables_changed()),
-                Some(Err(error)) = self.monitors.join_next() => {
-                    let message = "the task that monitors the slot or the publication has failed";
-                    return Err(ConnectorError::new(ErrorKind::Internal, message).with_source(error));
-                }
-                batch = self.batches.recv() => batch,
-            };
-            let batch = batch.ok_or_else(|| {
-                ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped")
-            })??;
-            self.base = batch.base;
-            if let Some(unconfirmed) = &mut self.unconfirmed
-                && unconfirmed.included_from.is_none()
-                && unconfirmed.is_included_in(&self.base)
-            {
-                unconfirmed.included_from = Some(batch.end);
-            }
-            if self.base.copy.is_none() {
-                self.deferred_snapshots.clear();
-            } else if !self.deferred_snapshots.is_empty() {
-                self.base = Arc::new(self.base.with_pending(&self.deferred_snapshots));
-            }
-            if batch.messages.is_empty() {
-                self.offset = batch.end;
-                return Ok(PgCdcReadResult::Idle(self.base.with_offset(batch.end)));
-            }
-            self.ready = batch.messages;
-        }
-        let (mut messages, offsets) = self.ready.take(limit);
-        if self.position_per_message || !self.deferred_snapshots.is_empty() {
-            for (message, after) in messages.iter_mut().zip(&offsets) {
-                let has_position = message.position.is_some();
-                // It may share its offset with the previous message, and would count as committed.
-                let is_schema_change = matches!(
-                    message.table_event(),
-                    Some(
-                        TableEvent::SchemaChange { .. }
-                            | TableEvent::Truncate {
-                                before_snapshot: true,
-                                ..
-                            }
-                    )
-                );
-                if self.position_per_message && !has_position && !is_schema_change
-                    || has_position && !self.deferred_snapshots.is_empty()
-                {
-                    message.position = Some(self.position(*after));
-                }
-            }
-        }
-        let end = offsets.back().copied();
-        let end = end.unwrap_or_else(|| self.base.offset());
-        self.offset = end;
-        Ok(PgCdcReadResult::Messages(
-            messages,
-            self.base.with_offset(end),
-        ))
-    }
-
-    fn position(&self, offset: PgCdcOffset) -> Position {
-        Position::encode(self.generation, &self.base.with_offset(offset))
-    }
-
-    /// I1: everything before the position has reached the workflow's acknowledgment level, so the
-    /// server may discard it.
-    pub(crate) fn confirm(&self, cdc_position: &PostgresCdcPosition) {
-        // During the initial snapshot, this is the LSN at which streaming starts.
-        self.progress.advance_durable(cdc_position.lsn);
-        self.progress.changed.notify_one();
-    }
-
-    /// Requests incremental snapshots of tables. Flagged tables are truncated in the target first,
-    /// so that deleted rows do not remain there.
-    pub(crate) fn request_snapshot(
-        &mut self,
-        tables: PendingSnapshotTables,
-    ) -> Result<(), ConnectorError> {
-        let cdc_position = self.base.with_pending(&tables);
-        if cdc_position.waiting.len() > pending::BYTES_MAX {
-            let message = format!(
-                "cannot queue {} tables for a snapshot at once; request fewer now and the rest later",
-                pending::decode(&cdc_position.waiting).len()
-            );
-            return Err(ConnectorError::new(ErrorKind::Invalid, message));
-        }
-        if cdc_position.copy.is_some() {
-            pending::add(&mut self.deferred_snapshots, &tables);
-            self.base = Arc::new(cdc_position);
-        }
-        let task_stopped =
-            |_| ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped");
-        self.commands.send(tables).map_err(task_stopped)
-    }
-
-    pub(crate) async fn shut_down(&mut self) {
-        self.progress.stop();
-        self.batches.close();
-        // Discard queued batches to unblock their sender.
-        while self.batches.try_recv().is_ok() {}
-        if timeout(SHUTDOWN_TIMEOUT, self.tasks.join_next())
-            .await
-            .is_err()
-        {
-            tracing::debug!("replication stream did not shut down in time; aborting it");
-        }
-        self.tasks.shutdown().await;
-        self.monitors.shutdown().await;
     }
 }
 
 #[async_trait]
 impl Source for PostgresCdcSource {
     async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
-        let (messages, cdc_position) = match self.next_batch(limit).await? {
-            PgCdcReadResult::Messages(messages, cdc_position) => (messages, cdc_position),
-            PgCdcReadResult::Idle(cdc_position) => (Vec::new(), cdc_position),
-        };
-        let last = messages.last().and_then(|message| message.position.clone());
-        let position = last.unwrap_or_else(|| Position::encode(self.generation, &cdc_position));
-        Ok(ReadOutcome::Batch(SourceBatch { messages, position }))
+        self.inner().read(limit).await
     }
 
     fn mark_each(&mut self, enabled: bool) {
-        self.position_per_message = enabled;
+        self.inner().mark_each(enabled);
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
-        if position.generation() == self.generation {
-            let cdc_position = position.decode()?;
-            self.confirm(&cdc_position);
-            let unconfirmed = self.unconfirmed.as_ref();
-            if unconfirmed.is_some_and(|unconfirmed| unconfirmed.is_confirmed_by(&cdc_position)) {
-                let mut catalog = PgCatalog::new(self.endpoint.clone(), Text::new());
-                let slot = &self.base.slot.slot;
-                publication::confirm_backfills(&mut catalog, &self.publication, slot).await?;
-                // Until this succeeds, every acknowledgment retries it.
-                self.unconfirmed = None;
-            }
-        }
-        Ok(())
+        self.inner().acknowledge(position).await
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.shut_down().await;
-        Ok(())
+        self.inner().close().await
     }
 
     fn report(&self) -> SourceReport {
-        let retained = self.retained();
-        let mut report = SourceReport::default();
-        report.snapshot.clone_from(&self.progress.snapshot.borrow());
-        report.phase = if report.snapshot.is_some() {
-            "snapshotting"
-        } else {
-            "streaming changes"
+        match &self.mode {
+            CaptureMode::Changes(source) => source.report(),
+            CaptureMode::SnapshotOnly(source) => source.report(),
         }
-        .into();
-        report
-            .gauges
-            .push(SourceGauge::new("retained_bytes", retained.bytes as f64));
-        if let Some(remaining_bytes) = retained.remaining_bytes {
-            report
-                .gauges
-                .push(SourceGauge::new("left_bytes", remaining_bytes as f64));
-        }
-        let (guard_status, snapshot_error) = (self.guard.borrow(), self.snapshot_error.borrow());
-        let slot_warning = self.progress.slot_warning.borrow();
-        let source_warnings = slot_warning
-            .iter()
-            .chain(&self.warning)
-            .chain(&*snapshot_error)
-            .map(String::as_str);
-        report.tables = self.statuses.reports(&self.base, self.offset);
-        let diverged = report.tables.iter().filter_map(|table| {
-            let reason = table.diverged.as_ref()?;
-            Some(format!("table `{}` has diverged: {reason}", table.name))
-        });
-        let warnings = source_warnings
-            .chain(guard_status.warnings())
-            .map(str::to_owned);
-        // The others may end with statements to run, which must not continue with prose.
-        let warnings: Vec<_> = diverged.take(LISTED_TABLES_MAX).chain(warnings).collect();
-        report.warning = (!warnings.is_empty()).then(|| warnings.join("; "));
-        report
     }
 
     fn take_notices(&mut self) -> Vec<TableNotice> {
-        self.statuses.take_notices()
+        self.inner().take_notices()
     }
 
     async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
-        let mut catalog =
-            PgCatalog::new(self.endpoint.clone(), Text::new()).with_scope(&self.scope);
-        let publication = &*self.publication;
-        match command {
-            SourceCommand::Snapshot { tables, .. } => {
-                let tables = tables::resolve_captured(&mut catalog, publication, &tables).await?;
-                // Truncate first, so that rows deleted at the source do not remain in the target.
-                self.request_snapshot(tables.iter().map(|table| (table.id, true)).collect())
-            }
-            SourceCommand::Repair { table, keys, .. } => {
-                let names = [table];
-                for table in tables::resolve_captured(&mut catalog, publication, &names).await? {
-                    let projection =
-                        tables::load_projection(&mut catalog, &table, Some(publication)).await?;
-                    let repair = RowRepair::new(&mut catalog, projection.table, &keys).await?;
-                    self.repairs.try_send(repair).map_err(|_| {
-                        let message = "too many repairs are waiting; try again later";
-                        ConnectorError::new(ErrorKind::Unavailable, message)
-                    })?;
-                }
-                Ok(())
-            }
-            other => {
-                let message = format!(
-                    "this source does not support the command `{}`",
-                    other.name()
-                );
-                Err(ConnectorError::new(ErrorKind::Invalid, message))
-            }
-        }
+        self.inner().command(command).await
     }
 }
 
-fn tables_changed() -> ConnectorError {
-    let message = "a table was created or replaced, or its children or replica identity changed; reconnecting to update the publication";
-    ConnectorError::new(ErrorKind::Unavailable, message)
+#[cfg(test)]
+impl PostgresCdcSource {
+    pub(crate) fn request_snapshot(
+        &mut self,
+        tables: super::position::pending::PendingSnapshotTables,
+    ) -> Result<(), ConnectorError> {
+        let CaptureMode::Changes(source) = &mut self.mode else {
+            panic!("the source streams no changes");
+        };
+        source.request_snapshot(tables)
+    }
 }

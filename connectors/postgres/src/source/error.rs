@@ -38,3 +38,10 @@ pub(crate) fn with_drop_slot_hint(error: ConnectorError, slot: &str) -> Connecto
 pub(crate) fn parse_error(error: codec::pgoutput::PgoutputParseError) -> ConnectorError {
     error::gap(error.to_string())
 }
+
+/// Asks for the source to be reopened, which brings the publication up to date.
+pub(crate) fn tables_changed() -> ConnectorError {
+    ConnectorError::reopen(
+        "a table was created or replaced, or its children or replica identity changed; reconnecting to update the publication",
+    )
+}

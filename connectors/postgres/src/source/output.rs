@@ -24,6 +24,8 @@ pub(crate) struct PgCdcBatch {
     pub(crate) base: Arc<PostgresCdcPosition>,
     /// The source's offset after the batch.
     pub(crate) end: PgCdcOffset,
+    /// Number of snapshot requests that its position accounts for.
+    pub(crate) accepted_requests: u64,
 }
 
 /// An item of the output queue. The first error ends the output.
@@ -45,6 +47,8 @@ pub(crate) struct PgCdcOutput {
     messages: PositionedMessages<PgCdcOffset>,
     base: Arc<PostgresCdcPosition>,
     generation: u64,
+    /// Number of snapshot requests that the base position accounts for.
+    pub(crate) accepted_requests: u64,
 }
 
 impl PgCdcOutput {
@@ -58,6 +62,7 @@ impl PgCdcOutput {
             messages: PositionedMessages::default(),
             base: Arc::new(base),
             generation,
+            accepted_requests: 0,
         }
     }
 
@@ -145,6 +150,7 @@ impl PgCdcOutput {
             messages,
             base,
             end,
+            accepted_requests: self.accepted_requests,
         };
         Ok(self.sender.send(Ok(batch), bytes).await?)
     }

@@ -5,6 +5,7 @@ pub(crate) mod pending;
 
 use std::sync::Arc;
 
+use hermod_connectors_sql::snapshot_only::SnapshotOnlyPosition;
 use hermod_sdk::{Text, TypedPosition};
 use serde::{Deserialize, Serialize};
 
@@ -57,6 +58,12 @@ pub struct PostgresCdcPosition {
     /// The transaction that last altered the publication itself, or 0 if that is unknown.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) publication: u64,
+    /// New tables and schema changes that were committed before this LSN have been noticed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) catalog: Option<Lsn>,
+    /// The progress of `snapshot: only`, which has no slot and uses no other field but `anew`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) once: Option<Box<SnapshotOnlyPosition>>,
 }
 
 /// Identifies a slot, even among slots with the same name.
@@ -248,6 +255,12 @@ impl TypedPosition for PostgresCdcPosition {
     const VERSION: u16 = 1;
 
     fn covers(&self, other: &Self) -> bool {
+        match (&self.once, &other.once) {
+            (Some(ours), Some(theirs)) => return ours.covers(theirs),
+            (None, None) => {}
+            _ => return false,
+        }
+
         let rows_may_have_moved = match (self.offset(), other.offset()) {
             // A row that followed a position in one read may precede it in the next.
             (PgCdcOffset::Snapshot(a), PgCdcOffset::Snapshot(b)) => {

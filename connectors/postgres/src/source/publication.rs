@@ -1,6 +1,7 @@
 //! Manages the publication, which selects the tables whose changes the server sends.
 
 mod admission;
+pub(crate) mod coverage;
 pub(crate) mod first_start;
 pub(crate) mod guard;
 pub(crate) mod metadata;
@@ -19,10 +20,10 @@ use crate::{
     source::error::gap,
 };
 use metadata::{AddedTable, MANAGED_PREFIX, PublicationMetadata};
-use selection::{check_new_names, describe_unmatched, literal_name, parse_table, selected_ids};
+use selection::{check_new_names, describe_unmatched, literal_name, parse_table};
 
 pub(crate) use admission::evict;
-pub(crate) use selection::{find_tables, resolve_tables, with_children};
+pub(crate) use selection::{find_tables, resolve_tables, selected_tables, with_children};
 
 /// Advisory lock key that serializes publication changes: `hermod` in ASCII.
 const ADVISORY_LOCK_KEY: u64 = 0x6865_726d_6f64;
@@ -40,6 +41,13 @@ pub(crate) struct PgCatalogTable {
     pub(crate) id: u32,
     /// OID of its partition root, or its own OID.
     pub(crate) root: u32,
+}
+
+impl PgCatalogTable {
+    /// Returns the name by which users and sinks know the table.
+    pub(crate) fn display_name(&self) -> Text {
+        format!("{}.{}", self.schema, self.name).into()
+    }
 }
 
 /// The publication that a source requires.
@@ -63,8 +71,11 @@ pub(crate) struct PublicationState {
     pub(crate) backfills: Vec<AddedTable>,
     /// Configured tables that are excluded because of their replica identity.
     pub(crate) excluded: Vec<u32>,
-    /// Every table that the settings selected, whether or not it could be published.
-    pub(crate) selected: Vec<u32>,
+    /// Every table that the settings selected, whether or not it could be published, except those
+    /// with a misspelled exclusion.
+    pub(crate) selected: Vec<PgCatalogTable>,
+    /// The end of the WAL before they were listed.
+    pub(crate) listed_at: Option<Lsn>,
     /// The names of the configured tables whose changes do not arrive, each with the reason.
     pub(crate) uncaptured: Vec<(Text, &'static str)>,
     /// The schema baseline of a slot for which no position was stored; see [`first_start`].
@@ -79,13 +90,16 @@ pub(crate) async fn ensure(
     spec: &PublicationSpec<'_>,
 ) -> Result<PublicationState, ConnectorError> {
     // Listed first, so that the guard notices a table that is created in the meantime.
-    let (selected, unmatched) = selected_ids(catalog, spec.tables).await?;
+    let listed_at = catalog.current_lsn().await?;
+    let (mut selected, unmatched) = selected_tables(catalog, spec.tables).await?;
+    admission::skip_misspelled(catalog, &mut selected).await?;
     loop {
         // Another source may change it concurrently. Each change is atomic, so retry.
         if let Some(mut state) = try_ensure(catalog, spec).await? {
             let omitted = operations::warning(catalog, spec.publication).await?;
             let missing = describe_unmatched(catalog, &unmatched).await?;
             state.selected = selected;
+            state.listed_at = listed_at;
             for (schema, name) in unmatched.iter().filter_map(|text| literal_name(text)) {
                 let reason = "the table was dropped or renamed; its rows stay in the targets";
                 state
@@ -222,6 +236,7 @@ async fn update(
 ) -> Result<Option<PublicationState>, ConnectorError> {
     let mut diff = PublicationDiff::compute(catalog, spec, true).await?;
     admission::exclude_replacements(&mut metadata, &diff.retained, &diff.missing);
+    admission::skip_misspelled(catalog, &mut diff.missing).await?;
     let mut uncaptured = diff.missing.clone();
     let not_owned = admission::skip_not_owned(catalog, spec, &mut diff.missing).await?;
     let problems = admission::admit(catalog, spec, &metadata, &mut diff.missing).await?;
@@ -274,6 +289,12 @@ async fn update(
 
 pub(crate) fn ids(tables: &[PgCatalogTable]) -> Vec<u32> {
     tables.iter().map(|entry| entry.id).collect()
+}
+
+/// Returns the tables' OIDs as an SQL array.
+pub(crate) fn oid_array(tables: &[PgCatalogTable]) -> String {
+    let ids: Vec<_> = tables.iter().map(|entry| entry.id.to_string()).collect();
+    format!("'{{{}}}'::oid[]", ids.join(","))
 }
 
 fn names(tables: &[PgCatalogTable]) -> impl Iterator<Item = (String, u32)> {
@@ -356,7 +377,12 @@ async fn create(
         return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
     }
     let named = resolve_tables(catalog, spec.tables).await?;
-    let desired = with_children(catalog, &named).await?;
+    let mut desired = with_children(catalog, &named).await?;
+    if let Some(reason) = admission::skip_misspelled(catalog, &mut desired).await?
+        && desired.is_empty()
+    {
+        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, reason));
+    }
     // I11: create nothing if that would break UPDATE and DELETE on any table.
     let assessment = identity::assess(catalog, publication, &ids(&desired)).await?;
     if !assessment.problems.is_empty() {

@@ -141,11 +141,14 @@ impl SchemaTracker {
         }
         if before_additions.is_none() {
             position.schemas = SchemaBaseline::of(&layout).encode();
+            position.catalog = publication.listed_at;
         }
         self.statuses.set_estimates(&layout.estimates);
         self.channel.open(CatalogObservation {
             layout,
             definitions: PgDefinitions::new(),
+            lsn: publication.listed_at,
+            has_new_tables: false,
         });
         if before_additions.is_some() || !catalog.scope.copy.is_empty() {
             self.channel.request();

@@ -3,7 +3,7 @@
 use hermod_connectors_sql::filter::{ColumnFilter, CopiedDefinition, TableFilter};
 use hermod_sdk::{ConnectorError, ErrorKind, SchemaChangePolicy};
 
-use super::PostgresCdcConfig;
+use super::{PostgresCdcConfig, PostgresSnapshot};
 
 /// Schema of unqualified table names.
 pub(crate) const DEFAULT_SCHEMA: &str = "public";
@@ -15,6 +15,8 @@ pub(crate) struct CaptureScope {
     pub(crate) columns: ColumnFilter,
     pub(crate) copy: Vec<CopiedDefinition>,
     pub(crate) on_schema_change: SchemaChangePolicy,
+    /// Whether rows are only queried, which also reaches what the WAL omits.
+    pub(crate) is_snapshot_only: bool,
 }
 
 impl CaptureScope {
@@ -28,6 +30,16 @@ impl CaptureScope {
             columns: columns.map_err(invalid)?,
             copy: config.copy.clone(),
             on_schema_change: config.on_schema_change,
+            is_snapshot_only: config.snapshot == PostgresSnapshot::Only,
         })
+    }
+
+    /// Returns the SQL condition for the relations `c` whose rows can be captured.
+    pub(crate) fn capturable_tables(&self) -> &'static str {
+        if self.is_snapshot_only {
+            "c.relkind IN ('r', 'p') AND c.relpersistence <> 't'"
+        } else {
+            "c.relkind IN ('r', 'p') AND c.relpersistence = 'p'"
+        }
     }
 }

@@ -22,7 +22,7 @@ use super::{
         encoder::{FetchedValues, RowChangeContext as Row, RowMessageEncoder},
         relation::PgStreamColumn,
     },
-    publication::{self, PgCatalogTable, metadata::PublicationMetadata},
+    publication::{self, PgCatalogTable, coverage::Coverage, metadata::PublicationMetadata},
     scope::CaptureScope,
     stream::slot_monitor,
 };
@@ -94,6 +94,11 @@ pub(crate) async fn inspect(
             }
         }
         findings.extend(check_publication(&mut catalog, config, &user, &not_owned).await?);
+        findings.extend(
+            Coverage::survey(&mut catalog, &config.tables, &tables)
+                .await?
+                .findings(),
+        );
     }
     findings.extend(check_identities(&mut catalog, config, &tables).await?);
     if let Some(publication_name) = &config.publication_name {
@@ -336,7 +341,7 @@ fn catalog(config: &PostgresCdcConfig) -> Result<PgCatalog, ConnectorError> {
 }
 
 /// Returns a catalog that applies the source's table and column patterns.
-fn scoped_catalog(config: &PostgresCdcConfig) -> Result<PgCatalog, ConnectorError> {
+pub(crate) fn scoped_catalog(config: &PostgresCdcConfig) -> Result<PgCatalog, ConnectorError> {
     Ok(catalog(config)?.with_scope(&Arc::new(CaptureScope::from_config(config)?)))
 }
 

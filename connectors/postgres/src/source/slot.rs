@@ -192,6 +192,29 @@ pub(crate) async fn create(
     })
 }
 
+/// Has an existing slot synchronized to standbys. Returns false if that must wait, because another
+/// session holds the slot.
+pub(crate) async fn try_enable_failover(
+    connection: &mut PgWireConnection,
+    slot: &str,
+) -> Result<bool, ConnectorError> {
+    if connection.version() < 17 {
+        tracing::warn!(slot, "`failover` has no effect before PostgreSQL 17");
+        return Ok(true);
+    }
+    let Some(existing) = find(connection, slot).await?.filter(|it| !it.is_failover) else {
+        return Ok(true);
+    };
+    if existing.active_pid.is_some() {
+        return Ok(false);
+    }
+
+    let command = format!("ALTER_REPLICATION_SLOT {} (FAILOVER true)", name(slot));
+    connection.query(&command).await?;
+    tracing::info!(slot, "enabled failover for the replication slot");
+    Ok(true)
+}
+
 /// Returns the LSN at which the server forked from an earlier timeline.
 ///
 /// Source: PostgreSQL manual, "Streaming Replication Protocol", `TIMELINE_HISTORY`.

@@ -1,6 +1,8 @@
 //! Tests of PostgreSQL CDC against a real server.
 
 mod contract;
+mod coverage;
+mod cutover;
 mod definitions;
 mod gaps;
 mod generated;
@@ -16,6 +18,7 @@ mod schema;
 mod setup;
 mod shared_slot;
 mod snapshot;
+mod snapshot_only;
 mod stream;
 mod tables;
 mod values;

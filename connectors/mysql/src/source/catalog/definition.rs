@@ -85,7 +85,7 @@ async fn read_indexes(
 }
 
 /// Reads the counter from the table's definition, because MySQL caches the catalog's for a day.
-async fn next_auto_increment(
+pub(crate) async fn next_auto_increment(
     session: &mut MysqlSession,
     table: &MysqlCatalogTable,
 ) -> Result<Option<u64>, MysqlSessionError> {

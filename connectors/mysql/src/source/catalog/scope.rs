@@ -2,7 +2,7 @@
 
 pub(crate) mod patterns;
 
-use hermod_connectors_sql::filter::{NamePattern, TableFilter, TablePattern};
+use hermod_connectors_sql::filter::{ColumnFilter, NamePattern, TableFilter, TablePattern};
 use hermod_sdk::{ConnectorError, ErrorKind};
 use sha2::{Digest as _, Sha256};
 
@@ -104,12 +104,36 @@ impl MysqlTableFilter {
         &self.patterns
     }
 
+    /// Returns the column patterns, which match names in lowercase.
+    pub(crate) fn column_filter(&self) -> &ColumnFilter {
+        &self.matcher.columns
+    }
+
+    /// Leaves out a table, or a whole database, as if `exclude_tables` listed it. Positions keep the
+    /// patterns, so it is snapshotted once it is no longer left out.
+    pub(crate) fn exclude(
+        &mut self,
+        database: &str,
+        table: Option<&str>,
+    ) -> Result<(), ConnectorError> {
+        let table = table.map_or_else(|| "*".to_owned(), quote_identifier);
+        let pattern = requote(&format!("{}.{table}", quote_identifier(database)));
+        if !self.patterns.exclude_tables.contains(&pattern) {
+            self.patterns.exclude_tables.push(pattern);
+            self.matcher = self
+                .patterns
+                .matcher(self.ignore_case)
+                .map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?;
+        }
+        Ok(())
+    }
+
     /// Returns whether neither `tables` nor `dbname` restricts the tables.
     fn is_whole_server(&self) -> bool {
         self.names.is_empty() && self.patterns.tables.is_empty()
     }
 
-    fn is_same_name(&self, a: &str, b: &str) -> bool {
+    pub(crate) fn is_same_name(&self, a: &str, b: &str) -> bool {
         a == b || self.ignore_case && a.to_lowercase() == b.to_lowercase()
     }
 
@@ -257,7 +281,10 @@ impl MysqlTableFilter {
                         .is_none_or(|name| self.is_same_name(name, &found.name))
             });
             let target = format!("{}.{}", quote_identifier(database), quote(table.as_deref()));
-            entries.extend((!has_match).then(|| (target.clone(), target)));
+            let is_excluded = self
+                .matcher
+                .excludes(database, table.as_deref().unwrap_or("*"));
+            entries.extend((!has_match && !is_excluded).then(|| (target.clone(), target)));
         }
         for (text, database) in self.patterns.tables.iter().zip(self.pattern_databases()) {
             let single = CapturePatterns {
@@ -333,7 +360,7 @@ fn split_qualified_name(text: &str) -> Option<(String, Option<String>)> {
 
 /// Parses a quoted or unquoted identifier from the start of `text`, and returns it with the
 /// remainder.
-fn parse_identifier(text: &str) -> Option<(String, &str)> {
+pub(super) fn parse_identifier(text: &str) -> Option<(String, &str)> {
     let Some(quoted) = text.strip_prefix('`') else {
         let is_terminator = |c: char| c.is_whitespace() || matches!(c, '.' | ';' | '`' | ',' | '(');
         let end = text.find(is_terminator).unwrap_or(text.len());

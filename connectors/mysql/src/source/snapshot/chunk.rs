@@ -134,7 +134,7 @@ impl TableChunkReader {
         &self.key_hash
     }
 
-    fn rows_per_chunk(&self) -> u64 {
+    pub(crate) fn rows_per_chunk(&self) -> u64 {
         let row_bytes = self.definition.bytes / self.definition.rows.max(1);
         (TARGET_CHUNK_BYTES / row_bytes.max(1)).clamp(MIN_CHUNK_ROWS, MAX_CHUNK_ROWS)
     }
@@ -252,7 +252,18 @@ impl TableChunkReader {
         Ok(range)
     }
 
-    fn key_literals(&self, row: &MysqlTextRow) -> Vec<String> {
+    /// Returns the statement that reads a range in key order.
+    pub(crate) fn select(&self, range: &ChunkKeyRange) -> String {
+        format!(
+            "SELECT {columns} FROM {table}{condition} ORDER BY {key}",
+            columns = self.definition.select_list(),
+            table = self.definition.quoted_name(),
+            condition = self.where_clause(range),
+            key = self.key_sql(),
+        )
+    }
+
+    pub(crate) fn key_literals(&self, row: &MysqlTextRow) -> Vec<String> {
         let field = |index: &usize| row.fields().nth(*index).flatten().unwrap_or_default();
         self.key_indexes
             .iter()
@@ -320,13 +331,7 @@ impl TableChunkReader {
         range: &ChunkKeyRange,
         id_prefix: &str,
     ) -> Result<MysqlSnapshotChunk, ChunkReadError> {
-        let sql = format!(
-            "SELECT {columns} FROM {table}{condition} ORDER BY {key}",
-            columns = self.definition.select_list(),
-            table = self.definition.quoted_name(),
-            condition = self.where_clause(range),
-            key = self.key_sql(),
-        );
+        let sql = self.select(range);
         let mut builder = RowMessageBuilder::default();
         let (mut index, mut keys) = (0, Vec::new());
         if session.query_with_timeout(&sql, READ_TIMEOUT).await? {
@@ -399,13 +404,7 @@ pub(crate) async fn begin_snapshot(
 pub(crate) async fn binlog_end(
     session: &mut MysqlSession,
 ) -> Result<BinlogCoordinates, MysqlSessionError> {
-    let row = match session.row("SHOW MASTER STATUS").await {
-        // MySQL 8.4 supports only the new syntax.
-        Err(MysqlSessionError::Server { code: 1064, .. }) => {
-            session.row("SHOW BINARY LOG STATUS").await?
-        }
-        row => row?,
-    };
+    let row = binlog_status(session).await?;
     Ok(
         row.map_or_else(BinlogCoordinates::default, |row| BinlogCoordinates {
             file: row.text(0),
@@ -413,4 +412,17 @@ pub(crate) async fn binlog_end(
             gtids: row.text(4),
         }),
     )
+}
+
+/// Returns the binlog's file, offset, filters and GTIDs, or `None` if it is disabled.
+pub(crate) async fn binlog_status(
+    session: &mut MysqlSession,
+) -> Result<Option<MysqlTextRow>, MysqlSessionError> {
+    match session.row("SHOW MASTER STATUS").await {
+        // MySQL 8.4 supports only the new syntax.
+        Err(MysqlSessionError::Server { code: 1064, .. }) => {
+            session.row("SHOW BINARY LOG STATUS").await
+        }
+        row => row,
+    }
 }

@@ -183,7 +183,7 @@ fn emit_rows(
 }
 
 /// Completes when DDL is waiting for a lock on the table.
-async fn until_ddl_waits(config: &MysqlCdcConfig, table: &MysqlCatalogTable) {
+pub(super) async fn until_ddl_waits(config: &MysqlCdcConfig, table: &MysqlCatalogTable) {
     let mut has_warned = false;
     loop {
         sleep(PROBE_INTERVAL).await;

@@ -1,6 +1,7 @@
 //! Decodes binlog events into messages.
 
 mod announce;
+mod cascade;
 mod ddl;
 mod error;
 mod query;
@@ -14,7 +15,7 @@ use bytes::Bytes;
 use hermod_sdk::{ConnectorError, Operation, RowMetadata, SchemaChangePolicy, TableNotice};
 
 use crate::source::{
-    catalog::{TableName, scope::MysqlTableFilter},
+    catalog::{TableName, foreign_keys::CascadingKey, scope::MysqlTableFilter},
     codec::{
         binlog::{
             BinlogParseError,
@@ -33,7 +34,9 @@ use crate::source::{
     position::{MysqlCdcPosition, MysqlSnapshotRequest, MysqlSnapshotWatermark},
     schema::tracker::SchemaTracker,
     snapshot::{repair::RepairRequest, window::SnapshotWindows, xa::InDoubtTransactions},
+    unverified::UnverifiedTables,
 };
+use cascade::CascadeWatch;
 use error::BinlogStreamError;
 use rollback::RevocableRows;
 use transaction::{BinlogTransaction, TransactionGtid, parse_prepared_xid};
@@ -52,6 +55,7 @@ pub(crate) struct DecoderSettings {
     pub(crate) copies_definitions: bool,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct BinlogDecoder {
     pub(crate) output: BinlogOutput,
     /// Deduplication windows of the snapshot chunks in flight.
@@ -63,6 +67,10 @@ pub(crate) struct BinlogDecoder {
     pub(crate) schemas: SchemaTracker,
     /// Notices that have not been published yet.
     pub(crate) notices: Vec<TableNotice>,
+    pub(crate) unverified: UnverifiedTables,
+    cascading_keys: Vec<CascadingKey>,
+    /// Whether they must be read again before the next statement that changes rows.
+    pub(crate) are_cascading_keys_stale: bool,
     settings: DecoderSettings,
     scope: MysqlTableFilter,
     charsets: MysqlCharsets,
@@ -102,6 +110,7 @@ struct TableMapCacheEntry {
     body: Bytes,
     /// `None` if the table is not captured.
     table: Option<MysqlCapturedTable>,
+    cascades: Vec<CascadeWatch>,
 }
 
 impl BinlogDecoder {
@@ -120,6 +129,9 @@ impl BinlogDecoder {
             repair_windows: SnapshotWindows::default(),
             schemas: SchemaTracker::default(),
             notices: Vec::new(),
+            unverified: UnverifiedTables::default(),
+            cascading_keys: Vec::new(),
+            are_cascading_keys_stale: false,
             settings,
             scope,
             charsets,
@@ -395,8 +407,9 @@ impl BinlogDecoder {
         if cached.is_some_and(|cached| cached.body == event.body) {
             return Ok(());
         }
-        let table = if self.should_emit(&database, &name) {
-            let table = (database, name);
+        let table = (database, name);
+        let cascades = self.cascade_watches(&table, &event.body);
+        let table = if self.should_emit(&table.0, &table.1) {
             let columns = self.read_columns(&table, &event.body)?;
             self.apply_table_map(&table, &columns);
             Some(MysqlCapturedTable::new(&table.0, &table.1, columns))
@@ -405,7 +418,14 @@ impl BinlogDecoder {
         };
         // Copy the body so that it does not pin the whole receive buffer.
         let body = Bytes::copy_from_slice(&event.body);
-        self.tables.insert(id, TableMapCacheEntry { body, table });
+        self.tables.insert(
+            id,
+            TableMapCacheEntry {
+                body,
+                table,
+                cascades,
+            },
+        );
         Ok(())
     }
 
@@ -462,6 +482,9 @@ impl BinlogDecoder {
             .get_or_insert_with(|| BinlogTransaction::new(format!("{file}:{start}")));
         let event_index = transaction.events;
         transaction.events += 1;
+        for watch in &entry.cascades {
+            watch.observe(&rows, &self.unverified);
+        }
         if entry.table.is_none() {
             return Ok(());
         }

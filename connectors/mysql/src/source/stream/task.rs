@@ -29,7 +29,10 @@ use crate::{
     error::MysqlSessionError,
     source::{
         catalog::{self, TableName, scope::MysqlTableFilter},
-        codec::value::charset::MysqlCharsets,
+        codec::{
+            binlog::event::{kind, kind_of},
+            value::charset::MysqlCharsets,
+        },
         config::{MysqlCdcConfig, MysqlSnapshot},
         output::BinlogOutput,
         position::{
@@ -41,6 +44,7 @@ use crate::{
             repair::{ActiveRepair, RepairRequest},
             xa,
         },
+        unverified::UnverifiedTables,
     },
 };
 use repairs::wait_for_repair;
@@ -75,6 +79,7 @@ pub(crate) struct BinlogTask {
     pub(crate) opened_ms: u64,
     pub(crate) report: watch::Sender<SourceReport>,
     pub(crate) notices: Sender<TableNotice>,
+    pub(crate) unverified: UnverifiedTables,
     /// The row counts of the tables that were snapshotted before the stream started.
     pub(crate) rows_copied: Vec<(TableName, u64)>,
     /// An initial warning to show to the user.
@@ -131,6 +136,7 @@ impl BinlogTaskState {
             || self.is_snapshot_due(decoder)
             || !decoder.repairs.is_empty()
             || decoder.has_reached_reading()
+            || decoder.must_check_exclusions()
     }
 
     /// Returns when there is work to do even if no event arrives.
@@ -221,6 +227,7 @@ impl BinlogTask {
         let (scope, charsets) = (self.scope.clone(), self.charsets.clone());
         let position = self.position.clone();
         let mut decoder = BinlogDecoder::new(output, scope, charsets, position, settings);
+        decoder.unverified = self.unverified.clone();
         decoder.warning = self.warning.take();
         for (table, rows) in self.rows_copied.drain(..) {
             decoder.schemas.entry(&table).rows_copied = rows;
@@ -366,6 +373,14 @@ impl BinlogTask {
             let session = self.catalog_session(state).await?;
             let columns = catalog::binary_backed_columns(session, &table.0, &table.1).await?;
             decoder.set_catalog_types(table, columns);
+        }
+        if decoder.are_cascading_keys_stale
+            && matches!(
+                kind_of(&event),
+                Some(kind::TABLE_MAP | kind::TRANSACTION_PAYLOAD)
+            )
+        {
+            self.reload_cascading_keys(state, decoder).await?;
         }
         decoder.decode(event)?;
         while decoder.decode_compressed()? {

@@ -173,12 +173,35 @@ impl PgDefinition {
     /// Names the columns and encodes the constants. Omits whatever involves a column that is not
     /// captured, and the index of the key.
     pub(crate) fn resolve(&self, layout: &TableLayout, table: &PgTableSchema) -> TableDefinition {
-        let name = |number: &u16| Some(Text::from(&*layout.captured_column(*number)?.name));
+        self.resolve_with(table, &layout.key, |number| {
+            Some(Text::from(&*layout.captured_column(*number)?.name))
+        })
+    }
+
+    /// Like [`resolve`](Self::resolve), for a table that was just read from the catalog.
+    pub(crate) fn resolve_current(&self, table: &PgTableSchema) -> TableDefinition {
+        let key: Vec<_> = table
+            .key
+            .iter()
+            .filter_map(|index| table.columns[*index].number)
+            .collect();
+        self.resolve_with(table, &key, |number| {
+            let column = table.captured().find(|it| it.number == Some(*number))?;
+            Some(Text::from(&*column.name))
+        })
+    }
+
+    fn resolve_with(
+        &self,
+        table: &PgTableSchema,
+        key: &[u16],
+        name: impl Fn(&u16) -> Option<Text> + Copy,
+    ) -> TableDefinition {
         let resolve_index = |index: &PgIndex| {
             let mut numbers = index.columns.clone();
             numbers.sort_unstable();
             let columns = index.columns.iter().map(name).collect::<Option<_>>()?;
-            (!index.is_unique || numbers != layout.key)
+            (!index.is_unique || numbers != key)
                 .then(|| IndexDefinition::new(&*index.name, columns, index.is_unique))
         };
         let resolve_default = |(number, default): &(u16, PgDefault)| {

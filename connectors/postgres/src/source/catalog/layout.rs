@@ -10,7 +10,7 @@ use serde::Deserialize;
 use tokio::time::Instant;
 
 use super::{
-    PgCatalog,
+    PgCatalog, estimated_rows,
     generated::IS_COMPUTABLE,
     identity, key_index_join,
     visibility::{self, InvisibleXids},
@@ -327,6 +327,8 @@ async fn tables_query(
         }
     };
     let (publication, key_index) = (literal(publication), key_index_join());
+    let table_rows = estimated_rows("c");
+    let partition_rows = estimated_rows("l");
     // ATTACH PARTITION updates the row of every column, but not that of `ctid`. A table that was
     // created as a partition has both from the same command.
     Ok(format!(
@@ -342,7 +344,7 @@ async fn tables_query(
          'link', t.link, 'is_unlogged', l.relpersistence = 'u', 'is_attached', NOT EXISTS (SELECT FROM pg_attribute a \
          JOIN pg_attribute s ON s.attrelid = a.attrelid AND s.attnum = -1 \
          WHERE a.attrelid = l.oid AND a.attnum > 0 AND a.xmin = s.xmin AND a.cmin = s.cmin)) ORDER BY l.oid), \
-         sum(greatest(l.reltuples, 0)) FILTER (WHERE l.relkind = 'r') \
+         sum({partition_rows}) FILTER (WHERE l.relkind = 'r') \
          FROM tree t JOIN pg_class l ON l.oid = t.id AND t.id <> t.root JOIN pg_namespace n ON n.oid = l.relnamespace \
          GROUP BY t.root) \
          SELECT json_build_object('id', c.oid::bigint, 'schema', n.nspname, 'name', c.relname, \
@@ -363,7 +365,7 @@ async fn tables_query(
          WHERE e.enumtypid = ANY (parts.ids) ORDER BY e.oid)) \
          FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid, LATERAL ({TYPE_PARTS}) parts (ids) \
          WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum)), \
-         coalesce(ps.estimate, nullif(c.reltuples, -1))::bigint \
+         coalesce(ps.estimate, {table_rows})::bigint \
          FROM published JOIN pg_class c ON c.oid = published.id AND c.relpersistence = 'p' \
          JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_type y ON y.oid = c.reltype CROSS JOIN p \
          LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = c.oid \

@@ -138,6 +138,7 @@ pub(crate) async fn load_projection(
     let version = catalog.version().await?;
     let (column_filter, filter) = match publication {
         Some(publication) => publication_filters(catalog, published, publication, version).await?,
+        None if catalog.scope.is_snapshot_only => ("true".to_owned(), None),
         None => (capturable_columns(version), None),
     };
     let is_identity = match identity {

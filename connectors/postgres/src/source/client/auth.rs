@@ -45,7 +45,7 @@ pub(crate) struct PgLogin {
 /// The idle timeout is disabled, because a session may do nothing but hold a snapshot. With
 /// `row_security` off, the server raises an error for a table that the user can see only partially,
 /// instead of silently returning a subset of its rows.
-const SESSION_SETTINGS: [(&str, &str); 14] = [
+const SESSION_SETTINGS: [(&str, &str); 17] = [
     ("client_encoding", "UTF8"),
     ("DateStyle", "ISO, YMD"),
     ("IntervalStyle", "postgres"),
@@ -64,6 +64,10 @@ const SESSION_SETTINGS: [(&str, &str); 14] = [
     ("synchronous_commit", "local"),
     // A statement that waited for a lock must see the changes made under that lock.
     ("default_transaction_isolation", "read committed"),
+    // A database is often made read-only for a cutover, while its publication is still maintained.
+    ("default_transaction_read_only", "off"),
+    ("quote_all_identifiers", "off"),
+    ("exit_on_error", "off"),
 ];
 
 impl PgLogin {

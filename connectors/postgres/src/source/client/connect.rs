@@ -26,7 +26,7 @@ use super::{
 use crate::error::hints;
 use crate::{
     config::address::{PgConnectSettings, PgHost},
-    source::PostgresCdcConfig,
+    source::{PostgresCdcConfig, PostgresSnapshot},
 };
 
 /// Oldest supported major version. It is the first whose `pgoutput` streams logical messages, which
@@ -43,6 +43,8 @@ pub(crate) struct PgCdcEndpoint {
     config: Option<Arc<PostgresCdcConfig>>,
     /// Set if the sessions belong to a running source.
     pub(crate) mark: Option<SessionMark>,
+    /// Whether a standby will do, because the sessions only read tables.
+    accepts_standby: bool,
 }
 
 impl PgCdcEndpoint {
@@ -59,6 +61,7 @@ impl PgCdcEndpoint {
             settings: PgConnectSettings::resolve(&config.connection_fields())?,
             config: may_rotate.then(|| Arc::new(config.clone())),
             mark: None,
+            accepts_standby: config.snapshot == PostgresSnapshot::Only,
         })
     }
 
@@ -67,7 +70,7 @@ impl PgCdcEndpoint {
         &self.settings.display_name
     }
 
-    /// Connects to the first server that is not a standby.
+    /// Connects to the first suitable server.
     pub(crate) async fn connect(
         &self,
         session_mode: PgSessionMode,
@@ -132,7 +135,8 @@ impl PgCdcEndpoint {
                 Err(error) if modes.peek().is_some() && error.code() == Some("28000") => {}
                 Err(error) => return Err(startup_error(server, error)),
                 Ok(mut connection) => {
-                    check_server(&mut connection, server).await?;
+                    check_server(&mut connection, server, self.accepts_standby).await?;
+                    lift_timeouts(&mut connection).await?;
                     return Ok(connection);
                 }
             }
@@ -227,6 +231,7 @@ async fn offers_tls(stream: &mut TcpStream) -> io::Result<bool> {
 async fn check_server(
     connection: &mut PgWireConnection,
     server: &PgHost,
+    accepts_standby: bool,
 ) -> Result<(), ConnectorError> {
     let query = "SELECT pg_backend_pid(), pg_is_in_recovery()";
     let rows = connection
@@ -250,7 +255,7 @@ async fn check_server(
         );
         return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
     }
-    if cell(1) == Some("t") {
+    if cell(1) == Some("t") && !accepts_standby {
         let message = format!(
             "`{}` is a standby; connect to the primary, or list all servers separated by commas \
              so that Hermod can find it",
@@ -258,6 +263,16 @@ async fn check_server(
         );
         return Err(ConnectorError::new(ErrorKind::Unavailable, message));
     }
+    Ok(())
+}
+
+/// Disables the timeouts that cannot be startup parameters, because older servers would reject them.
+async fn lift_timeouts(connection: &mut PgWireConnection) -> Result<(), ConnectorError> {
+    let sql = match connection.version() {
+        ..17 => "SET idle_session_timeout = 0",
+        _ => "SET idle_session_timeout = 0; SET transaction_timeout = 0",
+    };
+    connection.query(sql).await?;
     Ok(())
 }
 

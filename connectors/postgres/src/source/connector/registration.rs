@@ -13,12 +13,13 @@ use hermod_sdk::{
     SourceConnector, SourceContext, Text,
 };
 
-use super::PostgresCdcSource;
+use super::{CaptureMode, PgChangeSource, PostgresCdcSource};
 use crate::source::{
-    PostgresCdcConfig, PostgresCdcPosition,
+    PostgresCdcConfig, PostgresCdcPosition, PostgresSnapshot,
     client::{auth::PgSessionMode, connect::PgCdcEndpoint, session_mark::SessionMark},
     scope::CaptureScope,
     setup, slot,
+    snapshot::only,
     stream::replication::PgReplicationTask,
 };
 
@@ -98,13 +99,25 @@ impl SourceConnector for PostgresCdcSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        match Self::open_at(&config, position, &cx).await {
-            Err(error) => Err(setup::with_remedies(&config, error).await),
-            result => result,
-        }
+        let stored = position.map(|position| position.decode()).transpose()?;
+        let mode = if config.snapshot == PostgresSnapshot::Only {
+            CaptureMode::SnapshotOnly(Box::new(only::open(&config, stored, cx.generation).await?))
+        } else {
+            match PgChangeSource::open(&config, stored, &cx).await {
+                Ok(source) => CaptureMode::Changes(Box::new(source)),
+                Err(error) => return Err(setup::with_remedies(&config, error).await),
+            }
+        };
+        Ok(Self { mode })
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
+        if config.snapshot == PostgresSnapshot::Only {
+            return PgCdcEndpoint::from_config(config)?
+                .connect(PgSessionMode::Sql)
+                .await
+                .map(drop);
+        }
         let result = async {
             let endpoint = PgCdcEndpoint::from_config(config)?;
             let mut connection = endpoint.connect(PgSessionMode::Replication).await?;
@@ -116,11 +129,18 @@ impl SourceConnector for PostgresCdcSource {
         }
     }
 
-    fn terms(_: &Self::Config) -> SourceCapabilities {
+    fn terms(config: &Self::Config) -> SourceCapabilities {
+        if config.snapshot == PostgresSnapshot::Only {
+            return SourceCapabilities::of(&Self::SPEC);
+        }
         SourceCapabilities::of(&Self::SPEC).with_transactions()
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        if config.snapshot == PostgresSnapshot::Only {
+            return only::listing::inspect(&mut setup::scoped_catalog(config)?, &config.tables)
+                .await;
+        }
         setup::inspect(config).await
     }
 
@@ -140,6 +160,9 @@ impl SourceConnector for PostgresCdcSource {
     /// which must not make it look orphaned. Publications record the slot that they were created
     /// for.
     fn traces(config: &Self::Config, cx: &SourceContext) -> Option<Text> {
+        if config.snapshot == PostgresSnapshot::Only {
+            return None;
+        }
         let slot = config
             .slot_name
             .clone()

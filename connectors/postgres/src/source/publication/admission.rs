@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use hermod_sdk::{ConnectorError, Text};
 
 use super::{
-    PgCatalogTable, PublicationSpec, comment, comment_statement, compare_and_alter, find_tables,
-    metadata::PublicationMetadata, wait_for_vacuum,
+    PgCatalogTable, PublicationSpec, comment, comment_statement, compare_and_alter,
+    coverage::Coverage, find_tables, metadata::PublicationMetadata, wait_for_vacuum,
 };
 use crate::{
     quote::{name, table},
@@ -94,6 +94,21 @@ pub(crate) async fn admit(
     }
     missing.retain(|table| !problems.iter().any(|problem| problem.member == table.id));
     Ok(problems)
+}
+
+/// Removes the tables for which `exclude_columns` names a column that they lack, so that the column
+/// that was meant is never sent. Returns the reason for the first one.
+pub(crate) async fn skip_misspelled(
+    catalog: &mut PgCatalog,
+    tables: &mut Vec<PgCatalogTable>,
+) -> Result<Option<String>, ConnectorError> {
+    let coverage = Coverage::of_columns(catalog, tables).await?;
+    tables.retain(|table| !coverage.is_misspelled(table.id));
+    Ok(coverage
+        .misspelled
+        .into_iter()
+        .next()
+        .map(|(_, reason)| reason))
 }
 
 /// I13: removes the tables from `missing` that only their owner could publish, unless this is the

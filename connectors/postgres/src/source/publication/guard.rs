@@ -2,16 +2,16 @@
 //! and tables can lose their keys. Also detects new and replaced tables, and reads the schemas for
 //! the decoder.
 
-use std::{collections::HashSet, sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
-use hermod_sdk::ConnectorError;
+use hermod_sdk::{ConnectorError, ErrorKind, Text};
 use tokio::{
     sync::watch::Sender,
     time::{Instant, sleep, sleep_until},
 };
 
-use super::{PublicationSpec, PublicationState};
-use crate::quote::{literal, table};
+use super::{PgCatalogTable, PublicationSpec, PublicationState, coverage::Coverage};
+use crate::quote::{literal, name, table};
 use crate::source::{
     catalog::{
         PgCatalog,
@@ -48,15 +48,29 @@ pub(crate) struct GuardStatus {
     pub(crate) must_reopen: bool,
     /// Problems that Hermod cannot repair: tables that it may not remove, and excluded key columns.
     pub(crate) warning: Option<String>,
+    /// What the settings leave out or let through.
+    coverage: Vec<String>,
     /// The error of the last check, if it failed.
     check_error: Option<String>,
 }
 
 impl GuardStatus {
     pub(crate) fn warnings(&self) -> impl Iterator<Item = &str> {
-        let guard_warnings = self.check_error.iter().chain(&self.warning);
+        let guard_warnings = self
+            .check_error
+            .iter()
+            .chain(&self.coverage)
+            .chain(&self.warning);
         guard_warnings.map(String::as_str)
     }
+}
+
+/// The published and the selected tables.
+struct TableSurvey {
+    layout: PublicationLayout,
+    coverage: Coverage,
+    /// The tables to add to the publication.
+    added: Vec<PgCatalogTable>,
 }
 
 /// Watches the replica identities and definitions of a publication's tables.
@@ -70,7 +84,7 @@ pub(crate) struct PublicationGuard {
     pub(crate) status: Sender<GuardStatus>,
     /// The configured names and patterns, and the tables that they selected at startup.
     tables: Vec<String>,
-    selected: HashSet<u32>,
+    selected: HashMap<u32, Text>,
     channel: Arc<LayoutChannel>,
     statuses: Arc<TableStatuses>,
     /// The tables' quoted names and OIDs, as last recorded in the publication.
@@ -94,12 +108,34 @@ impl PublicationGuard {
             excluded: state.excluded.clone(),
             status: Sender::default(),
             tables: spec.tables.to_vec(),
-            selected: state.selected.iter().copied().collect(),
+            selected: state
+                .selected
+                .iter()
+                .map(|it| (it.id, it.display_name()))
+                .collect(),
             channel: Arc::clone(&schemas.channel),
             statuses: Arc::clone(&schemas.statuses),
             names: Vec::new(),
             defaults: PgDefinitions::new(),
             defaults_due: Instant::now(),
+        }
+    }
+
+    /// Reports what the settings leave out, before the source emits anything. Fails if the first
+    /// snapshot would include a table with a misspelled exclusion, because it is published already.
+    pub(crate) async fn check_at_start(&mut self, is_first: bool) -> Result<(), ConnectorError> {
+        let TableSurvey {
+            layout, coverage, ..
+        } = self.survey().await?;
+        match coverage
+            .misspelled
+            .iter()
+            .find(|(table, _)| layout.tables.contains_key(&table.id))
+        {
+            Some((_, reason)) if is_first => {
+                Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, reason))
+            }
+            _ => Ok(()),
         }
     }
 
@@ -151,6 +187,7 @@ impl PublicationGuard {
     }
 
     async fn check(&mut self) -> Result<(), ConnectorError> {
+        let lsn = self.catalog.current_lsn().await?;
         let problems = identity::audit(&mut self.catalog, &self.publication).await?;
         if self.is_managed && problems.iter().any(|problem| problem.is_named) {
             // Signal first, so that no snapshot rows of the table are emitted after it has left the
@@ -162,9 +199,9 @@ impl PublicationGuard {
             return Ok(());
         }
         let mut warnings = Vec::from_iter(published_warning(&self.publication, &problems));
-        let layout = PublicationLayout::read(&mut self.catalog, &self.publication, None).await?;
-        let (selected, _) = publication::selected_ids(&mut self.catalog, &self.tables).await?;
-        if self.is_managed && selected.iter().any(|id| !self.selected.contains(id)) {
+        let TableSurvey { layout, added, .. } = self.survey().await?;
+        // The decoder would take a table that was replaced for one that was dropped.
+        if added.iter().any(|table| self.is_replacement(table)) {
             self.status.send_modify(|status| status.must_reopen = true);
             return Ok(());
         }
@@ -176,7 +213,13 @@ impl PublicationGuard {
         let keys = errors.map(|error| format!("{error}; until then it is captured"));
         warnings.extend(keys.take(LISTED_TABLES_MAX));
         self.record_names(&layout).await?;
-        self.publish_layout(layout).await?;
+        let observation = CatalogObservation {
+            definitions: self.read_definitions(&layout).await?,
+            has_new_tables: !added.is_empty() || self.has_fixed_identity().await?,
+            layout,
+            lsn,
+        };
+        self.publish(observation).await?;
         let warning = (!warnings.is_empty()).then(|| warnings.join("; "));
         if warning != self.status.borrow().warning {
             if let Some(warning) = &warning {
@@ -184,6 +227,82 @@ impl PublicationGuard {
             }
             self.status.send_modify(|status| status.warning = warning);
         }
+        Ok(())
+    }
+
+    /// Reads the tables, and reports what the settings leave out or let through.
+    async fn survey(&mut self) -> Result<TableSurvey, ConnectorError> {
+        // In this order, the layout has all the DDL that was committed along with a new table. A
+        // replacement counts even if it came later, since the layout may lack its predecessor.
+        let (mut tables, _) = publication::selected_tables(&mut self.catalog, &self.tables).await?;
+        let layout = PublicationLayout::read(&mut self.catalog, &self.publication, None).await?;
+        let (later, _) = publication::selected_tables(&mut self.catalog, &self.tables).await?;
+        if later.iter().any(|table| self.is_replacement(table)) {
+            tables = later;
+        }
+
+        let mut coverage = if self.tables.is_empty() {
+            Coverage::of_columns(&mut self.catalog, &published_tables(&layout)).await?
+        } else {
+            Coverage::survey(&mut self.catalog, &self.tables, &tables).await?
+        };
+        coverage.hold_back(|id| layout.tables.contains_key(&id));
+
+        tables.retain(|it| !self.selected.contains_key(&it.id) && !coverage.is_misspelled(it.id));
+        if !self.is_managed {
+            self.list_unpublished(std::mem::take(&mut tables), &layout, &mut coverage)
+                .await?;
+        }
+
+        let warnings = coverage.describe();
+        self.statuses.set_omitted(coverage.omitted.clone());
+        self.status.send_modify(|status| {
+            for warning in warnings.iter().filter(|it| !status.coverage.contains(it)) {
+                tracing::warn!("{warning}");
+            }
+            status.coverage = warnings;
+        });
+        Ok(TableSurvey {
+            layout,
+            coverage,
+            added: tables,
+        })
+    }
+
+    /// Returns whether a table has taken the name of one that was selected at startup.
+    fn is_replacement(&self, table: &PgCatalogTable) -> bool {
+        let name = table.display_name();
+        !self.selected.contains_key(&table.id) && self.selected.values().any(|other| *other == name)
+    }
+
+    /// Lists the new tables that only the publication's owner can add to it.
+    async fn list_unpublished(
+        &mut self,
+        mut tables: Vec<PgCatalogTable>,
+        layout: &PublicationLayout,
+        coverage: &mut Coverage,
+    ) -> Result<(), ConnectorError> {
+        tables.retain(|it| !layout.tables.contains_key(&it.id));
+        if tables.is_empty() {
+            return Ok(());
+        }
+
+        // A partitioned table may be published under the names of its partitions.
+        let members = publication::members(&mut self.catalog, &self.publication, false).await?;
+        tables.retain(|it| !members.iter().any(|member| member.root == it.root));
+        for unpublished in tables {
+            let reason = format!(
+                "it is not in the publication; run `ALTER PUBLICATION {} ADD TABLE {}`, or list it in `exclude_tables`",
+                name(&self.publication),
+                table(&unpublished.schema, &unpublished.name)
+            );
+            coverage.omitted.insert(unpublished.display_name(), reason);
+        }
+        Ok(())
+    }
+
+    /// Returns whether a table that was excluded now has a usable replica identity.
+    async fn has_fixed_identity(&mut self) -> Result<bool, ConnectorError> {
         let assessment =
             identity::assess(&mut self.catalog, &self.publication, &self.excluded).await?;
         let is_fixed = |id: &u32| {
@@ -192,20 +311,13 @@ impl PublicationGuard {
                 .iter()
                 .any(|problem| problem.member == *id)
         };
-        if self.excluded.iter().any(is_fixed) {
-            self.status.send_modify(|status| status.must_reopen = true);
-        }
-        Ok(())
+        Ok(self.excluded.iter().any(is_fixed))
     }
 
-    /// Hands a layout to the decoder, if it has news.
-    async fn publish_layout(&mut self, layout: PublicationLayout) -> Result<(), ConnectorError> {
-        self.statuses.set_estimates(&layout.estimates);
-        let definitions = self.read_definitions(&layout).await?;
-        if let Some(marker) = self.channel.offer(CatalogObservation {
-            layout,
-            definitions,
-        }) {
+    /// Hands an observation to the decoder, if it has news.
+    async fn publish(&mut self, observation: CatalogObservation) -> Result<(), ConnectorError> {
+        self.statuses.set_estimates(&observation.layout.estimates);
+        if let Some(marker) = self.channel.offer(observation) {
             let marker = literal(&marker);
             let sql = format!("SELECT pg_logical_emit_message(true, '{PREFIX}', {marker})");
             let result = self.catalog.query(&sql).await;
@@ -259,4 +371,17 @@ fn published_warning(publication: &str, problems: &[IdentityProblem]) -> Option<
         let problems = identity::describe(problems);
         format!("the publication `{publication}` breaks writes to its tables: {problems}")
     })
+}
+
+fn published_tables(layout: &PublicationLayout) -> Vec<PgCatalogTable> {
+    layout
+        .tables
+        .values()
+        .map(|table| PgCatalogTable {
+            schema: table.schema.clone(),
+            name: table.name.clone(),
+            id: table.id,
+            root: table.id,
+        })
+        .collect()
 }

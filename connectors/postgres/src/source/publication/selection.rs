@@ -3,7 +3,7 @@
 use hermod_connectors_sql::filter::TablePattern;
 use hermod_sdk::{ConnectorError, ErrorKind};
 
-use super::{PgCatalogTable, PublicationSpec, ids, metadata::PublicationMetadata, missing_table};
+use super::{PgCatalogTable, PublicationSpec, metadata::PublicationMetadata, missing_table};
 use crate::{
     quote::{PgTableName, table},
     source::{catalog::PgCatalog, client::connection::PgTextRow, scope::DEFAULT_SCHEMA},
@@ -14,12 +14,13 @@ pub(crate) async fn find_tables(
     catalog: &mut PgCatalog,
     tables: &[String],
 ) -> Result<(Vec<PgCatalogTable>, Vec<String>), ConnectorError> {
+    let is_capturable = catalog.scope.capturable_tables();
     let rows = catalog
-        .query(
+        .query(&format!(
             "SELECT n.nspname, c.relname, c.oid, coalesce(pg_partition_root(c.oid)::oid, c.oid) \
-             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p') \
-             AND c.relpersistence = 'p' AND n.nspname <> 'information_schema' AND NOT starts_with(n.nspname, 'pg_')",
-        )
+             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE {is_capturable} \
+             AND n.nspname <> 'information_schema' AND NOT starts_with(n.nspname, 'pg_')"
+        ))
         .await?;
     let existing: Vec<_> = rows.into_iter().filter_map(parse_table).collect();
     let (mut found, mut unmatched) = (Vec::new(), Vec::new());
@@ -97,16 +98,16 @@ pub(super) async fn describe_unmatched(
     Ok(descriptions)
 }
 
-/// Returns the OIDs of the selected tables and their children, and the entries that match none.
-pub(super) async fn selected_ids(
+/// Returns the selected tables and their children, and the entries that match none.
+pub(crate) async fn selected_tables(
     catalog: &mut PgCatalog,
     tables: &[String],
-) -> Result<(Vec<u32>, Vec<String>), ConnectorError> {
+) -> Result<(Vec<PgCatalogTable>, Vec<String>), ConnectorError> {
     if tables.is_empty() {
         return Ok((Vec::new(), Vec::new()));
     }
     let (found, unmatched) = find_tables(catalog, tables).await?;
-    Ok((ids(&with_children(catalog, &found).await?), unmatched))
+    Ok((with_children(catalog, &found).await?, unmatched))
 }
 
 /// Adds the tables that inherit from the given ones, as `CREATE PUBLICATION … FOR TABLE` does.
@@ -115,13 +116,14 @@ pub(crate) async fn with_children(
     tables: &[PgCatalogTable],
 ) -> Result<Vec<PgCatalogTable>, ConnectorError> {
     let ids: Vec<_> = tables.iter().map(|entry| entry.id.to_string()).collect();
+    let is_capturable = catalog.scope.capturable_tables();
     let rows = catalog
         .query(&format!(
             "WITH RECURSIVE tree (id) AS (SELECT unnest('{{{}}}'::oid[]) UNION SELECT c.oid FROM tree \
              JOIN pg_inherits h ON h.inhparent = tree.id JOIN pg_class c ON c.oid = h.inhrelid AND NOT c.relispartition) \
              SELECT n.nspname, c.relname, c.oid, coalesce(pg_partition_root(c.oid)::oid, c.oid) FROM tree \
              JOIN pg_class c ON c.oid = tree.id JOIN pg_namespace n ON n.oid = c.relnamespace \
-             WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p'",
+             WHERE {is_capturable}",
             ids.join(",")
         ))
         .await?;

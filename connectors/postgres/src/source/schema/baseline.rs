@@ -105,15 +105,31 @@ impl SchemaBaseline {
         baseline.encode()
     }
 
+    /// Returns the tables without those that have joined the publication since the baseline, which
+    /// would make its checksums suspect the others. Returns all of them if that cannot be told.
+    fn without_new_tables(&self, tables: &Tables, invisible: &InvisibleXids) -> Tables {
+        let mut earlier = tables.clone();
+        while files_checksum(&earlier) != self.files && shapes_checksum(&earlier) != self.shapes {
+            let latest = earlier
+                .values()
+                .filter_map(|table| table.membership)
+                .filter(|version| invisible.is_since(*version, self.horizon))
+                .max_by_key(|version| version.wrapping_sub(self.horizon));
+            if latest.is_none() {
+                return tables.clone();
+            }
+            earlier.retain(|_, table| table.membership != latest);
+        }
+        earlier
+    }
+
     /// Returns the tables as of the baseline, if columns were added since and nothing else changed.
-    /// The additions can then be followed without a snapshot.
+    /// The additions can then be followed without a snapshot. New tables are included as they are.
     pub(crate) fn before_additions(&self, layout: &PublicationLayout) -> Option<Tables> {
-        if shapes_checksum(&layout.tables) == self.shapes
-            || files_checksum(&layout.tables) != self.files
-        {
+        let mut tables = self.without_new_tables(&layout.tables, &layout.invisible);
+        if shapes_checksum(&tables) == self.shapes || files_checksum(&tables) != self.files {
             return None;
         }
-        let mut tables = layout.tables.clone();
         for table in tables.values_mut() {
             while table.columns.last().is_some_and(|last| {
                 last.number == table.width && layout.invisible.is_since(last.version, self.horizon)
@@ -122,7 +138,13 @@ impl SchemaBaseline {
                 table.width -= 1;
             }
         }
-        (shapes_checksum(&tables) == self.shapes).then_some(tables)
+        if shapes_checksum(&tables) != self.shapes {
+            return None;
+        }
+        for (id, table) in &layout.tables {
+            tables.entry(*id).or_insert_with(|| table.clone());
+        }
+        Some(tables)
     }
 
     /// Returns the plan for each table. What a table looked like before is unknown, so any change
@@ -132,11 +154,12 @@ impl SchemaBaseline {
         tables: &Tables,
         invisible: &InvisibleXids,
     ) -> BTreeMap<u32, SchemaPlan> {
-        let has_new_shapes = shapes_checksum(tables) != self.shapes;
-        let has_new_files = files_checksum(tables) != self.files;
+        let earlier = self.without_new_tables(tables, invisible);
+        let has_new_shapes = shapes_checksum(&earlier) != self.shapes;
+        let has_new_files = files_checksum(&earlier) != self.files;
         let is_recent = |version: u32| invisible.is_since(version, self.horizon);
         let groups = self.details.iter().map(|&(first, last, checksum)| {
-            let has_changed = self.details_checksum(tables, first, last) != checksum;
+            let has_changed = self.details_checksum(&earlier, first, last) != checksum;
             (first..=last, has_changed)
         });
         let groups: Vec<_> = groups.collect();
@@ -147,7 +170,8 @@ impl SchemaBaseline {
             let altered: Vec<_> = altered.map(|column| &*column.name).collect();
             let may_be_rewritten = has_new_files && is_recent(table.version) && !altered.is_empty();
             let group = groups.iter().find(|(range, _)| range.contains(id));
-            if has_new_files && table.membership.is_some_and(is_recent) {
+            if !earlier.contains_key(id) || has_new_files && table.membership.is_some_and(is_recent)
+            {
                 plan = SchemaPlan::for_new_table();
             } else if may_be_rewritten || has_new_shapes && shape_versions(table).any(is_recent) {
                 plan.reload(describe_altered(altered.into_iter()));

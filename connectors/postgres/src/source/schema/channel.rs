@@ -8,13 +8,25 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
 use super::baseline;
-use crate::source::catalog::{definition::PgDefinitions, layout::PublicationLayout};
+use crate::source::{
+    catalog::{definition::PgDefinitions, layout::PublicationLayout},
+    position::lsn::Lsn,
+};
+
+/// The content of a logical message that asks every source to read the catalog and to emit a
+/// position right away.
+pub(crate) const BARRIER: &str = "barrier";
 
 /// The result of one read of the catalog.
 #[derive(Debug)]
 pub(crate) struct CatalogObservation {
     pub(crate) layout: PublicationLayout,
     pub(crate) definitions: PgDefinitions,
+    /// The end of the WAL before the read.
+    pub(crate) lsn: Option<Lsn>,
+    /// Whether the source must be reopened to add tables to the publication. It follows the other
+    /// changes first: found at startup, most of them would need a new snapshot.
+    pub(crate) has_new_tables: bool,
 }
 
 impl CatalogObservation {
@@ -24,6 +36,7 @@ impl CatalogObservation {
         let settles = self.layout.invisible.horizon() != earlier.layout.invisible.horizon()
             && baseline::has_recent_ddl(&earlier.layout);
         settles
+            || self.has_new_tables
             || self.layout.tables != earlier.layout.tables
             || self.layout.version != earlier.layout.version
             || self.definitions != earlier.definitions

@@ -25,6 +25,8 @@ struct Statuses {
     tables: BTreeMap<u32, TableStatus>,
     /// Tables whose changes no longer arrive, with the reason.
     uncaptured: BTreeMap<Text, String>,
+    /// Selected tables that cannot be captured, with the reason.
+    omitted: BTreeMap<Text, String>,
     notices: VecDeque<TableNotice>,
 }
 
@@ -88,6 +90,10 @@ impl TableStatuses {
             statuses.uncaptured.insert(name.clone(), reason.clone());
         }
         statuses.notify(name, TableNoticeKind::Diverged, reason);
+    }
+
+    pub(crate) fn set_omitted(&self, omitted: BTreeMap<Text, String>) {
+        self.lock().omitted = omitted;
     }
 
     /// Reports why a table is being added to the position's diverged tables.
@@ -160,6 +166,12 @@ impl TableStatuses {
             let mut report = TableReport::new(name.clone(), TablePhase::Streaming);
             report.diverged = Some(reason.clone());
             reports.push(report);
+        }
+        for (name, reason) in &statuses.omitted {
+            match reports.iter_mut().find(|report| report.name == *name) {
+                Some(report) => report.not_captured = Some(reason.clone()),
+                None => reports.push(TableReport::not_captured(name.clone(), reason)),
+            }
         }
         reports.sort_by(|a, b| a.name.cmp(&b.name));
         reports

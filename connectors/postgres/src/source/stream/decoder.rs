@@ -107,6 +107,10 @@ pub(crate) struct PgoutputDecoder {
     departed: HashSet<u32>,
     /// The partitioned table that the previous `Relation` message described.
     described_root: Option<u32>,
+    /// The LSN of the last barrier, after which the catalog must be read.
+    barrier: Option<Lsn>,
+    /// Whether to reopen the source after the current transaction.
+    must_reopen: bool,
     /// Set if the stream is not in UTF-8.
     pub(crate) code_page: Option<CodePage>,
 }
@@ -129,6 +133,8 @@ impl PgoutputDecoder {
             announced: HashMap::new(),
             departed: HashSet::new(),
             described_root: None,
+            barrier: None,
+            must_reopen: false,
             catalog,
             output,
             encoder: RowMessageEncoder::default(),
@@ -243,6 +249,9 @@ impl PgoutputDecoder {
                 } else if !self.try_fast_path(event)? {
                     self.handle_with_lookups(event).await?;
                 }
+                if self.must_reopen && self.transaction.is_none() {
+                    return self.reopen().await;
+                }
                 if self.output.is_full() {
                     self.output.send(self.transaction.is_some()).await?;
                 }
@@ -308,8 +317,8 @@ impl PgoutputDecoder {
             } => self.handle_key_change(relation, old, new).await?,
             PgoutputEvent::Delete { relation, old } => self.release_key(relation, old).await?,
             PgoutputEvent::Message(logical_message) => {
-                if let Some(observation) = self.schemas.channel.take(logical_message.content) {
-                    return self.follow_catalog(&observation).await;
+                if self.handle_catalog_message(logical_message.content).await? {
+                    return Ok(());
                 }
                 match self.watermarks.handle_message(logical_message) {
                     Some(WatermarkEvent::Opened) => self.open_window().await?,

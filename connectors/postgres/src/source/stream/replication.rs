@@ -296,7 +296,9 @@ impl PgReplicationTask {
         let mut catalog = PgCatalog::new(self.endpoint.clone(), Text::new());
         let (started_at, mut owner) = (Instant::now(), None);
         loop {
-            let is_acquired = owner.is_none() && try_start_stream(connection, &command).await?;
+            let is_acquired = owner.is_none()
+                && (!self.is_failover || slot::try_enable_failover(connection, &self.slot).await?)
+                && try_start_stream(connection, &command).await?;
             // I2: the server silently starts at the slot's confirmed LSN if that is later than
             // `from`. Only a check made while this session holds the slot is conclusive.
             let current = slot::find_in(&mut catalog, &self.slot).await?;

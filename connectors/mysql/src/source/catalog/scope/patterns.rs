@@ -24,7 +24,7 @@ pub(crate) struct CapturePatterns {
 pub(crate) struct PatternMatcher {
     pub(super) tables: TableFilter,
     /// In lowercase, because column names are case-insensitive on every server.
-    columns: ColumnFilter,
+    pub(super) columns: ColumnFilter,
     ignore_case: bool,
 }
 

@@ -21,6 +21,22 @@ impl BinlogDecoder {
         altered.find(|pending| pending.table == *table)
     }
 
+    /// Returns whether DDL may have added a table that `exclude_columns` must be checked against
+    /// before its first row.
+    pub(crate) fn must_check_exclusions(&self) -> bool {
+        self.has_seen_ddl && self.scope.column_filter().has_exclusions()
+    }
+
+    /// Returns whether a table has appeared in the binlog only just now.
+    pub(crate) fn is_new_table(&self, table: &TableName) -> bool {
+        let was_listed = self
+            .schemas
+            .tables
+            .get(table)
+            .is_some_and(|it| it.rows_estimated.is_some());
+        !was_listed || self.pending(table).is_some_and(|change| change.is_new)
+    }
+
     /// Returns whether the table's rows must wait for the announcement of its schema.
     pub(crate) fn is_awaiting_schema(&self, table: &TableName) -> bool {
         self.pending(table)

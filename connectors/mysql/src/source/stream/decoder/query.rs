@@ -55,7 +55,10 @@ impl BinlogDecoder {
                     return Err(BinlogStreamError::StatementBased(qualified_name(table)));
                 }
             }
-            BinlogStatement::Ddl(changes) => self.handle_ddl(event, start, changes)?,
+            BinlogStatement::Ddl(changes) => {
+                self.note_ddl(&event.body, event.kind != kind::QUERY);
+                self.handle_ddl(event, start, changes)?;
+            }
             BinlogStatement::DropDatabase(name) => {
                 self.handle_drop_database(event, start, &name)?;
             }

@@ -10,9 +10,10 @@ use crate::{
     client::MysqlSession,
     error::MysqlSessionError,
     source::{
-        catalog::{self, definition},
+        catalog::{self, MysqlCatalogTable, definition, foreign_keys::unlogged_cascades},
+        coverage,
         schema::tracker::CatalogReading,
-        snapshot::{chunk::binlog_end, visibility},
+        snapshot::{chunk::binlog_end, keyless::BinlogTaskExit, visibility},
         stream::decoder::BinlogDecoder,
     },
 };
@@ -43,6 +44,7 @@ impl BinlogTask {
         let mut session = self.connect().await?;
         let tables = catalog::list_tables(&mut session, &self.scope, &self.charsets).await?;
         let until = binlog_end(&mut session).await?;
+        decoder.set_cascading_keys(unlogged_cascades(&mut session, &self.scope).await?);
         // These need their definitions too.
         let pending = decoder.undescribed_tables();
         for table in tables {
@@ -59,6 +61,50 @@ impl BinlogTask {
             }
         }
         Ok(())
+    }
+
+    /// Reads the foreign keys again after DDL.
+    pub(super) async fn reload_cascading_keys(
+        &self,
+        state: &mut BinlogTaskState,
+        decoder: &mut BinlogDecoder,
+    ) -> Result<(), ConnectorError> {
+        // The statement may have concerned a parent that is not captured.
+        decoder.has_seen_ddl = true;
+        self.wait_for_ddl(state, decoder).await?;
+
+        let session = self.catalog_session(state).await?;
+        decoder.set_cascading_keys(unlogged_cascades(session, &self.scope).await?);
+        Ok(())
+    }
+
+    /// Warns if `exclude_columns` names a column that a table lacks. A new table is left out before
+    /// any of its rows are emitted, for which the source is reopened.
+    async fn check_exclusions(
+        &self,
+        session: &mut MysqlSession,
+        table: &MysqlCatalogTable,
+        decoder: &mut BinlogDecoder,
+    ) -> Result<(), BinlogTaskExit> {
+        let Some(reason) = coverage::misspelled_exclusion(session, &self.scope, table).await?
+        else {
+            return Ok(());
+        };
+        if !decoder.is_new_table(&table.table_name()) {
+            tracing::warn!("{reason}");
+            decoder.warning = Some(reason);
+            return Ok(());
+        }
+
+        let mut scope = self.scope.clone();
+        scope.exclude(&table.database, Some(&table.name))?;
+        let mut position = decoder.position();
+        position.patterns.clone_from(scope.patterns());
+        // Sinks may have the rows of an earlier table of this name.
+        position.remember_dropped(&table.database, &table.name);
+        decoder.output.send(false).await?;
+        decoder.output.send_position(position).await?;
+        Err(ConnectorError::reopen(reason).into())
     }
 
     /// Waits until the catalog reflects the DDL that the stream has seen. MySQL logs a statement
@@ -91,13 +137,16 @@ impl BinlogTask {
         &self,
         state: &mut BinlogTaskState,
         decoder: &mut BinlogDecoder,
-    ) -> Result<(), ConnectorError> {
+    ) -> Result<(), BinlogTaskExit> {
         self.wait_for_ddl(state, decoder).await?;
         for name in decoder.undescribed_tables() {
             let session = self.catalog_session(state).await?;
             let table = catalog::find_table(session, &self.scope, &self.charsets, &name).await?;
             let definition = match &table {
-                Some(table) => definition::read(session, table, &self.config.copy).await?,
+                Some(table) => {
+                    self.check_exclusions(session, table, decoder).await?;
+                    definition::read(session, table, &self.config.copy).await?
+                }
                 None => None,
             };
             let until = binlog_end(session).await?;
@@ -108,6 +157,6 @@ impl BinlogTask {
                 until,
             });
         }
-        decoder.apply_readings()
+        Ok(decoder.apply_readings()?)
     }
 }

@@ -80,7 +80,9 @@ impl PgoutputDecoder {
         &mut self,
         mut tables: PendingSnapshotTables,
     ) -> Result<(), CdcStopReason> {
+        self.output.accepted_requests += 1;
         while let Ok(more) = self.chunk_reader.commands.try_recv() {
+            self.output.accepted_requests += 1;
             pending::add(&mut tables, &more);
         }
         self.enqueue_tables(&tables);

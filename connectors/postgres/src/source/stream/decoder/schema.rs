@@ -18,14 +18,14 @@ use crate::source::{
         pgoutput::RelationBody,
         relation::{PgTableSchema, StreamedRelation},
     },
-    error::parse_error,
+    error::{parse_error, tables_changed},
     output::CdcStopReason,
     position::{PgCdcOffset, pending},
     publication,
     schema::{
         KnownTable,
         baseline::SchemaBaseline,
-        channel::CatalogObservation,
+        channel::{BARRIER, CatalogObservation},
         plan::{SchemaPlan, as_streamed},
     },
 };
@@ -250,7 +250,7 @@ impl PgoutputDecoder {
     }
 
     /// Follows what a read of the catalog found, at the marker that was written after it.
-    pub(super) async fn follow_catalog(
+    async fn follow_catalog(
         &mut self,
         observation: &CatalogObservation,
     ) -> Result<(), CdcStopReason> {
@@ -276,10 +276,41 @@ impl PgoutputDecoder {
         let mut base = self.output.base().clone();
         base.schemas = SchemaBaseline::of(read).encode();
         self.schemas.check_publication(read, &mut base);
+        self.must_reopen = observation.has_new_tables;
+        if !self.must_reopen {
+            base.catalog = observation.lsn;
+        }
+        if observation.lsn < self.barrier {
+            self.schemas.channel.request();
+        }
         self.output.set_base(base);
         // There may be no message to carry it.
         self.idle_deadline = Instant::now();
         Ok(())
+    }
+
+    /// Handles a logical message. Returns false if it does not concern the catalog.
+    pub(super) async fn handle_catalog_message(
+        &mut self,
+        content: &[u8],
+    ) -> Result<bool, CdcStopReason> {
+        if content == BARRIER.as_bytes() {
+            self.barrier = self.transaction.as_ref().map(|it| it.commit);
+            self.schemas.channel.request();
+            return Ok(true);
+        }
+        let Some(observation) = self.schemas.channel.take(content) else {
+            return Ok(false);
+        };
+        self.follow_catalog(&observation).await?;
+        Ok(true)
+    }
+
+    /// Emits the position with the new baseline, and has the source reopened there.
+    pub(super) async fn reopen(&mut self) -> Result<(), CdcStopReason> {
+        self.output.send(false).await?;
+        self.output.send_position(self.last_idle_offset).await?;
+        Err(tables_changed().into())
     }
 
     fn forget_missing(&mut self, read: &PublicationLayout) {

@@ -1,0 +1,78 @@
+//! What a target needs before it can replace the source: every committed change, and the counters.
+
+use hermod_sdk::{ConnectorError, Position, SequenceColumn, SourceSequence, scan::SourceWatermark};
+
+use super::{
+    MysqlCdcConfig, MysqlCdcPosition, MysqlSnapshot,
+    catalog::{self, definition::next_auto_increment},
+    codec::value::charset::MysqlCharsets,
+    setup,
+    stream::replica,
+};
+
+/// Returns a watermark that a position reaches once it has every transaction committed so far, and
+/// owes no snapshot, schema change or repair.
+pub(crate) async fn watermark(config: &MysqlCdcConfig) -> Result<SourceWatermark, ConnectorError> {
+    if config.snapshot == MysqlSnapshot::Only {
+        return Ok(reached_when(|position| {
+            position.once.as_ref().is_some_and(|it| it.is_finished())
+        }));
+    }
+
+    let (mut session, _) = setup::connect(config).await?;
+    let end = replica::latest_position(&mut session).await?;
+    Ok(reached_when(move |position| {
+        position.has_reached(&end)
+            && position.copy.is_none()
+            && position.again.is_empty()
+            && position.altered.is_empty()
+            && position.repairing.is_empty()
+    }))
+}
+
+/// Reads the auto-increment counters of the captured tables.
+pub(crate) async fn sequences(
+    config: &MysqlCdcConfig,
+) -> Result<Vec<SourceSequence>, ConnectorError> {
+    let (mut session, scope) = setup::connect(config).await?;
+    let charsets = MysqlCharsets::load(&mut session).await?;
+    let tables = catalog::list_tables(&mut session, &scope, &charsets).await?;
+    let sql = format!(
+        "SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.COLUMNS \
+         WHERE {} AND EXTRA LIKE '%auto_increment%'",
+        scope.catalog_condition()
+    );
+
+    let mut sequences = Vec::new();
+    for row in session.rows(&sql).await? {
+        let Ok(index) = tables.binary_search_by_key(
+            &(row.text(0), row.text(1)),
+            catalog::MysqlCatalogTable::table_name,
+        ) else {
+            continue;
+        };
+        let table = &tables[index];
+        // If the counter is hidden from the account, a target still moves past the values in its rows.
+        let next = next_auto_increment(&mut session, table).await?.unwrap_or(1);
+
+        let mut sequence = SourceSequence::new("", "", next.into());
+        sequence.columns.push(SequenceColumn::new(
+            &table.database,
+            "",
+            &table.name,
+            &row.text(2),
+        ));
+        sequences.push(sequence);
+    }
+    Ok(sequences)
+}
+
+fn reached_when(
+    is_reached: impl Fn(&MysqlCdcPosition) -> bool + Send + Sync + 'static,
+) -> SourceWatermark {
+    SourceWatermark::Position(Box::new(move |position: &Position| {
+        position
+            .decode()
+            .is_ok_and(|position| is_reached(&position))
+    }))
+}

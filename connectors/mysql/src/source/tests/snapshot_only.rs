@@ -1,0 +1,56 @@
+//! `snapshot: only`, as an account that has only SELECT.
+
+use std::collections::BTreeMap;
+
+use super::*;
+
+#[tokio::test]
+async fn i2_copies_each_row_once_despite_interruptions_and_server_limits() {
+    let server = SourceServer::start_with(&[("binlog-format", "STATEMENT")]);
+    let db = create_database(&server);
+    let values: Vec<_> = (0..1500)
+        .map(|n| format!("({n}, 'it''s {}')", n % 7))
+        .collect();
+    server.run(&format!(
+        "USE {db}; CREATE TABLE keyed (n int, name varchar(9), PRIMARY KEY (name, n)); INSERT INTO keyed VALUES {};
+         CREATE TABLE keyless AS SELECT name FROM keyed; CREATE TABLE no_rows (n int);
+         CREATE TABLE locking (PRIMARY KEY (n)) ENGINE = MyISAM AS SELECT n FROM keyed;
+         REVOKE ALL, GRANT OPTION FROM capture; GRANT SELECT ON {db}.* TO capture;
+         SET GLOBAL sql_select_limit = 100",
+        values.join(", ")
+    ));
+    let factory = factory(&server, &db, &json!({"snapshot": "only"}));
+
+    let mut copied = BTreeMap::<String, Vec<String>>::new();
+    let mut reader = CdcReader::open(&factory, None).await;
+    let limit = ReadLimit {
+        messages: 600,
+        ..LIMIT
+    };
+    while let ReadOutcome::Batch(batch) = reader.source.read(limit).await.unwrap() {
+        for message in &batch.messages {
+            let rows = copied.entry(message.table.to_string()).or_default();
+            rows.extend(message.table_event().is_none().then(|| payload(message)));
+        }
+        if !batch.messages.is_empty() {
+            reader = CdcReader::open(&factory, Some(batch.position)).await;
+        }
+    }
+
+    let mut counts = Vec::new();
+    for (table, rows) in &mut copied {
+        let total = rows.len();
+        rows.sort_unstable();
+        rows.dedup();
+        counts.push((table.as_str(), total, rows.len()));
+    }
+    assert_eq!(
+        counts,
+        [
+            ("keyed", 1500, 1500),
+            ("keyless", 1500, 7),
+            ("locking", 1500, 1500),
+            ("no_rows", 0, 0)
+        ]
+    );
+}
