@@ -40,6 +40,7 @@ pub(crate) mod secret;
 mod session;
 mod sessions;
 mod setting;
+mod short_form;
 mod sink_control;
 mod status_cache;
 mod stream;

@@ -7,15 +7,20 @@ mod backlog;
 mod backup;
 mod cluster;
 mod cluster_buffer;
+mod completions;
 mod config_command;
 mod connection;
 mod connectors;
+mod convert;
+mod copy;
 mod discover;
 mod dlq;
 mod document;
 mod explain;
+mod failure;
 mod health;
 mod import;
+mod init;
 mod login;
 mod node;
 mod prove;
@@ -35,13 +40,13 @@ mod workflow;
 
 use std::{
     collections::BTreeMap,
+    io::IsTerminal,
     path::{Path, PathBuf},
     process::ExitCode,
 };
 
 use clap::{
     ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum,
-    error::{ContextKind, ContextValue, ErrorKind},
 };
 use hermod_api::{ErrorCode, LogRing};
 use serde_json::Value;
@@ -49,7 +54,7 @@ use serde_json::Value;
 use crate::{
     client::ApiClient,
     config::{
-        ConfigErrors, ConfigSources, NodeConfig, RawSettings,
+        ConfigErrors, ConfigSources, NodeConfig, RawSettings, SettingOrigin,
         key::{self, KeyScope},
         variable,
     },
@@ -62,6 +67,8 @@ use crate::{
 const ABOUT: &str = "Moves data from sources to sinks without losing acknowledged messages.";
 
 const AFTER_HELP: &str = "Examples:\n  \
+ hermod copy orders.csv shop.db\n  \
+ hermod copy postgres://ann@old/shop mysql://ann@new/shop --verify\n  \
  hermod --mode=standalone --workflows examples/workflows\n  \
  hermod run examples/workflows/orders.yaml --port 9000\n  \
  hermod validate workflows/*.yaml\n  \
@@ -94,9 +101,12 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum CliCommand {
+    Copy(copy::CopyArgs),
     Run(run::RunArgs),
+    Init(init::InitArgs),
     Validate(validate::ValidateArgs),
     Test(test::WorkflowTestArgs),
+    Convert(convert::ConvertArgs),
     Import(import::ImportArgs),
     Connectors(connectors::ConnectorsArgs),
     Dlq(dlq::DlqArgs),
@@ -128,6 +138,8 @@ enum CliCommand {
     Prove(prove::ProveArgs),
     Config(config_command::ConfigArgs),
     Explain(explain::ExplainArgs),
+    Completions(completions::CompletionsArgs),
+    Man(completions::ManArgs),
 }
 
 /// Runs the CLI and returns the process exit code.
@@ -135,14 +147,7 @@ pub(crate) fn main() -> ExitCode {
     let _flush = logging::FlushOnExit;
     let matches = match command().try_get_matches() {
         Ok(matches) => matches,
-        Err(error) => {
-            // There is nowhere to report a failure to print.
-            drop(error.print());
-            if let Some(hint) = legacy_flag_hint(&error).or_else(|| workflow_file_hint(&error)) {
-                output::error_line(hint);
-            }
-            return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
-        }
+        Err(error) => return failure::report_usage(&error),
     };
     let outcome = match Cli::from_arg_matches(&matches) {
         Ok(cli) => dispatch(cli, &matches),
@@ -150,34 +155,8 @@ pub(crate) fn main() -> ExitCode {
     };
     match outcome {
         Ok(exit) => exit.into(),
-        Err(failure) => {
-            if !failure.logged {
-                output::error_line(failure.to_string());
-            }
-            failure.exit().into()
-        }
+        Err(error) => failure::report(&error),
     }
-}
-
-/// Describes the replacement for a flag of the Go version of Hermod.
-fn legacy_flag_hint(error: &clap::Error) -> Option<String> {
-    if error.kind() != ErrorKind::UnknownArgument {
-        return None;
-    }
-    let Some(ContextValue::String(flag)) = error.get(ContextKind::InvalidArg) else {
-        return None;
-    };
-    let replacement = variable::legacy_hint(flag.trim_start_matches('-'))?;
-    Some(format!("\n`{flag}`: {replacement}"))
-}
-
-/// Suggests the subcommand for a workflow document that was given without one.
-fn workflow_file_hint(error: &clap::Error) -> Option<String> {
-    let Some(ContextValue::String(file)) = error.get(ContextKind::InvalidSubcommand) else {
-        return None;
-    };
-    crate::bundle::has_document_extension(Path::new(file))
-        .then(|| format!("\nTo run a workflow document, use `hermod run {file}`."))
 }
 
 fn command() -> Command {
@@ -190,6 +169,9 @@ fn command() -> Command {
     const SERVE: &[KeyScope] = &[KeyScope::Serve, KeyScope::Data, KeyScope::All];
     const DATA: &[KeyScope] = &[KeyScope::Data, KeyScope::All];
     key::add_flags(Cli::command(), NODE)
+        .mut_subcommand("copy", |command| {
+            key::add_flags(command, DATA).mut_args(copy::describe_flag)
+        })
         .mut_subcommand("run", |command| key::add_flags(command, SERVE))
         .mut_subcommand("config", |command| key::add_flags(command, NODE))
         .mut_subcommand("dlq", |command| {
@@ -230,12 +212,15 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
             let (config, logs, reloads) = configure_node(matches, file.as_deref())?;
             log_failure(&config, node::run(&config, &logs, cli.build_ui, reloads))
         }
+        Some(CliCommand::Copy(arguments)) => copy::run(load_config()?, arguments),
         Some(CliCommand::Run(arguments)) => {
             let (config, _, reloads) = configure_node(matches, file.as_deref())?;
             log_failure(&config, run::run(&config, &arguments, reloads))
         }
         Some(CliCommand::Validate(arguments)) => Ok(validate::run(&arguments)),
         Some(CliCommand::Test(arguments)) => test::run(&arguments),
+        Some(CliCommand::Init(arguments)) => init::run(&arguments),
+        Some(CliCommand::Convert(arguments)) => convert::run(&arguments),
         Some(CliCommand::Import(arguments)) => import::run(&arguments),
         Some(CliCommand::Connectors(arguments)) => connectors::run(&arguments),
         Some(CliCommand::Dlq(arguments)) => {
@@ -266,6 +251,8 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
         Some(CliCommand::Store(arguments)) => store::run(&load_config()?, &arguments),
         Some(CliCommand::Prove(arguments)) => prove::run(&arguments),
         Some(CliCommand::Explain(arguments)) => explain::run(&arguments),
+        Some(CliCommand::Completions(arguments)) => Ok(completions::run(command(), &arguments)),
+        Some(CliCommand::Man(arguments)) => completions::man(command(), &arguments),
         Some(CliCommand::Config(arguments)) => {
             let settings = settings(matches, file.as_deref()).map_err(invalid_config)?;
             config_command::run(&settings, &arguments)
@@ -274,10 +261,12 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
 }
 
 fn settings(matches: &ArgMatches, file: Option<&Path>) -> Result<RawSettings, ConfigErrors> {
-    load_settings(&key::flag_values(matches), file)
+    let flags = key::flag_values(matches);
+    load_settings(matches.subcommand_name(), &flags, file)
 }
 
 fn load_settings(
+    subcommand: Option<&str>,
     flags: &BTreeMap<&'static str, String>,
     file: Option<&Path>,
 ) -> Result<RawSettings, ConfigErrors> {
@@ -289,7 +278,31 @@ fn load_settings(
         file,
         environment: &environment,
     };
-    RawSettings::load(&sources)
+    let mut settings = RawSettings::load(&sources)?;
+    set_command_defaults(&mut settings, subcommand);
+    Ok(settings)
+}
+
+/// Replaces a server's defaults for the commands that report to a person.
+fn set_command_defaults(settings: &mut RawSettings, subcommand: Option<&str>) {
+    let log_format = if failure::is_json_requested() {
+        "json"
+    } else {
+        "text"
+    };
+    for setting in &mut settings.all {
+        if setting.origin != SettingOrigin::Default {
+            continue;
+        }
+        setting.text = match (subcommand, setting.key.name) {
+            (Some("run"), "log") if !std::io::stderr().is_terminal() => continue,
+            (Some("copy"), "log") => copy::DEFAULT_LOG.to_owned(),
+            (Some("run" | "verify"), "log") => "warn".to_owned(),
+            (Some("copy" | "verify"), "log_format") => log_format.to_owned(),
+            (Some("copy"), "data_dir") => copy::default_data_dir().display().to_string(),
+            _ => continue,
+        };
+    }
 }
 
 /// Loads the configuration and initializes logging from it.
@@ -331,7 +344,8 @@ fn configure_node(
     let ((config, logs), settings) = configured
         .map_err(|errors| logging::log_fatal(errors.log_format, invalid_config(errors)))?;
     let (flags, file) = (key::flag_values(matches), file.map(Path::to_owned));
-    let reload_settings = move || load_settings(&flags, file.as_deref());
+    let subcommand = matches.subcommand_name().map(str::to_owned);
+    let reload_settings = move || load_settings(subcommand.as_deref(), &flags, file.as_deref());
     let reloads = hangups.start(config.clone(), settings, reload_settings);
     Ok((config, logs, reloads.map_err(config_error)?))
 }
@@ -438,6 +452,8 @@ impl RoleArg {
 
 #[cfg(test)]
 mod tests {
+    use clap::error::ErrorKind;
+
     use super::*;
 
     #[test]

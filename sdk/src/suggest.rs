@@ -3,6 +3,65 @@
 /// Maximum length of a word to match. No known name is longer, and the cost is quadratic.
 const LENGTH_MAX: usize = 40;
 
+/// Names that connectors and other products use for the same option. Earlier groups, and earlier
+/// names in a group, are suggested first.
+const OPTION_SYNONYMS: &[&[&str]] = &[
+    &[
+        "connection_string",
+        "url",
+        "uri",
+        "brokers",
+        "addr",
+        "endpoint",
+        "dsn",
+        "database_url",
+        "address",
+        "broker",
+        "servers",
+        "bootstrap_servers",
+    ],
+    &[
+        "local_path",
+        "filename",
+        "path",
+        "file",
+        "file_path",
+        "paths",
+        "include",
+    ],
+    &["dbname", "database", "db"],
+    &["path", "connection_string", "url", "database", "db"],
+    &["user", "username"],
+    &["table", "tables", "collection", "index", "table_name"],
+    &[
+        "topic",
+        "topics",
+        "subject",
+        "queue_name",
+        "stream_name",
+        "stream",
+        "queue",
+    ],
+    &["key_prefix", "prefix"],
+    &["delimiter", "separator"],
+    &["has_header", "header"],
+    &["group_id", "group", "consumer_group"],
+    &["poll_interval_ms", "interval"],
+];
+
+/// Returns the option that an unknown key probably means: a synonym, the key with its unit, or a
+/// similar spelling.
+pub(crate) fn intended_option<'a>(key: &str, options: &[&'a str]) -> Option<&'a str> {
+    let with_unit = format!("{key}_ms");
+    OPTION_SYNONYMS
+        .iter()
+        .filter(|group| group.contains(&key))
+        .flat_map(|group| group.iter().copied())
+        .chain([with_unit.as_str()])
+        .find_map(|name| options.iter().copied().find(|option| *option == name))
+        .or_else(|| nearest(key, options.iter().copied()))
+}
+
 /// Returns the candidate closest to `word`, if it is close enough to be a likely typo.
 pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     if word.len() > LENGTH_MAX {

@@ -2,8 +2,8 @@ before_2() { until_true works; }
 # Extracts the workflow file shown on the page.
 before_4() { awk '/^```/ { shown = /yaml/; next } shown' "$ROOT/docs/start.md" >my.yaml; }
 before_6() {
-    # Check that large orders are routed as described. The page's own order may have arrived before the new version started.
-    until_true sh -c "curl -s localhost:8080/api/webhooks/orders -d '{\"total\":1300}'; grep 1300 data/large.ndjson"
+    # Check that large orders are flagged as described. The page's own order may have arrived before the new version started.
+    until_true sh -c "curl -s localhost:8080/api/webhooks/orders -d '{\"total\":1300}'; grep large.:true data/orders.ndjson"
     # A mapping rejects a non-JSON payload, which creates the dead letter that the page needs.
     end_node
     rm -rf data

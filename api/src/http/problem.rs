@@ -103,6 +103,15 @@ impl HttpProblem {
         Ok(self.errors.into_iter().map(prefixed).collect())
     }
 
+    /// Rewrites the validation errors.
+    pub(crate) fn map_errors(
+        mut self,
+        rewrite: impl FnOnce(Vec<DocumentDiagnostic>) -> Vec<DocumentDiagnostic>,
+    ) -> Self {
+        self.errors = rewrite(self.errors);
+        self
+    }
+
     /// Closes the connection after the response, because the request was not fully read.
     pub(crate) fn close_connection(mut self) -> Self {
         self.close = true;

@@ -12,11 +12,11 @@ use serde_json::{Map, Value, json};
 use super::{
     ApiContext,
     connection::{config_schema, errors_only, new_id, object_kind, prepare},
-    error::{conflict, invalid, invalid_at},
+    error::{conflict, invalid, invalid_at, precondition_failed},
     request::{ApiRequest, ApiResponse},
     schema::ensure_cluster_support,
     secret,
-    workflow::{self, strip_read_only},
+    workflow::{self, strip_read_only, workflow_write},
 };
 use crate::{
     diagnostic::DocumentDiagnostic, http::problem::HttpProblem, platform::ConnectorDirection,
@@ -72,9 +72,80 @@ fn authorize_export(request: &ApiRequest, bundle: &Value) -> Result<(), HttpProb
     Ok(())
 }
 
+/// The request that saves a bundle.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum BundleOperation {
+    Import,
+    Create,
+    Update,
+}
+
+impl BundleOperation {
+    /// Fails unless the operation may replace an object that exists.
+    fn allow_replacing(
+        self,
+        request: &ApiRequest,
+        kind: &str,
+        id: &str,
+    ) -> Result<(), HttpProblem> {
+        let remedy = match self {
+            Self::Create => "import the workflow with `replace=true`",
+            Self::Import if !request.query_flag("replace") => "use `replace=true`",
+            Self::Import | Self::Update => return Ok(()),
+        };
+        Err(conflict(format!(
+            "{kind} `{id}` already exists; {remedy} to replace it"
+        )))
+    }
+
+    async fn precondition(
+        self,
+        context: &ApiContext,
+        request: &ApiRequest,
+        id: &str,
+    ) -> Result<ObjectPrecondition, HttpProblem> {
+        if self == Self::Update {
+            return Ok(request.precondition());
+        }
+        let Some(existing) = context.registry.latest(ObjectKind::Workflow, id).await? else {
+            return Ok(ObjectPrecondition::Absent);
+        };
+        self.allow_replacing(request, "workflow", id)?;
+        Ok(ObjectPrecondition::Version(existing.version))
+    }
+
+    fn write(
+        self,
+        request: &ApiRequest,
+        document: Map<String, Value>,
+        expect: ObjectPrecondition,
+    ) -> WorkflowWrite {
+        match self {
+            Self::Create => workflow_write(request, document, expect, "workflow.create"),
+            Self::Update => workflow_write(request, document, expect, "workflow.update"),
+            Self::Import => WorkflowWrite {
+                document,
+                expect,
+                message: "imported".to_owned(),
+                ends_draft: false,
+                audit: request.audit("workflow.import"),
+            },
+        }
+    }
+}
+
 pub(crate) async fn import(
     context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    save(context, request, BundleOperation::Import).await
+}
+
+/// Saves the bundle in a request's body.
+pub(super) async fn save(
+    context: Arc<ApiContext>,
     mut request: ApiRequest,
+    operation: BundleOperation,
 ) -> Result<ApiResponse, HttpProblem> {
     let mut bundle = request.take_object();
     let workflow = match bundle.remove("workflow") {
@@ -84,21 +155,13 @@ pub(crate) async fn import(
     let mut workflow = strip_read_only(workflow);
     let id = new_id(&workflow)?;
     workflow.insert("id".to_owned(), id.as_str().into());
-    let existing = context.registry.latest(ObjectKind::Workflow, &id).await?;
-    if existing.is_some() && !request.query_flag("replace") {
-        return Err(conflict(format!(
-            "workflow `{id}` already exists; use `replace=true` to replace it"
-        )));
-    }
-    let precondition = existing.map_or(ObjectPrecondition::Absent, |entity| {
-        ObjectPrecondition::Version(entity.version)
-    });
+    let precondition = operation.precondition(&context, &request, &id).await?;
     let schemas = match bundle.remove("schemas") {
         Some(Value::Array(schemas)) => schemas,
         _ => Vec::new(),
     };
     super::resources::authorize_workflow(&context, &request, &workflow, "/workflow").await?;
-    let mut connections = prepare_connections(&context, &request, bundle).await?;
+    let mut connections = prepare_connections(&context, &request, operation, bundle).await?;
     let combined = json!({
         "workflow": workflow,
         "sources": documents(&connections, ConnectorDirection::Source),
@@ -114,6 +177,11 @@ pub(crate) async fn import(
     if !errors.is_empty() {
         return Err(invalid(errors));
     }
+    // An imported workflow does not run until it is started.
+    let starts = operation == BundleOperation::Create && combined["workflow"]["active"] == true;
+    if starts {
+        workflow::ensure_worker_available(&context).await?;
+    }
     check_replaced(&context, &request, &connections, &id).await?;
     let _claim = super::endpoints::claim(&context, &combined, str::to_owned).await?;
     if !schemas.is_empty() {
@@ -121,15 +189,8 @@ pub(crate) async fn import(
         let audit = request.audit("schema.import");
         import_schemas(&context.registry, &mut workflow, &schemas, &audit).await?;
     }
-    // An imported workflow does not run until it is started.
-    workflow.insert("active".to_owned(), false.into());
-    let write = WorkflowWrite {
-        document: workflow,
-        expect: precondition,
-        message: "imported".to_owned(),
-        ends_draft: false,
-        audit: request.audit("workflow.import"),
-    };
+    workflow.insert("active".to_owned(), starts.into());
+    let write = operation.write(&request, workflow, precondition);
     // Sources and sinks outside the token's scopes are unchanged, and were needed only for
     // validation.
     let scopes = &request.caller()?.scopes;
@@ -138,9 +199,16 @@ pub(crate) async fn import(
     context
         .registry
         .save_bundle(&id, write, connections)
-        .await?;
+        .await
+        .map_err(|error| match operation {
+            BundleOperation::Update => precondition_failed(error),
+            BundleOperation::Import | BundleOperation::Create => error.into(),
+        })?;
     request.path_params.insert("id".to_owned(), id);
     let response = workflow::read(context, request).await?;
+    if operation == BundleOperation::Update {
+        return Ok(response);
+    }
     Ok(response.mark_created())
 }
 
@@ -196,6 +264,7 @@ fn is_unchanged(
 async fn prepare_connections(
     context: &ApiContext,
     request: &ApiRequest,
+    operation: BundleOperation,
     mut bundle: Map<String, Value>,
 ) -> Result<Vec<ConnectorWrite>, HttpProblem> {
     let mut connections = Vec::new();
@@ -219,11 +288,8 @@ async fn prepare_connections(
                 ));
             };
             let stored = context.registry.latest(object_kind(direction), &id).await?;
-            if stored.is_some() && !request.query_flag("replace") {
-                let singular = name.trim_end_matches('s');
-                let detail =
-                    format!("{singular} `{id}` already exists; use `replace=true` to replace it");
-                return Err(conflict(detail));
+            if stored.is_some() {
+                operation.allow_replacing(request, name.trim_end_matches('s'), &id)?;
             }
             let precondition = stored
                 .as_ref()

@@ -215,7 +215,10 @@ async fn process(
         headers: head.headers,
     };
     let response = async {
-        (route.handler)(
+        let handler = route
+            .short_form_handler_for(&api_request.body)
+            .unwrap_or(route.handler);
+        handler(
             scope::scoped_context(context, route, &api_request).await?,
             api_request,
         )
@@ -454,6 +457,9 @@ async fn read_body(
             "the body is not valid JSON: error at line {line}, column {column}"
         ))
     })?;
+    if route.short_form_handler_for(&value).is_some() {
+        return Ok(value);
+    }
     let errors = context.validators.check(route.id, &value);
     if errors.is_empty() {
         Ok(value)

@@ -97,6 +97,12 @@ fn operation(
             "content": {"application/json": {"schema": schema}},
         });
     }
+    if route.short_form_handler.is_some() {
+        operation["requestBody"]["description"] =
+            "A workflow in the short form, `{id, source, steps, sink}`, \
+            is also accepted. `hermod validate --print-schema` prints its schema."
+                .into();
+    }
     operation
 }
 

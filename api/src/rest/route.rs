@@ -98,6 +98,8 @@ pub(crate) struct ApiRoute {
     /// Whether unknown query parameters are accepted.
     pub(crate) any_query: bool,
     pub(crate) handler: RouteHandler,
+    /// The handler for a body that is a workflow in the short form. It validates the body itself.
+    pub(crate) short_form_handler: Option<RouteHandler>,
 }
 
 /// Creates a route. The access rule is a required argument, so that it cannot be forgotten.
@@ -123,6 +125,7 @@ pub(crate) fn route(
         etag: false,
         any_query: false,
         handler,
+        short_form_handler: None,
     }
 }
 
@@ -156,6 +159,18 @@ impl ApiRoute {
     pub(crate) fn body<T: JsonSchema>(mut self) -> Self {
         self.request = Some(schema::<T>);
         self
+    }
+
+    /// Also accepts a workflow in the short form as the body.
+    pub(crate) fn or_short_form(mut self, handler: RouteHandler) -> Self {
+        self.short_form_handler = Some(handler);
+        self
+    }
+
+    /// Returns the short form's handler, if `body` is meant for it.
+    pub(crate) fn short_form_handler_for(&self, body: &serde_json::Value) -> Option<RouteHandler> {
+        self.short_form_handler
+            .filter(|_| hermod_engine::internal::is_short_form(body))
     }
 
     /// Adds query parameters.

@@ -229,7 +229,7 @@ pub(crate) fn strip_read_only(mut document: Map<String, Value>) -> Map<String, V
     document
 }
 
-fn workflow_write(
+pub(super) fn workflow_write(
     request: &ApiRequest,
     document: Map<String, Value>,
     precondition: ObjectPrecondition,
@@ -363,7 +363,7 @@ async fn ensure_no_backlog(context: &ApiContext, id: &str) -> Result<(), HttpPro
 }
 
 /// Fails if no node is available to run workflows.
-async fn ensure_worker_available(context: &ApiContext) -> Result<(), HttpProblem> {
+pub(super) async fn ensure_worker_available(context: &ApiContext) -> Result<(), HttpProblem> {
     if context.platform.cluster.node().runs_workflows {
         return Ok(());
     }
@@ -414,7 +414,7 @@ pub(crate) async fn stop(
     Ok(ApiResponse::json(&view).etag(entity.version))
 }
 
-fn validation_response(diagnostics: Vec<DocumentDiagnostic>) -> ApiResponse {
+pub(super) fn validation_response(diagnostics: Vec<DocumentDiagnostic>) -> ApiResponse {
     ApiResponse::json(&ValidationResponse {
         valid: diagnostics.iter().all(|diagnostic| diagnostic.warning),
         problems: diagnostics,
@@ -439,10 +439,18 @@ pub(crate) async fn validate(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
+    Ok(validation_response(diagnose(&context, request).await?))
+}
+
+/// Returns the errors and warnings of the bundle in a request.
+pub(super) async fn diagnose(
+    context: &ApiContext,
+    request: ApiRequest,
+) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
     // Authorize first, because validation resolves the references in step configurations.
-    let violations = resources::bundle_violations(&context, &request, &request.body).await?;
+    let violations = resources::bundle_violations(context, &request, &request.body).await?;
     if !violations.is_empty() {
-        return Ok(validation_response(violations));
+        return Ok(violations);
     }
     let is_workflow_only =
         request.body.get("sources").is_none() && request.body.get("sinks").is_none();
@@ -457,16 +465,16 @@ pub(crate) async fn validate(
         }
         context.platform.cluster.wait_for_new_members().await;
         let mut diagnostics = context.platform.workflows.validate(&bundle);
-        diagnostics.extend(endpoints::conflicts(&context, &bundle).await);
-        return Ok(validation_response(diagnostics));
+        diagnostics.extend(endpoints::conflicts(context, &bundle).await);
+        return Ok(diagnostics);
     };
     let workflow = strip_read_only(workflow.clone());
-    let mut diagnostics = findings(&context, &workflow).await?;
-    diagnostics.extend(endpoint_conflicts(&context, &workflow).await?);
+    let mut diagnostics = findings(context, &workflow).await?;
+    diagnostics.extend(endpoint_conflicts(context, &workflow).await?);
     for diagnostic in &mut diagnostics {
         diagnostic.pointer.insert_str(0, "/workflow");
     }
-    Ok(validation_response(diagnostics))
+    Ok(diagnostics)
 }
 
 pub(crate) async fn status(

@@ -110,6 +110,11 @@ const fn stateful<N: TypedOperator>(
     }
 }
 
+/// Returns whether `kind` is a step type other than `source` and `sink`.
+pub(crate) fn is_step_type(kind: &str) -> bool {
+    TYPES.iter().any(|entry| entry.kind == kind)
+}
+
 /// Returns the type name if `kind` is a stateful operator.
 pub(crate) fn stateful_kind(kind: &str) -> Option<&'static str> {
     let step_type = TYPES.iter().find(|entry| entry.kind == kind)?;

@@ -14,6 +14,8 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("steps", "nodes"),
     ("processors", "nodes"),
     ("transforms", "nodes"),
+    ("op", "operator"),
+    ("name", "label"),
     ("from", "source_id"),
     ("source", "source_id"),
     ("to", "target_id"),

@@ -3,7 +3,7 @@
 use hermod_sdk::{ConfigProblems, SinkEntry, SourceOpener, Text, nearest};
 use serde_json::{Map, Value};
 
-use super::{delivery::delivery, keys, lanes, pitfalls};
+use super::{delivery::delivery, keys, lanes, pitfalls, short_form::misspelled_setting};
 use crate::{
     graph::{DECODE, ENCODE},
     plan::{
@@ -82,7 +82,7 @@ pub(super) fn sources(
         section.check_unread_keys(&keys::SOURCE, report);
         let Some(mut fields) = fields else { continue };
         if let Some(entry) = entry {
-            check_secrets(&mut fields.config, &entry.schema(), &section, report);
+            clean_config(&mut fields.config, &entry.schema(), &section, report);
         }
         let config = Value::Object(fields.config);
         let opener = entry.and_then(|entry| {
@@ -172,7 +172,7 @@ pub(super) fn sinks(
         let Some(mut fields) = fields else { continue };
         let factory = entry.and_then(|entry| {
             let is_valid = reject_misplaced_keys(&mut fields.config, entry, &section, report);
-            check_secrets(&mut fields.config, &entry.schema(), &section, report);
+            clean_config(&mut fields.config, &entry.schema(), &section, report);
             let config = Value::Object(fields.config);
             let factory =
                 report_config_problems(entry.configure(&config), &config, &section, report);
@@ -241,13 +241,26 @@ fn warn_of_push_state(section: &mut DocumentSection<'_>, report: &mut Validation
     }
 }
 
-/// Removes empty secrets, and warns about references that will not be resolved.
-fn check_secrets(
+/// Removes empty secrets and misspelled settings, and warns about references that will not be
+/// resolved.
+fn clean_config(
     config: &mut Map<String, Value>,
     schema: &Value,
     section: &DocumentSection<'_>,
     report: &mut ValidationReport,
 ) {
+    config.retain(|key, _| {
+        let Some(setting) = misspelled_setting(key, schema) else {
+            return true;
+        };
+        let pointer = format!("{}/{}", section.pointer_to("config"), escape(key));
+        report.error(
+            pointer,
+            format!("unknown key `{key}`; did you mean `{setting}`, next to `type`?"),
+        );
+        false
+    });
+
     remove_empty_secrets(config, schema);
     pitfalls::warn_of_literal_references(config, schema, &section.pointer_to("config"), report);
 }
@@ -374,10 +387,9 @@ fn unavailable_reason(kind: &str, role: &str, kinds: &[(&str, bool)]) -> Option<
             "`{kind}` is a known type, but it is not built into this binary"
         )),
         None => {
-            let suggestion = nearest(kind, kinds.iter().map(|(candidate, _)| *candidate))
-                .map_or_else(String::new, |nearest_kind| {
-                    format!(" (did you mean `{nearest_kind}`?)")
-                });
+            let suggestion = intended_type(kind, kinds).map_or_else(String::new, |nearest_kind| {
+                format!(" (did you mean `{nearest_kind}`?)")
+            });
             let built = kinds.iter().filter(|(_, is_built)| *is_built);
             let built: Vec<_> = built.map(|(candidate, _)| *candidate).collect();
             let built = built.join("`, `");
@@ -386,4 +398,24 @@ fn unavailable_reason(kind: &str, role: &str, kinds: &[(&str, bool)]) -> Option<
             ))
         }
     }
+}
+
+/// Returns the connector type that an unknown one probably means.
+fn intended_type<'a>(kind: &str, kinds: &[(&'a str, bool)]) -> Option<&'a str> {
+    let synonyms: &[&str] = match kind {
+        "postgres" | "postgresql" | "pg" | "postgres_cdc" => &["postgres", "postgres_cdc"],
+        "mysql" | "mariadb" | "mysql_cdc" => &["mysql", "mysql_cdc"],
+        "sql" | "sqlite" => &["sql_query"],
+        "csv" | "json" | "jsonl" | "ndjson" | "excel" | "xlsx" => &["file"],
+        "console" | "print" => &["stdout"],
+        "http_server" => &["webhook"],
+        "http_client" | "webhook" => &["http"],
+        "opensearch" => &["elasticsearch"],
+        _ => &[],
+    };
+    let names = kinds.iter().map(|(name, _)| *name);
+    names
+        .clone()
+        .find(|name| synonyms.contains(name))
+        .or_else(|| nearest(kind, names))
 }

@@ -12,6 +12,7 @@ use super::{
     connector::{self, DeclaredConnector},
     graph::DraftGraph,
     group, lookup_source, pitfalls, schema,
+    short_form::{ExpandedWorkflow, expand_short_form, is_short_form},
     workflow::{self, WorkflowSettings},
 };
 use crate::{
@@ -28,11 +29,29 @@ use crate::{
 const DEAD_LETTER_POINTER: &str = "/workflow/dead_letter_sink_id";
 const BUFFER_POINTER: &str = "/workflow/buffer/sink_id";
 
-/// Validates a `{workflow, sources, sinks}` bundle without performing I/O.
+/// Validates a `{workflow, sources, sinks}` bundle, or a workflow in the short form
+/// `{id, source, steps, sink}`, without performing I/O.
 ///
 /// # Errors
 /// Returns all problems at once, each with its JSON pointer.
 pub fn check(
+    bundle: &Value,
+    catalog: &ConnectorCatalog,
+) -> Result<ValidatedWorkflow, ConfigProblems> {
+    if !is_short_form(bundle) {
+        return check_long_form(bundle, catalog);
+    }
+
+    let ExpandedWorkflow { bundle, origins } = expand_short_form(bundle, None)?;
+    let mut checked =
+        check_long_form(&bundle, catalog).map_err(|problems| origins.relocate(&problems))?;
+    for warning in &mut checked.warnings {
+        warning.pointer = origins.original(&warning.pointer);
+    }
+    Ok(checked)
+}
+
+fn check_long_form(
     bundle: &Value,
     catalog: &ConnectorCatalog,
 ) -> Result<ValidatedWorkflow, ConfigProblems> {
@@ -76,7 +95,8 @@ fn build_plan(
     let mut root = DocumentSection::new(bundle, "", report)?;
     let workflow = root.value("workflow");
     if workflow.is_none() {
-        let message = "`workflow` is missing; a bundle has the form `{workflow, sources, sinks}`";
+        let message = "`workflow` is missing; a document has the form `{workflow, sources, sinks}`, \
+                       or the short form `{id, source, steps, sink}`";
         report.error("", message);
     }
     let schemas = schema::read_bundled(&mut root, report);

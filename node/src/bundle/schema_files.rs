@@ -109,7 +109,10 @@ mod tests {
         let file = directory.path().join("FLOW.YAML");
         let decode = json!({"schema": "${file:ID.AVSC}", "password": "${file:ID.AVSC}"});
         fs::write(&file, json!({"sources": [{"decode": decode}]}).to_string()).unwrap();
-        assert_eq!(read(&file).unwrap_err().pointer, "/sources/0/decode/schema");
+        assert_eq!(
+            read(&file).unwrap_err()[0].pointer,
+            "/sources/0/decode/schema"
+        );
 
         fs::write(directory.path().join("ID.AVSC"), "\"long\"").unwrap();
         assert_eq!(

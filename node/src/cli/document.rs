@@ -12,8 +12,8 @@ use crate::{
 
 /// Reads a file that contains an object.
 pub(super) fn read(file: &Path) -> Result<ParsedDocument, CommandError> {
-    let document =
-        bundle::read(file).map_err(|finding| invalid(vec![ErrorDetail::from(&finding)]))?;
+    let document = bundle::read(file)
+        .map_err(|findings| invalid(findings.iter().map(ErrorDetail::from).collect()))?;
     if document.value.is_object() {
         Ok(document)
     } else {

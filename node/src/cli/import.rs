@@ -51,8 +51,15 @@ pub(super) struct ImportArgs {
 pub(super) fn run(arguments: &ImportArgs) -> Result<ProcessExit, CommandError> {
     let (mut documents, mut is_complete) = (Vec::new(), true);
     for file in files(&arguments.files)? {
-        let document = bundle::read(&file)
-            .map_err(|finding| import_failure("cannot read a file", &finding.to_string()))?;
+        let document = bundle::read(&file).map_err(|findings| {
+            let lines: Vec<_> = findings.iter().map(ToString::to_string).collect();
+            import_failure("cannot read a file", &lines.join("\n"))
+        })?;
+        // The short form is not from the Go version, so its settings need no translation.
+        if document.was_expanded() {
+            documents.push(document.value);
+            continue;
+        }
         let imported = import(&document.value, &bundle::catalog());
         for remark in &imported.remarks {
             let severity = match remark.kind {

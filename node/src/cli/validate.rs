@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use hermod_engine::internal::workflow_schema;
 use hermod_sdk::SourceOpener;
 use serde_json::json;
 
@@ -28,13 +29,21 @@ const AFTER_HELP: &str = "Each line has the form FILE:LINE: POINTER: MESSAGE. No
 #[command(after_help = AFTER_HELP)]
 pub(super) struct ValidateArgs {
     /// Workflow documents (*.json, *.yaml, *.yml)
-    #[arg(value_name = "FILE", required = true)]
+    #[arg(value_name = "FILE", required_unless_present = "print_schema")]
     files: Vec<PathBuf>,
+    /// Print the JSON Schema of workflow documents, for use in an editor
+    #[arg(long, conflicts_with = "files")]
+    print_schema: bool,
     #[command(flatten)]
     output: OutputArgs,
 }
 
 pub(super) fn run(arguments: &ValidateArgs) -> ProcessExit {
+    if arguments.print_schema {
+        output::json(&workflow_schema(&bundle::catalog()));
+        return ProcessExit::Success;
+    }
+
     let mut report = bundle::check_files(&arguments.files);
     report.test();
     match arguments.output.output {

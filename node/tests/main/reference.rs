@@ -110,3 +110,25 @@ fn configuration_table_matches_binary_output() {
         findings.join("\n")
     );
 }
+
+#[test]
+fn workflow_schema_matches_binary_output() {
+    let printed: Value = serde_json::from_str(&hermod(&["validate", "--print-schema"])).unwrap();
+    // One line for each connector and step keeps the file and its diffs small.
+    let schema = ["source", "sink", "step"]
+        .iter()
+        .fold(format!("{printed}\n"), |text, role| {
+            text.replace(&format!("}},\"{role}."), &format!("}},\n\"{role}."))
+        });
+
+    let file = root().join("docs/workflow.schema.json");
+    if std::env::var_os("UPDATE_DOCS").is_some() {
+        fs::write(&file, &schema).unwrap();
+    }
+
+    let is_current = fs::read_to_string(file).is_ok_and(|published| published == schema);
+    assert!(
+        is_current,
+        "run UPDATE_DOCS=1 cargo test --test main -- reference"
+    );
+}

@@ -38,19 +38,9 @@ minReadySeconds: 10
 # Workflow files by name, as YAML objects or strings. They are imported at startup, and changing them restarts the nodes.
 workflows: {}
 #   orders:
-#     workflow:
-#       id: orders
-#       name: Orders
-#       buffer: { type: cluster }
-#       nodes:
-#         - { id: in, type: source, ref_id: orders-webhook }
-#         - { id: out, type: sink, ref_id: orders-stdout }
-#       edges:
-#         - { id: in-out, source_id: in, target_id: out }
-#     sources:
-#       - { id: orders-webhook, type: webhook, config: { path: orders } }
-#     sinks:
-#       - { id: orders-stdout, type: stdout, config: {} }
+#     buffer: { type: cluster }
+#     source: { type: webhook, path: orders }
+#     sink: stdout
 
 # Configuration, such as `{ name: HERMOD_LOG, value: debug }`, and secrets that workflows reference as `${env:NAME}`.
 extraEnv: []

@@ -1,0 +1,143 @@
+//! The sources and sinks of the short form.
+
+use std::collections::HashSet;
+
+use hermod_sdk::ConfigProblems;
+use serde_json::Value;
+
+use super::{
+    entry::{LocatedField, ShortEntry, find},
+    keys,
+};
+
+/// The options with which a sink group names its members.
+const MEMBER_OPTIONS: [&str; 3] = ["primary_id", "fallback_ids", "sink_ids"];
+
+/// Returns the ID of a source or sink that has none. It includes the workflow's ID because a
+/// server's workflows share one set of sources and sinks.
+pub(super) fn derived_id(workflow: &str, kind: &str) -> String {
+    format!("{workflow}-{kind}")
+}
+
+/// Returns the ID of the step that refers to a source or sink.
+pub(super) fn derived_step_id(role: &str, connector: &str) -> String {
+    let preposition = if role == "source" { "from" } else { "to" };
+    format!("{preposition}-{connector}")
+}
+
+/// Returns an entry to show in error messages.
+pub(super) fn example(role: &str) -> &'static str {
+    if role == "source" {
+        "{type: file, local_path: orders.csv}"
+    } else {
+        "{type: file, filename: orders.ndjson}"
+    }
+}
+
+/// Returns whether a `file` connector has no format, and its file's name says CSV. In the long form,
+/// which is released, the default is JSON regardless.
+pub(super) fn implies_csv<'a>(kind: &str, get: impl Fn(&str) -> Option<&'a Value>) -> bool {
+    const READABLE: &[&str] = &[".csv", ".csv.gz", ".tsv", ".tsv.gz", ".xlsx"];
+
+    let ends_with = |key: &str, suffixes: &[&str]| {
+        let name = get(key)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+            .to_ascii_lowercase();
+        suffixes.iter().any(|suffix| name.ends_with(suffix))
+    };
+    kind == "file"
+        && ["config", "format", "decode", "encode"]
+            .into_iter()
+            .all(|key| get(key).is_none())
+        && (ends_with("local_path", READABLE)
+            || ends_with("pattern", READABLE)
+            || ends_with("filename", &[".csv"]))
+}
+
+/// Parses the section with the sources or sinks, and gives each an ID.
+pub(super) fn read(
+    section: &LocatedField,
+    role: &str,
+    workflow: &str,
+    problems: &mut ConfigProblems,
+) -> Vec<ShortEntry> {
+    let mut connectors = Vec::new();
+    let mut unnamed_kinds = HashSet::new();
+
+    for field in section.entries(problems) {
+        let parsed = ShortEntry::parse(&field, keys::CONNECTOR);
+        let Some(mut entry) = parsed.filter(|entry| entry.argument.is_none()) else {
+            let message = format!(
+                "a {role} needs a `type` and its options, such as `{}`; `hermod connectors` lists \
+                 the types",
+                example(role)
+            );
+            problems.add(field.pointer, message);
+            continue;
+        };
+
+        if let Some(id) = find(&entry.fields, "id")
+            && keys::has_id_option(role, &entry.kind)
+            && !entry.has("config")
+        {
+            let message = format!(
+                "`id` is ambiguous, because `{}` has an option of that name; put all its options \
+                 under `config`, and the {role}'s own `id`, if any, next to `config`",
+                entry.kind
+            );
+            problems.add(&id.pointer, message);
+            continue;
+        }
+
+        if !field.key.is_empty() {
+            entry.set_id(&field.key);
+        } else if !entry.has("id") {
+            let id = derived_id(workflow, &entry.kind);
+            // I3: if they were numbered, a new sink could take over the cursor of another.
+            if !unnamed_kinds.insert(entry.kind.clone()) {
+                let message = format!(
+                    "two `{}` {role}s have no `id`; give the new one an `id`, so that the other \
+                     keeps its progress as `{id}`",
+                    entry.kind
+                );
+                problems.add(field.pointer, message);
+            }
+            entry.set_id(&id);
+        }
+
+        if implies_csv(&entry.kind, |key| {
+            find(&entry.fields, key).map(|field| &field.value)
+        }) {
+            entry
+                .fields
+                .push(LocatedField::new("format", "csv", &entry.pointer));
+        }
+
+        entry.check(problems);
+        connectors.push(entry);
+    }
+    connectors
+}
+
+/// Returns the IDs of the sinks that are not part of the graph: the dead-letter sink, the sink of a
+/// remote buffer, and the members of groups.
+pub(super) fn auxiliary_sinks(options: &[LocatedField], sinks: &[ShortEntry]) -> HashSet<String> {
+    let dead_letters = find(options, "dead_letter_sink_id").map(|field| &field.value);
+    let buffer = find(options, "buffer").map(|field| &field.value["sink_id"]);
+    let members = sinks
+        .iter()
+        .flat_map(|sink| MEMBER_OPTIONS.map(|key| sink.option(key)));
+
+    members
+        .chain([dead_letters, buffer])
+        .flatten()
+        .flat_map(|value| match value {
+            Value::Array(ids) => ids.as_slice(),
+            single => std::slice::from_ref(single),
+        })
+        .filter_map(Value::as_str)
+        .flat_map(|ids| ids.split(','))
+        .map(|id| id.trim().to_owned())
+        .collect()
+}

@@ -1,0 +1,227 @@
+//! Converts a linear workflow from the long form to the short form.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value};
+
+use super::{connector, expand_short_form, keys, step};
+
+/// Why a workflow cannot be written in the short form.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NotLinear {
+    /// Messages can take more than one path after this step.
+    #[error("the graph branches at step `{0}`")]
+    Branches(String),
+    /// Not all steps are on the path from the sources to the sinks.
+    #[error("the steps do not form a single chain from the sources to the sinks")]
+    NoChain,
+    /// The short form would connect a source or sink that the graph does not use, or lack one.
+    #[error("the document must define exactly the sources and sinks that the workflow uses")]
+    Connectors,
+}
+
+/// Returns the short form of a `{workflow, sources, sinks}` bundle.
+///
+/// Every ID that stored data refers to is preserved. Edge IDs and the editor's layout are not.
+///
+/// # Errors
+/// Fails if the short form cannot express the workflow.
+pub fn to_short_form(bundle: &Value) -> Result<Value, NotLinear> {
+    let workflow = &bundle["workflow"];
+    let steps = chain(workflow)?;
+    let sources = nodes_of_type(workflow, "source");
+    // Operators, and messages from several sources, record the step at which a message entered.
+    let keeps_step_ids = sources.len() > 1
+        || steps
+            .iter()
+            .any(|node| step::has_stored_state(text(&node["type"])));
+
+    let mut short = Map::new();
+    short.insert("id".to_owned(), id_of(workflow).into());
+    short.extend(members_except(workflow, &["id", "nodes", "edges"]));
+    short.extend(members_except(bundle, &["workflow", "sources", "sinks"]));
+    short.extend([connector_section(bundle, "source", keeps_step_ids)]);
+    if !steps.is_empty() {
+        short.insert(
+            "steps".to_owned(),
+            steps.into_iter().map(shorten_step).collect(),
+        );
+    }
+    short.extend([connector_section(bundle, "sink", false)]);
+
+    let short = Value::Object(short);
+    let expanded = expand_short_form(&short, None).map_err(|_| NotLinear::Connectors)?;
+    for role in ["source", "sink"] {
+        if references(&expanded.bundle["workflow"], role) != references(workflow, role) {
+            return Err(NotLinear::Connectors);
+        }
+    }
+    Ok(short)
+}
+
+/// Returns the steps between the sources and the sinks, in order.
+fn chain(workflow: &Value) -> Result<Vec<&Value>, NotLinear> {
+    let mut stage = nodes_of_type(workflow, "source");
+    let sinks: BTreeSet<_> = nodes_of_type(workflow, "sink")
+        .into_iter()
+        .map(id_of)
+        .collect();
+    let mut remaining: Vec<_> = items(&workflow["nodes"])
+        .filter(|node| node["type"] != "source" && node["type"] != "sink")
+        .collect();
+
+    let mut steps = Vec::new();
+    loop {
+        let first = *stage.first().ok_or(NotLinear::NoChain)?;
+        let next = targets(workflow, first)?;
+        for other in &stage {
+            if targets(workflow, other)? != next {
+                return Err(NotLinear::NoChain);
+            }
+        }
+
+        if next == sinks {
+            return remaining
+                .is_empty()
+                .then_some(steps)
+                .ok_or(NotLinear::NoChain);
+        }
+        if next.len() > 1 {
+            return Err(NotLinear::Branches(id_of(first).to_owned()));
+        }
+
+        stage = remaining
+            .extract_if(.., |node| next.contains(id_of(node)))
+            .collect();
+        steps.extend_from_slice(&stage);
+    }
+}
+
+/// Returns the IDs of the steps that receive a step's output.
+fn targets<'a>(workflow: &'a Value, node: &Value) -> Result<BTreeSet<&'a str>, NotLinear> {
+    let mut targets = BTreeSet::new();
+    for edge in items(&workflow["edges"]).filter(|edge| edge["source_id"] == node["id"]) {
+        let branch = [
+            &edge["label"],
+            &edge["config"]["label"],
+            &edge["source_handle"],
+        ];
+        let is_labeled = branch.into_iter().any(|name| !text(name).is_empty());
+        if is_labeled || !targets.insert(text(&edge["target_id"])) {
+            return Err(NotLinear::Branches(id_of(node).to_owned()));
+        }
+    }
+    Ok(targets)
+}
+
+fn shorten_step(node: &Value) -> Value {
+    let kind = text(&node["type"]);
+    let config = members_except(&node["config"], &[]);
+    let argument = step::main_option(kind)
+        .and_then(|key| config.get(key))
+        .filter(|value| config.len() == 1 && !value.is_object())
+        .cloned();
+
+    let mut short = Map::new();
+    if id_of(node) != kind {
+        short.insert("id".to_owned(), node["id"].clone());
+    }
+    short.insert(kind.to_owned(), argument.unwrap_or(Value::Object(config)));
+    short.into()
+}
+
+/// Returns the key and the value of the section with the sources or sinks.
+fn connector_section(bundle: &Value, role: &str, keeps_step_ids: bool) -> (String, Value) {
+    let list = format!("{role}s");
+    let nodes = nodes_of_type(&bundle["workflow"], role);
+    let node_index = |document: &Value| {
+        nodes
+            .iter()
+            .position(|node| node["ref_id"] == id_of(document))
+    };
+
+    // The first source step is the default entry point, so the order of the steps is kept.
+    let mut documents: Vec<_> = items(&bundle[&list]).collect();
+    documents.sort_by_key(|document| node_index(document).unwrap_or(usize::MAX));
+
+    let mut entries = Vec::new();
+    for document in documents {
+        let mut entry = shorten_connector(document, role, id_of(&bundle["workflow"]));
+        if keeps_step_ids
+            && let Some(step_id) = node_index(document).map(|index| id_of(nodes[index]))
+            && step_id != connector::derived_step_id(role, id_of(document))
+        {
+            entry.insert(keys::STEP_ID.to_owned(), step_id.into());
+        }
+        entries.push(if entry.len() == 1 {
+            document["type"].clone()
+        } else {
+            entry.into()
+        });
+    }
+
+    match <[Value; 1]>::try_from(entries) {
+        Ok([single]) => (role.to_owned(), single),
+        Err(several) => (list, several.into()),
+    }
+}
+
+fn shorten_connector(document: &Value, role: &str, workflow: &str) -> Map<String, Value> {
+    let kind = text(&document["type"]);
+    let config = members_except(&document["config"], &[]);
+    let settings = members_except(document, &["id", "type", "config"]);
+    let needs_id = id_of(document) != connector::derived_id(workflow, kind);
+    let is_ambiguous = (needs_id && keys::has_id_option(role, kind))
+        || connector::implies_csv(kind, |key| config.get(key))
+        || config.keys().any(|key| keys::is_connector_setting(key))
+        || settings.keys().any(|key| !keys::is_connector_setting(key));
+
+    let mut short = Map::new();
+    if needs_id {
+        short.insert("id".to_owned(), id_of(document).into());
+    }
+    short.insert("type".to_owned(), kind.into());
+    if is_ambiguous {
+        short.insert("config".to_owned(), config.into());
+    } else {
+        short.extend(config);
+    }
+    short.extend(settings);
+    short
+}
+
+/// Returns the sources or sinks that the graph refers to.
+fn references<'a>(workflow: &'a Value, role: &str) -> Vec<&'a Value> {
+    nodes_of_type(workflow, role)
+        .into_iter()
+        .map(|node| &node["ref_id"])
+        .collect()
+}
+
+fn nodes_of_type<'a>(workflow: &'a Value, kind: &str) -> Vec<&'a Value> {
+    items(&workflow["nodes"])
+        .filter(|node| node["type"] == kind)
+        .collect()
+}
+
+/// Returns an object's ID, which in the long form defaults to its name.
+fn id_of(object: &Value) -> &str {
+    match text(&object["id"]) {
+        "" => text(&object["name"]),
+        id => id,
+    }
+}
+
+fn members_except(object: &Value, excluded: &[&str]) -> Map<String, Value> {
+    let mut members = object.as_object().cloned().unwrap_or_default();
+    members.retain(|key, _| !excluded.contains(&key.as_str()));
+    members
+}
+
+fn items(array: &Value) -> impl Iterator<Item = &Value> {
+    array.as_array().into_iter().flatten()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
