@@ -96,6 +96,15 @@ impl<'a> ResourceFinder<'a> {
                 files.map(|path| ExternalResource::Path(path, FileAccess::Read)),
             );
         }
+        if self.kind == "stdin" {
+            self.add(
+                "",
+                [ExternalResource::Path(
+                    "/dev/stdin".into(),
+                    FileAccess::Read,
+                )],
+            );
+        }
         for key in TLS_FILES {
             let path = self.text(key);
             self.add(key, path.and_then(|path| hosts::tls_file(path.as_ref())));

@@ -1,6 +1,6 @@
 //! Items for Hermod's own crates. They are not part of the public API.
 
-use hermod_sdk::RowMetadata;
+use hermod_sdk::{MessageMetadata, RowMetadata};
 
 use crate::records::{
     pieces::StreamingRecordReader, reading::RecordParser, unpack::StreamDecompressor,
@@ -9,6 +9,31 @@ use crate::records::{
 /// Returns the number of fields in a table's header, including unnamed ones.
 pub fn header_fields(parser: &RecordParser) -> Option<usize> {
     Some(parser.columns.as_ref()?.header_fields)
+}
+
+/// Records how steps must read the text of the last record.
+pub fn annotate(parser: &RecordParser, metadata: &mut MessageMetadata) {
+    parser.annotate(metadata);
+}
+
+/// Calls [`annotate`] for an input that arrives in chunks.
+pub fn annotate_streamed(reader: &StreamingRecordReader, metadata: &mut MessageMetadata) {
+    if let Some(parser) = reader.parser() {
+        parser.annotate(metadata);
+    }
+}
+
+/// Returns whether a table has had a number such as `1.000`, but none that shows its decimal separator.
+pub fn needs_decimal_mark(parser: &RecordParser) -> bool {
+    let evidence = &parser.decimal_evidence;
+    parser.manner.decimal_comma.is_none() && evidence.has_ambiguous && !evidence.has_point
+}
+
+/// Returns whether a table has shown its decimal separator.
+pub fn has_shown_decimal_mark(reader: &StreamingRecordReader) -> bool {
+    reader.parser().is_some_and(|parser| {
+        parser.manner.decimal_comma.is_some() || parser.decimal_evidence.has_point
+    })
 }
 
 /// Returns the field types of the records in an Avro container file.
@@ -24,4 +49,9 @@ pub fn streamed_header_fields(reader: &StreamingRecordReader) -> Option<usize> {
 /// Returns [`container_row`] for an input that arrives in chunks.
 pub fn streamed_container_row(reader: &StreamingRecordReader) -> Option<RowMetadata> {
     container_row(reader.decompressor()?)
+}
+
+/// Has the format detected from the input so far, for a stream that may never fill the sample.
+pub fn detect_early(reader: &mut StreamingRecordReader) {
+    reader.detect_early();
 }

@@ -3,6 +3,7 @@
 mod sink;
 mod source;
 
+pub use crate::inference::DateOrder;
 pub use hermod_formats::records::{
     RecordFormat,
     detected::{Compression, DetectedFormat, JsonLayout, LineEnd, Quote},

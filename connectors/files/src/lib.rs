@@ -1,4 +1,4 @@
-//! Sources and sinks for local files, object storage and standard output.
+//! Sources and sinks for local files, object storage and the standard streams.
 //!
 //! This crate is internal; programs use `hermod-connectors`.
 
@@ -10,7 +10,9 @@
 pub mod compat;
 pub mod file;
 mod file_name;
+mod inference;
 #[cfg(feature = "objects")]
 pub mod objects;
+pub mod stdin;
 pub mod stdout;
 mod uneven_row;

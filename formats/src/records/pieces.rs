@@ -81,6 +81,10 @@ impl StreamingRecordReader {
         self.stream.as_ref()?.cursor.parser.manner.decimal_comma
     }
 
+    pub(crate) fn detect_early(&mut self) {
+        self.detect_from_bytes = 0;
+    }
+
     pub(crate) fn parser(&self) -> Option<&RecordParser> {
         Some(&self.stream.as_ref()?.cursor.parser)
     }

@@ -17,6 +17,7 @@
 //! - [`open_file`]: the open file being read; [`follower`]: one file and its successors.
 //! - [`scheduler`]: scheduling across files; [`batch`]: the limits of one read; [`reader`]: ties
 //!   everything together.
+//! - [`typed`]: the records as rows of a table with inferred types.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -37,6 +38,7 @@ mod position;
 mod reader;
 mod scheduler;
 mod text;
+mod typed;
 mod watermarks;
 mod window;
 

@@ -13,8 +13,9 @@ use hermod_formats::records::{
 };
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
-    ConnectorStability, DeliveryGuarantee, Lookup, LookupQuery, Position, ReadLimit, ReadOutcome,
-    SinkDurability, Source, SourceConnector, SourceContext,
+    ConnectorStability, Dataset, DeliveryGuarantee, Lookup, LookupQuery, Position, ReadLimit,
+    ReadOutcome, SinkDurability, Source, SourceBatch, SourceConnector, SourceContext, SourceReport,
+    TablePhase,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -25,7 +26,9 @@ use super::{
     discovery::SourceDirectory,
     lookup::FileLookup,
     reader::{BlockingFileReader, PollOutcome},
+    typed::TypedRows,
 };
+use crate::inference::DateOrder;
 
 /// Configuration for the `file` source.
 ///
@@ -104,6 +107,34 @@ pub struct LocalFilesConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-group" = "CSV"))]
     pub sheet: Option<String>,
+    /// Whether to read the records as rows of one table, whose column types are inferred from all
+    /// records in a first pass. SQL sinks then create that table.
+    #[serde(default)]
+    #[schemars(extend("x-group" = "Types"))]
+    pub infer_types: bool,
+    /// With `infer_types`: the table's name. Defaults to the name of `local_path` without its
+    /// extension.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("x-group" = "Types"))]
+    pub table: Option<String>,
+    /// With `infer_types`: columns that stay text, such as postal codes or version numbers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(inner(length(min = 1)), extend("x-group" = "Types"))]
+    pub text_columns: Vec<String>,
+    /// With `infer_types`: values that are read as null in any column, such as `NULL` or `n/a`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-group" = "Types"))]
+    pub null_values: Vec<String>,
+    /// With `infer_types`: how to read a date such as `01/02/2026`. If unset, such a column stays
+    /// text unless other dates in the file settle it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-group" = "Types"))]
+    pub date_order: Option<DateOrder>,
+    /// With `infer_types`: whether a column of decimals becomes floating-point if that keeps every
+    /// digit. Useful for SQLite, which stores decimals as text.
+    #[serde(default)]
+    #[schemars(extend("x-group" = "Types"))]
+    pub float_decimals: bool,
     /// NDJSON: how JSON values are laid out in the file. Detected if unset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub json_layout: Option<JsonLayout>,
@@ -182,6 +213,12 @@ impl LocalFilesConfig {
             decimal_comma: None,
             uneven_rows: None,
             sheet: None,
+            infer_types: false,
+            table: None,
+            text_columns: Vec::new(),
+            null_values: Vec::new(),
+            date_order: None,
+            float_decimals: false,
             json_layout: None,
             compression: None,
             encoding: None,
@@ -215,6 +252,23 @@ impl LocalFilesConfig {
                 json: "ndjson",
                 raw: "raw",
             },
+        }
+    }
+
+    fn check_types(&self, problems: &mut ConfigProblems) {
+        if self.infer_types && self.format == RecordFormat::Raw {
+            problems.add("/infer_types", "has no effect with `format: raw`");
+        }
+        for (pointer, is_set) in [
+            ("/table", self.table.is_some()),
+            ("/text_columns", !self.text_columns.is_empty()),
+            ("/null_values", !self.null_values.is_empty()),
+            ("/date_order", self.date_order.is_some()),
+            ("/float_decimals", self.float_decimals),
+        ] {
+            if is_set && !self.infer_types {
+                problems.add(pointer, "only applies with `infer_types: true`");
+            }
         }
     }
 
@@ -254,6 +308,7 @@ impl ConnectorConfig for LocalFilesConfig {
             );
         }
         self.check_csv(problems);
+        self.check_types(problems);
         if self.key_field.is_some() && self.format == RecordFormat::Raw {
             problems.add("/key_field", "has no effect with `format: raw`");
         }
@@ -281,11 +336,26 @@ const POLL_INTERVAL_MIN: Duration = Duration::from_millis(5);
 /// case cannot be detected: a file that was truncated and rewritten with exactly the bytes already
 /// read from it.
 pub struct LocalFilesSource {
-    reader: BlockingState<BlockingFileReader, Result<PollOutcome, ConnectorError>>,
+    reader: BlockingState<
+        BlockingFileReader,
+        Result<(PollOutcome, Option<SourceReport>), ConnectorError>,
+    >,
+    rows: Option<TypedRows>,
+    // A batch that waits for the types to be inferred.
+    pending: Option<SourceBatch>,
+    progress: SourceReport,
     wait: Duration,
     wait_max: Duration,
     // Whether every message needs a position, or only the last one of each read.
     position_per_message: bool,
+}
+
+impl LocalFilesSource {
+    fn set_table_phase(&mut self, phase: TablePhase) {
+        if let Some(rows) = &mut self.rows {
+            rows.report.phase = phase;
+        }
+    }
 }
 
 #[async_trait]
@@ -294,22 +364,49 @@ impl Source for LocalFilesSource {
     /// If the future is dropped during a poll of the files, the next call resumes that poll.
     async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         loop {
+            if let (Some(rows), Some(batch)) = (&mut self.rows, &mut self.pending) {
+                rows.convert(batch).await?;
+            }
+            if let Some(batch) = self.pending.take() {
+                return Ok(ReadOutcome::Batch(batch));
+            }
+
             let position_per_message = self.position_per_message;
-            let poll = self
-                .reader
-                .resume_or(move |reader| reader.poll(limit, position_per_message));
-            match poll.await?? {
+            let poll = self.reader.resume_or(move |reader| {
+                let outcome = reader.poll(limit, position_per_message)?;
+                let progress = reader.progress(&outcome);
+                Ok((outcome, progress))
+            });
+            let (outcome, progress) = poll.await??;
+            if let Some(progress) = progress {
+                self.progress = progress;
+            }
+
+            match outcome {
                 PollOutcome::Batch(batch) => {
                     self.wait = POLL_INTERVAL_MIN.min(self.wait_max);
-                    return Ok(ReadOutcome::Batch(batch));
+                    self.pending = Some(batch);
                 }
-                PollOutcome::End => return Ok(ReadOutcome::End),
+                PollOutcome::End => {
+                    self.progress.phase = "finished".into();
+                    self.set_table_phase(TablePhase::Copied);
+                    return Ok(ReadOutcome::End);
+                }
                 PollOutcome::Wait => {
+                    self.set_table_phase(TablePhase::Streaming);
                     tokio::time::sleep(self.wait).await;
                     self.wait = (self.wait * 2).min(self.wait_max);
                 }
             }
         }
+    }
+
+    fn report(&self) -> SourceReport {
+        let mut report = self.progress.clone();
+        report
+            .tables
+            .extend(self.rows.as_ref().map(|rows| rows.report.clone()));
+        report
     }
 
     fn mark_each(&mut self, enabled: bool) {
@@ -359,7 +456,14 @@ impl SourceConnector for LocalFilesSource {
             None => None,
         };
         let wait_max = Duration::from_millis(config.poll_interval_ms.max(1));
+        let mut progress = SourceReport::default();
+        if config.mode == ReadMode::Once {
+            progress.phase = "reading".into();
+        }
         Ok(Self {
+            rows: config.infer_types.then(|| TypedRows::new(&config)),
+            pending: None,
+            progress,
             reader: BlockingState::new(BlockingFileReader::new(config, position, cx.generation)),
             wait: POLL_INTERVAL_MIN.min(wait_max),
             wait_max,
@@ -370,6 +474,10 @@ impl SourceConnector for LocalFilesSource {
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
         let (directory, mode) = (SourceDirectory::new(config), config.mode);
         blocking(move || directory.probe(mode)).await?
+    }
+
+    async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
+        Ok(vec![TypedRows::new(config).describe().await?])
     }
 
     async fn findings(config: &Self::Config) -> Result<Vec<String>, ConnectorError> {

@@ -1,6 +1,9 @@
 //! The top-level reader, which turns the existing files into messages with positions.
 
-use hermod_sdk::{ConnectorError, ErrorKind, ErrorPolicy, Position, ReadLimit, SourceBatch};
+use hermod_sdk::{
+    ConnectorError, ErrorKind, ErrorPolicy, Position, ReadLimit, SourceBatch, SourceGauge,
+    SourceReport,
+};
 
 use super::{
     LocalFilesConfig, ReadMode, batch::FileReadBatch, checkpoints::FileCheckpoints,
@@ -88,6 +91,29 @@ impl BlockingFileReader {
         self.read_since_open = true;
         self.logged_missing = false;
         Ok(PollOutcome::Batch(SourceBatch { messages, position }))
+    }
+
+    /// Reports how far a poll got in its last file, unless files are followed and have no end.
+    pub(super) fn progress(&self, outcome: &PollOutcome) -> Option<SourceReport> {
+        let (PollOutcome::Batch(batch), ReadMode::Once) = (outcome, self.context.config.mode)
+        else {
+            return None;
+        };
+        let name = &batch.messages.last()?.table;
+        let checkpoints = batch.position.decode::<FileCheckpoints>().ok()?;
+        let file = checkpoints
+            .files
+            .iter()
+            .find(|file| file.position.file == *name)?;
+        let size = self.context.directory.path(name).metadata().ok()?.len();
+
+        let mut report = SourceReport::default();
+        report.phase = format!("reading {name}").into();
+        report.gauges = vec![
+            SourceGauge::new("file_read_bytes", file.position.offset as f64),
+            SourceGauge::new("file_size_bytes", size as f64),
+        ];
+        Some(report)
     }
 
     /// Reads until the batch is full or no file has new data.

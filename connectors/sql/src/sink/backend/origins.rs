@@ -11,6 +11,10 @@ use hermod_sdk::{ConnectorError, ErrorKind, Message, SinkContext, fingerprint};
 /// A target table and a source table, each identified by a hash of its name.
 pub type TableOrigin = (u64, u64);
 
+/// The ID of the sink of `hermod copy`. Each copy is a new workflow, which has checked its target
+/// tables for rows before it starts, so it takes them over from earlier copies.
+pub const COPY_SINK_ID: &str = "hermod-copy";
+
 /// Limit well above what any target needs. Once it is reached, every table is assumed to be shared.
 const ORIGINS_MAX: usize = 65_536;
 
@@ -41,7 +45,7 @@ impl OtherWriter {
         sink: String,
         bytes: &[u8],
     ) -> Option<Self> {
-        let is_own = workflow == *cx.workflow && sink == *cx.sink;
+        let is_own = sink == *cx.sink && (workflow == *cx.workflow || sink == COPY_SINK_ID);
         let origins = TableOriginSet::from_bytes(bytes).ok().filter(|_| !is_own)?;
         Some(Self {
             workflow,

@@ -1,0 +1,153 @@
+//! Narrows down the types that all values of a column can have.
+
+use hermod_sdk::ColumnKind;
+use serde_json::Value;
+
+use super::{
+    number::{DecimalMark, NumberRange, ParsedNumber, digits},
+    table::parse_boolean,
+    timestamp::{DateOrder, ParsedTimestamp, common_kind},
+};
+
+/// What has been seen of one column.
+#[derive(Default)]
+pub(super) struct ColumnProfile {
+    /// `None` until the column has a value.
+    pub(super) readings: Option<ColumnReadings>,
+    /// Number of values that are numbers, dates or times.
+    measures: u64,
+    /// Number of other values, except for digits such as `007`, which are expected to be text.
+    exceptions: u64,
+    /// The 1-based record of the first of those.
+    first_exception: Option<u64>,
+}
+
+impl ColumnProfile {
+    pub(super) fn add(&mut self, value: &Value, is_cell: bool, record: u64) {
+        let Some(readings) = ColumnReadings::of(value, is_cell) else {
+            return;
+        };
+        self.readings = Some(
+            self.readings
+                .map_or(readings, |known| known.intersect(readings)),
+        );
+
+        if readings.is_measure() {
+            self.measures += 1;
+        } else if value.as_str().and_then(digits).is_none() {
+            self.exceptions += 1;
+            self.first_exception.get_or_insert(record);
+        }
+    }
+
+    /// Returns the first record that keeps a column of mostly numbers or dates from being typed.
+    pub(super) fn outlier(&self) -> Option<u64> {
+        self.first_exception
+            .filter(|_| self.measures > self.exceptions)
+    }
+}
+
+/// The ways to read a value, or all values of a column. A reading that fails is `None`.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ColumnReadings {
+    pub(super) is_boolean: bool,
+    /// Whether any value is an array or an object.
+    pub(super) is_nested: bool,
+    pub(super) with_point: Option<NumberRange>,
+    pub(super) with_comma: Option<NumberRange>,
+    /// As dates or times that need no [`DateOrder`].
+    pub(super) in_any_order: Option<ColumnKind>,
+    pub(super) day_first: Option<ColumnKind>,
+    pub(super) month_first: Option<ColumnKind>,
+}
+
+impl ColumnReadings {
+    /// Returns the readings of one value, or `None` if it is missing.
+    fn of(value: &Value, is_cell: bool) -> Option<Self> {
+        let mut readings = Self::default();
+        match value {
+            Value::Null => return None,
+            Value::Bool(_) => readings.is_boolean = true,
+            Value::Array(_) | Value::Object(_) => readings.is_nested = true,
+            Value::Number(number) => {
+                readings.with_point =
+                    ParsedNumber::from_json(number.to_string()).map(|number| number.range);
+            }
+            Value::String(text) if is_cell => return Self::of_cell(text.trim()),
+            Value::String(text) => readings.read_timestamp(text),
+        }
+        Some(readings)
+    }
+
+    fn of_cell(text: &str) -> Option<Self> {
+        if text.is_empty() {
+            return None;
+        }
+
+        let number = |mark| ParsedNumber::from_cell(text, mark).map(|number| number.range);
+        let mut readings = Self {
+            is_boolean: parse_boolean(text).is_some(),
+            with_point: number(DecimalMark::Point),
+            with_comma: number(DecimalMark::Comma),
+            ..Self::default()
+        };
+        if readings.with_point.is_none() {
+            readings.read_timestamp(text);
+        }
+        Some(readings)
+    }
+
+    fn read_timestamp(&mut self, text: &str) {
+        if !text.starts_with(|c: char| c.is_ascii_digit()) {
+            return;
+        }
+
+        let kind = |order| ParsedTimestamp::parse(text, order).map(|parsed| parsed.kind);
+        self.in_any_order = kind(None);
+        self.day_first = self
+            .in_any_order
+            .or_else(|| kind(Some(DateOrder::DayFirst)));
+        self.month_first = self
+            .in_any_order
+            .or_else(|| kind(Some(DateOrder::MonthFirst)));
+    }
+
+    /// Returns whether the values are numbers, dates or times.
+    fn is_measure(&self) -> bool {
+        self.with_point.or(self.with_comma).is_some()
+            || self.day_first.or(self.month_first).is_some()
+    }
+
+    /// Keeps the readings that also work for other values.
+    fn intersect(self, other: Self) -> Self {
+        let numbers = |a: Option<NumberRange>, b: Option<NumberRange>| Some(a?.union(b?));
+        let dates = |a: Option<ColumnKind>, b: Option<ColumnKind>| common_kind(a?, b?);
+        Self {
+            is_boolean: self.is_boolean && other.is_boolean,
+            is_nested: self.is_nested || other.is_nested,
+            with_point: numbers(self.with_point, other.with_point),
+            with_comma: numbers(self.with_comma, other.with_comma),
+            in_any_order: dates(self.in_any_order, other.in_any_order),
+            day_first: dates(self.day_first, other.day_first),
+            month_first: dates(self.month_first, other.month_first),
+        }
+    }
+
+    /// Returns the decimal mark, if the values rule out the other one.
+    pub(super) fn proven_mark(&self) -> Option<DecimalMark> {
+        match (self.with_point, self.with_comma) {
+            (Some(_), None) => Some(DecimalMark::Point),
+            (None, Some(_)) => Some(DecimalMark::Comma),
+            _ => None,
+        }
+    }
+
+    /// Returns the order of day and month, if the values rule out the other one.
+    pub(super) fn proven_order(&self) -> Option<DateOrder> {
+        match (self.day_first, self.month_first) {
+            (Some(_), None) => Some(DateOrder::DayFirst),
+            (None, Some(_)) => Some(DateOrder::MonthFirst),
+            _ => None,
+        }
+    }
+}

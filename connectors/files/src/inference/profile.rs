@@ -1,0 +1,271 @@
+//! Collects what a table's records have in common, and chooses its column types.
+
+use std::{collections::HashMap, sync::Arc};
+
+use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind, Message, RowSchema, parse_json};
+use serde_json::Value;
+
+use super::{
+    column::{ColumnProfile, ColumnReadings},
+    number::{DecimalMark, NumberRange},
+    table::{InferredTable, Notation, is_null_marker},
+    timestamp::DateOrder,
+};
+
+/// MySQL's limit, the highest among the SQL sinks (I9).
+const COLUMNS_MAX: usize = 4096;
+
+/// The limits of MySQL's `decimal`, the lowest among the SQL sinks.
+const PRECISION_MAX: u32 = 65;
+const SCALE_MAX: u32 = 30;
+
+/// Leaves room for larger values than the file has.
+const INTEGER_DIGITS_MIN: u32 = 16;
+
+/// What the user has decided, instead of leaving it to inference.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct InferenceOptions {
+    pub(crate) decimal_comma: Option<bool>,
+    pub(crate) date_order: Option<DateOrder>,
+    pub(crate) text_columns: Vec<String>,
+    pub(crate) float_decimals: bool,
+}
+
+/// A summary of the records seen so far. Its size depends only on the number of columns.
+#[derive(Default)]
+pub(crate) struct TableProfile {
+    /// The field delimiter if values are untyped cells, and `None` for JSON.
+    pub(crate) delimiter: Option<u8>,
+    /// In order of appearance.
+    columns: Vec<(String, ColumnProfile)>,
+    null_values: Vec<String>,
+    indexes: HashMap<String, usize>,
+    /// The schema of a file that declares its own.
+    declared: Option<Arc<RowSchema>>,
+    rows: u64,
+}
+
+/// Why the values of a column can be read in two ways.
+#[derive(Debug, thiserror::Error)]
+enum Ambiguity {
+    #[error(
+        "its decimal mark could be a point or a comma; set `decimal_comma` to `true` or `false`"
+    )]
+    DecimalMark,
+    #[error(
+        "its dates could start with the day or the month; set `date_order` to `day_first` or `month_first`"
+    )]
+    DateOrder,
+}
+
+impl TableProfile {
+    /// Creates a profile in which the given strings count as missing values.
+    pub(crate) fn new(null_values: Vec<String>) -> Self {
+        Self {
+            null_values,
+            ..Self::default()
+        }
+    }
+
+    /// Adds a record.
+    pub(crate) fn add(&mut self, message: &Message) -> Result<(), ConnectorError> {
+        self.rows += 1;
+        if let Some(row) = message.row() {
+            self.declared = Some(row.shape().clone());
+            return Ok(());
+        }
+        let (None, Ok(Value::Object(fields))) =
+            (message.unreadable(), parse_json(&message.payload.bytes()))
+        else {
+            return Ok(());
+        };
+
+        for (name, value) in fields {
+            let index = self.index_of(name)?;
+            if !is_null_marker(&value, &self.null_values) {
+                let (_, column) = &mut self.columns[index];
+                column.add(&value, self.delimiter.is_some(), self.rows);
+            }
+        }
+        Ok(())
+    }
+
+    fn index_of(&mut self, name: String) -> Result<usize, ConnectorError> {
+        if let Some(index) = self.indexes.get(&name) {
+            return Ok(*index);
+        }
+        let index = self.columns.len();
+        if index == COLUMNS_MAX {
+            let message =
+                format!("the records have over {COLUMNS_MAX} fields, too many for a table");
+            return Err(ConnectorError::new(ErrorKind::Corrupt, message));
+        }
+
+        self.columns.push((name.clone(), ColumnProfile::default()));
+        self.indexes.insert(name, index);
+        Ok(index)
+    }
+
+    /// Chooses the types.
+    pub(crate) fn finish(
+        &self,
+        options: &InferenceOptions,
+    ) -> Result<InferredTable, ConnectorError> {
+        let mut text_columns = options.text_columns.iter();
+        if !self.columns.is_empty()
+            && let Some(name) = text_columns.find(|name| !self.indexes.contains_key(*name))
+        {
+            let message = format!("`text_columns` names `{name}`, but the file has no such column");
+            return Err(ConnectorError::new(ErrorKind::Corrupt, message));
+        }
+
+        let mut columns = Vec::new();
+        let mut notations = Vec::new();
+        let mut warnings = Vec::new();
+        for (name, profile) in &self.columns {
+            let readings = profile.readings;
+            let mut column = Column::new(name.as_str(), ColumnKind::Text);
+            let mut notation = Notation::default();
+            if let Some(readings) = readings.filter(|_| !options.text_columns.contains(name)) {
+                match self.choose_type(&mut column, &readings, options) {
+                    Ok(chosen) => notation = chosen,
+                    Err(cause) => warnings.push(format!("column `{name}` stays text: {cause}")),
+                }
+                if let (ColumnKind::Text, Some(record)) = (column.kind, profile.outlier()) {
+                    warnings.push(format!(
+                        "column `{name}` stays text: unlike most, record {record} has no number or date \
+                         there; if its value means that there is none, add it to `null_values`"
+                    ));
+                }
+            }
+            if column.kind == ColumnKind::Text && readings.is_some() {
+                // Sinks refuse to write declared text such as `007` to a numeric column.
+                column.native = "text".into();
+            }
+            columns.push(column);
+            notations.push(notation);
+        }
+
+        let declared = self.declared.clone().filter(|_| columns.is_empty());
+        Ok(InferredTable {
+            schema: declared.unwrap_or_else(|| RowSchema::new(columns)),
+            rows: self.rows,
+            warnings,
+            notations,
+            null_values: self.null_values.clone(),
+        })
+    }
+
+    fn choose_type(
+        &self,
+        column: &mut Column,
+        readings: &ColumnReadings,
+        options: &InferenceOptions,
+    ) -> Result<Notation, Ambiguity> {
+        let mut notation = Notation {
+            is_cell: self.delimiter.is_some(),
+            mark: None,
+            order: options.date_order,
+        };
+
+        if readings.is_nested {
+            column.kind = ColumnKind::Json;
+        } else if readings.is_boolean {
+            column.kind = ColumnKind::Boolean;
+        } else if readings.with_point.or(readings.with_comma).is_some() {
+            notation.mark = self.choose_mark(readings, options)?;
+            let range = match notation.mark {
+                Some(DecimalMark::Comma) => readings.with_comma,
+                Some(DecimalMark::Point) | None => readings.with_point,
+            };
+            if let Some(range) = range {
+                set_number_type(column, range, options.float_decimals);
+            }
+        } else if let Some(kind) = readings.in_any_order {
+            column.kind = kind;
+        } else if readings.day_first.or(readings.month_first).is_some() {
+            notation.order = options
+                .date_order
+                .or_else(|| readings.proven_order())
+                .or_else(|| self.unanimous(ColumnReadings::proven_order));
+            let kind = match notation.order.ok_or(Ambiguity::DateOrder)? {
+                DateOrder::DayFirst => readings.day_first,
+                DateOrder::MonthFirst => readings.month_first,
+            };
+            column.kind = kind.unwrap_or(ColumnKind::Text);
+        }
+        Ok(notation)
+    }
+
+    /// Returns the decimal mark of a numeric column, or `None` if it makes no difference.
+    fn choose_mark(
+        &self,
+        readings: &ColumnReadings,
+        options: &InferenceOptions,
+    ) -> Result<Option<DecimalMark>, Ambiguity> {
+        use DecimalMark::{Comma, Point};
+
+        let Some(delimiter) = self.delimiter else {
+            return Ok(None);
+        };
+        if let Some(is_comma) = options.decimal_comma {
+            return Ok(Some(if is_comma { Comma } else { Point }));
+        }
+
+        // Spreadsheets separate fields with semicolons where the comma is the decimal mark.
+        let of_delimiter = if delimiter == b';' { Comma } else { Point };
+        let of_file = self.unanimous(ColumnReadings::proven_mark);
+        let mark = match (
+            readings.with_point,
+            readings.with_comma,
+            of_file,
+            of_delimiter,
+        ) {
+            (Some(point), Some(comma), ..) if point.scale == 0 && comma.scale == 0 => {
+                return Ok(None);
+            }
+            (_, None, ..) | (Some(_), _, Some(Point), Point) => Point,
+            (None, _, _, Comma) | (None, _, Some(Comma), _) | (_, _, Some(Comma), Comma) => Comma,
+            // What remains is like `1.234`. One hint is enough to read it as a fraction, but it takes
+            // both to drop the separator.
+            (Some(point), ..) if !point.is_grouped && of_file.unwrap_or(of_delimiter) == Point => {
+                Point
+            }
+            (Some(_), Some(comma), ..)
+                if !comma.is_grouped && of_file.unwrap_or(of_delimiter) == Comma =>
+            {
+                Comma
+            }
+            _ => return Err(Ambiguity::DecimalMark),
+        };
+        Ok(Some(mark))
+    }
+
+    /// Returns the convention that some columns prove and none contradicts.
+    fn unanimous<T: PartialEq>(&self, proven: fn(&ColumnReadings) -> Option<T>) -> Option<T> {
+        let mut proofs = self
+            .columns
+            .iter()
+            .filter_map(|(_, column)| proven(column.readings.as_ref()?));
+        let first = proofs.next()?;
+        proofs.all(|other| other == first).then_some(first)
+    }
+}
+
+/// Gives a column a numeric type that holds its values exactly, if there is one.
+fn set_number_type(column: &mut Column, range: NumberRange, prefers_float: bool) {
+    let precision = range.integer_digits.max(INTEGER_DIGITS_MIN) + range.scale;
+    let fits_decimal = precision <= PRECISION_MAX && range.scale <= SCALE_MAX;
+
+    if !range.exceeds_integer {
+        column.kind = ColumnKind::Integer;
+        column.size = Some(64);
+    } else if !range.exceeds_float && (prefers_float || !fits_decimal) {
+        column.kind = ColumnKind::Float;
+        column.size = Some(64);
+    } else if fits_decimal {
+        column.kind = ColumnKind::Decimal;
+        column.size = Some(precision);
+        column.scale = Some(range.scale as i32);
+    }
+}

@@ -1,0 +1,157 @@
+//! Converts records to the rows of a table whose types have been inferred.
+
+use std::sync::Arc;
+
+use hermod_sdk::{
+    Column, ColumnKind, Message, MessageMetadata, Payload, RowMetadata, RowSchema, parse_json,
+    parse_number,
+};
+use serde_json::{Map, Value};
+
+use super::{
+    number::{DecimalMark, ParsedNumber},
+    timestamp::{DateOrder, ParsedTimestamp},
+};
+
+/// How the values of one column are written in the file.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Notation {
+    /// Whether values are untyped cells. In JSON, a string is never a number or a boolean.
+    pub(super) is_cell: bool,
+    pub(super) mark: Option<DecimalMark>,
+    pub(super) order: Option<DateOrder>,
+}
+
+/// The table that a set of records makes.
+pub(crate) struct InferredTable {
+    pub(crate) schema: Arc<RowSchema>,
+    /// Number of records, including unreadable ones.
+    pub(crate) rows: u64,
+    /// Why columns that look typed are text.
+    pub(crate) warnings: Vec<String>,
+    /// One for each column.
+    pub(super) notations: Vec<Notation>,
+    pub(super) null_values: Vec<String>,
+}
+
+/// Why a record is not a row of the table.
+#[derive(Debug, thiserror::Error)]
+enum RowError {
+    #[error("the record is not a JSON object")]
+    NotAnObject,
+    #[error("field `{0}` was not in the file when its columns were inferred")]
+    NewField(String),
+    #[error(
+        "the value of `{0}` does not have the type of the earlier rows; add it to `text_columns`"
+    )]
+    OtherType(String),
+}
+
+impl InferredTable {
+    /// Gives a message the table's types. One that does not fit them keeps its payload, and becomes a
+    /// dead letter (I12).
+    pub(crate) fn convert(&self, message: &mut Message) {
+        if message.unreadable().is_some() || message.row().is_some() {
+            return;
+        }
+
+        match self.row(&message.payload.bytes()) {
+            Ok(row) => {
+                message.payload = Payload::from(Value::Object(row).to_string().into_bytes());
+                message.set_row(Some(RowMetadata::new(self.schema.clone())));
+            }
+            Err(error) => message
+                .metadata
+                .set(MessageMetadata::UNREADABLE, error.to_string()),
+        }
+    }
+
+    fn row(&self, record: &[u8]) -> Result<Map<String, Value>, RowError> {
+        let Ok(Value::Object(mut fields)) = parse_json(record) else {
+            return Err(RowError::NotAnObject);
+        };
+
+        let mut row = Map::with_capacity(self.notations.len());
+        for (column, notation) in self.schema.columns().iter().zip(&self.notations) {
+            let (name, mut value) = fields
+                .swap_remove_entry(&*column.name)
+                .unwrap_or_else(|| (column.name.to_string(), Value::Null));
+            if is_null_marker(&value, &self.null_values) {
+                value = Value::Null;
+            }
+            let Some(value) = typed_value(value, column, *notation) else {
+                return Err(RowError::OtherType(name));
+            };
+            row.insert(name, value);
+        }
+        match fields.into_iter().next() {
+            Some((name, _)) => Err(RowError::NewField(name)),
+            None => Ok(row),
+        }
+    }
+}
+
+pub(super) fn is_null_marker(value: &Value, markers: &[String]) -> bool {
+    markers.iter().any(|marker| value == marker)
+}
+
+pub(super) fn parse_boolean(text: &str) -> Option<bool> {
+    let is_true = text.eq_ignore_ascii_case("true");
+    (is_true || text.eq_ignore_ascii_case("false")).then_some(is_true)
+}
+
+fn typed_value(value: Value, column: &Column, notation: Notation) -> Option<Value> {
+    match (column.kind, &value) {
+        (_, Value::Null)
+        | (ColumnKind::Json, _)
+        | (ColumnKind::Text, Value::String(_))
+        | (ColumnKind::Boolean, Value::Bool(_)) => Some(value),
+        (ColumnKind::Text, _) => Some(value.to_string().into()),
+        (_, Value::Number(number)) => {
+            typed_number(&ParsedNumber::from_json(number.to_string())?, column)
+        }
+        (_, Value::String(text)) if notation.is_cell => typed_cell(text.trim(), column, notation),
+        (_, Value::String(text)) => typed_timestamp(text, column, notation),
+        _ => None,
+    }
+}
+
+fn typed_cell(text: &str, column: &Column, notation: Notation) -> Option<Value> {
+    match column.kind {
+        _ if text.is_empty() => Some(Value::Null),
+        ColumnKind::Boolean => parse_boolean(text).map(Value::Bool),
+        ColumnKind::Integer | ColumnKind::Decimal | ColumnKind::Float => {
+            // If the column has shown no decimal mark, a later `1,000` is ambiguous.
+            if notation.mark.is_none() && text.contains(['.', ',']) {
+                return None;
+            }
+            let mark = notation.mark.unwrap_or(DecimalMark::Point);
+            typed_number(&ParsedNumber::from_cell(text, mark)?, column)
+        }
+        _ => typed_timestamp(text, column, notation),
+    }
+}
+
+fn typed_number(number: &ParsedNumber, column: &Column) -> Option<Value> {
+    let range = number.range;
+    let fits = match column.kind {
+        ColumnKind::Integer => !range.exceeds_integer,
+        ColumnKind::Float => !range.exceeds_float,
+        ColumnKind::Decimal => {
+            let scale = column.scale? as u32;
+            range.scale <= scale && range.integer_digits + scale <= column.size?
+        }
+        _ => false,
+    };
+    parse_number(&number.json)
+        .filter(|_| fits)
+        .map(Value::Number)
+}
+
+fn typed_timestamp(text: &str, column: &Column, notation: Notation) -> Option<Value> {
+    let parsed = ParsedTimestamp::parse(text, notation.order)?;
+    match (parsed.kind, column.kind) {
+        (ColumnKind::Date, ColumnKind::DateTime) => Some((parsed.text + "T00:00:00").into()),
+        (found, expected) => (found == expected).then(|| parsed.text.into()),
+    }
+}
