@@ -2,7 +2,9 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use hermod_sdk::{ConnectorError, ErrorKind, ErrorPolicy, RecordOutcome, Sink, SinkWriteResult};
+use hermod_sdk::{
+    ConnectorError, ErrorKind, ErrorPolicy, RecordOutcome, Sink, SinkRecord, SinkWriteResult,
+};
 use tokio::time::Instant;
 
 use super::{SinkDelivery, pending_batch::PendingBatch};
@@ -165,6 +167,8 @@ impl SinkDelivery {
             .await;
         pending.restore(batch);
         if let Ok(outcomes) = &result {
+            self.status
+                .count_delivered_events(self.index, written_events(pending.records(), outcomes));
             self.trace(pending, outcomes, started);
         }
         self.count_duplicates(sink);
@@ -440,4 +444,19 @@ impl SinkDelivery {
             .map(|pending| self.dead_letter_entry(pending, error.kind(), &report));
         self.dead_letter(dead_letters.collect()).await
     }
+}
+
+/// Returns how many of the records that a sink has written are table events.
+fn written_events(records: &[SinkRecord], result: &SinkWriteResult) -> usize {
+    records
+        .iter()
+        .enumerate()
+        .filter(|(_, record)| record.message.table_event().is_some())
+        .filter(|(index, _)| match result {
+            SinkWriteResult::All => true,
+            SinkWriteResult::Each(outcomes) => {
+                outcomes.get(*index) == Some(&RecordOutcome::Written)
+            }
+        })
+        .count()
 }

@@ -331,10 +331,12 @@ impl Ingress {
                 message.set_resume_point(Some(StepOutput::new(source_step.clone(), "")));
             }
         }
+        let records = messages.len();
+        let count = || self.shared.backpressure.status.count_read(records);
         let file = match &self.shared.buffer {
             WorkflowBuffer::File(file) => file,
             WorkflowBuffer::Ring(ring) => {
-                let next_sequence = ring.try_push(messages);
+                let next_sequence = ring.try_push(messages).inspect(|_| count());
                 return next_sequence.map_err(|_| self.reject_as_full(CapacityShortage::Ring));
             }
         };
@@ -351,7 +353,10 @@ impl Ingress {
             (ticket.await.map(drop), next_sequence)
         };
         match outcome {
-            Ok(()) => Ok(next_sequence),
+            Ok(()) => {
+                count();
+                Ok(next_sequence)
+            }
             Err(AppendError::Full) => Err(self.reject_as_full(CapacityShortage::Log)),
             // I7: the outcome of a failed sync is unknown; the batch may reappear after a crash.
             Err(_) => Err(SubmitError::Unknown),

@@ -253,6 +253,11 @@ impl SourceReader {
                 SourceReaderEvent::Read(Ok(ReadOutcome::Batch(batch))) => {
                     backoff.reset();
                     self.retry_log.reset();
+                    let records = batch
+                        .messages
+                        .iter()
+                        .filter(|message| message.table_event().is_none());
+                    self.status.count_read(records.count());
                     if !self.ingest(source, batch, &mut pending, outcome).await? {
                         self.drain_pending(source, &mut pending, outcome).await?;
                         return Ok(Some(false));

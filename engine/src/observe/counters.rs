@@ -78,6 +78,8 @@ pub struct EdgeCount {
 pub(crate) struct GraphCounters {
     steps: Vec<StepCounters>,
     edges: Vec<AtomicU64>,
+    /// The sequence number after the last message that was counted as filtered.
+    filtered_until: AtomicU64,
 }
 
 #[derive(Default)]
@@ -98,7 +100,13 @@ impl GraphCounters {
                 .map(|_| StepCounters::default())
                 .collect(),
             edges: graph.edges().iter().map(|_| AtomicU64::new(0)).collect(),
+            filtered_until: AtomicU64::new(0),
         }
+    }
+
+    /// Returns whether the caller is the first evaluator to find a message filtered.
+    pub(crate) fn claim_filtered(&self, seq: u64) -> bool {
+        self.filtered_until.fetch_max(seq + 1, Relaxed) <= seq
     }
 
     /// Adds these counts to those of another graph version, matching steps and edges by ID.

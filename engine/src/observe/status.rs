@@ -124,6 +124,8 @@ struct ReportedStatus {
     /// Kind of the source reader's error, if known.
     source_error_kind: Option<&'static str>,
     sinks: Vec<ReportedSinkStatus>,
+    /// Messages other than table events that the sources have produced in this run.
+    read_records: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -133,6 +135,8 @@ struct ReportedSinkStatus {
     lagging: bool,
     /// Messages delivered since the start of the run.
     delivered: u64,
+    /// How many of them were table events.
+    delivered_events: u64,
     errors: u64,
     last_error: Option<LastError>,
 }
@@ -211,6 +215,7 @@ impl WorkflowStatusReporter {
             reason: None,
             input_errors: BTreeMap::new(),
             source_error_kind: None,
+            read_records: 0,
             sinks,
         };
         Self {
@@ -326,6 +331,30 @@ impl WorkflowStatusReporter {
         if let Some(state) = self.lock().sinks.get_mut(sink) {
             state.delivered += messages;
         }
+    }
+
+    /// Counts the table events among the messages delivered to a sink.
+    pub(crate) fn count_delivered_events(&self, sink: usize, events: usize) {
+        if events > 0
+            && let Some(state) = self.lock().sinks.get_mut(sink)
+        {
+            state.delivered_events += events as u64;
+        }
+    }
+
+    /// Counts messages from a source that are not table events.
+    pub(crate) fn count_read(&self, records: usize) {
+        self.lock().read_records += records as u64;
+    }
+
+    /// Returns the number of messages read, and delivered to each sink, without table events.
+    pub(crate) fn record_counts(&self) -> (u64, Vec<u64>) {
+        let state = self.lock();
+        let delivered = state
+            .sinks
+            .iter()
+            .map(|sink| sink.delivered.saturating_sub(sink.delivered_events));
+        (state.read_records, delivered.collect())
     }
 
     /// Returns the number of messages delivered to each sink.

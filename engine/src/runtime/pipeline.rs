@@ -63,7 +63,7 @@ use crate::{
         status::{WorkflowRunState, WorkflowStatusReporter},
         tap::TapRegistry,
     },
-    plan::{AcknowledgmentLevel, SinkPlan, WorkflowPlan},
+    plan::{AcknowledgmentLevel, ExecutionPlan, SinkPlan, WorkflowPlan},
     primitives::{compute::ComputePool, panics, stop::StopReason, tasks::TaskGroup},
     state::{self, OperatorRunner, savepoint},
     storage::{keys, log::DataLog},
@@ -76,7 +76,9 @@ pub use workflow::Workflow;
 
 /// State shared between a running workflow and its handles.
 pub(crate) struct PipelineShared {
-    pub(crate) plan: WorkflowPlan,
+    pub(crate) plan: ExecutionPlan,
+    /// The same plan, as [`Workflow::plan`] returns it.
+    public_plan: WorkflowPlan,
     /// The workflow ID, or the scope of the orphaned buffer being drained.
     pub(crate) scope: Text,
     pub(crate) epoch: u64,
@@ -177,7 +179,7 @@ fn checkpointer(
 
 impl Pipeline {
     pub(crate) fn new(
-        plan: WorkflowPlan,
+        plan: ExecutionPlan,
         takeover: WorkflowTakeover,
         log: Option<DataLog>,
         dead_letters: Option<DeadLetterQueue>,
@@ -190,7 +192,7 @@ impl Pipeline {
         let (buffer, position) = (takeover.buffer, takeover.position);
         let progress = Arc::new(DeliveryProgress::new(&takeover.cursors, buffer.ring()));
         let status = WorkflowStatusReporter::new(plan.sinks.len());
-        let auto_replays = plan.replays_automatically() && dead_letters.is_some();
+        let auto_replays = plan.options.replays_automatically() && dead_letters.is_some();
         let replay_coordinator = replay_coordinator(auto_replays, is_draining_orphan);
         let inputs = (!is_draining_orphan).then(|| {
             open_inputs(
@@ -226,6 +228,7 @@ impl Pipeline {
             drain: watch::Sender::new(None),
             abort: CancellationToken::new(),
             stopped,
+            public_plan: plan.public_view(),
             plan,
         };
         let (replica, has_reader) = (takeover.replica, source.is_some());
@@ -477,7 +480,7 @@ impl Pipeline {
         for (index, sink) in plan.sinks.iter().enumerate() {
             let (queue, receiver) = mpsc::channel(SINK_QUEUE_CAPACITY);
             queues.push((queue, sink.delivery.on_slow_sink));
-            let catch_up_evaluator = ChunkEvaluator::new(self.evaluator.clone(), false);
+            let catch_up_evaluator = ChunkEvaluator::new(self.evaluator.clone());
             let mut feed = SinkFeed::new(
                 index,
                 receiver,
@@ -525,7 +528,7 @@ impl Pipeline {
                 self.shared.versions.clone(),
                 self.evaluator.crash_watch.clone(),
             ),
-            evaluator: ChunkEvaluator::new(self.evaluator.clone(), true),
+            evaluator: ChunkEvaluator::new(self.evaluator.clone()),
             membership,
             queues,
             status: status.clone(),
@@ -542,7 +545,7 @@ impl Pipeline {
         delivery: SinkDelivery,
         cursor: u64,
     ) -> FeedConsumer {
-        let Some(lane_plan) = self.shared.plan.lanes(delivery.id()) else {
+        let Some(lane_plan) = self.shared.plan.options_of(delivery.id()).lanes else {
             return FeedConsumer::Single(Box::new(delivery));
         };
         let description = format!("sink `{}`", delivery.id());
@@ -576,8 +579,8 @@ impl Pipeline {
         SinkDelivery::new(delivery::DeliverySetup {
             index,
             scope: self.shared.scope.clone(),
-            ignores_table_events: plan.ignores_table_events(&sink.id),
-            rate_limit: plan.rate_limit(&sink.id),
+            ignores_table_events: plan.options_of(&sink.id).ignores_table_events,
+            rate_limit: plan.options_of(&sink.id).rate_limit,
             context: SinkContext {
                 workflow: plan.id.clone(),
                 sink: sink.id.clone(),
@@ -623,7 +626,7 @@ fn next_seqs(buffer: &WorkflowBuffer, dead_letters: Option<&DeadLetterQueue>) ->
 
 fn init_metrics(
     versions: &GraphVersions,
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     progress: &DeliveryProgress,
     metrics: &EngineMetrics,
 ) {
@@ -642,7 +645,7 @@ fn replay_coordinator(auto_replays: bool, is_draining_orphan: bool) -> Arc<Repla
     })
 }
 
-fn flows(plan: &WorkflowPlan) -> Vec<Arc<FlowControl>> {
+fn flows(plan: &ExecutionPlan) -> Vec<Arc<FlowControl>> {
     let sinks = plan.sinks.iter();
     let flows = sinks.map(|sink| Arc::new(FlowControl::new(&sink.delivery)));
     flows.collect()

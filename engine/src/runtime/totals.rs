@@ -22,6 +22,13 @@ pub struct WorkflowTotals {
     /// For each sink, in status order: messages delivered since the start of the run, and failed
     /// writes since the start of the process.
     pub sinks: Vec<(u64, u64)>,
+    /// Messages that the sources have produced since the start of the run, without table events.
+    pub read_records: u64,
+    /// For each sink, in status order: messages delivered since the start of the run, without table
+    /// events.
+    pub delivered_records: Vec<u64>,
+    /// Messages that were filtered out and reached no sink, since the start of the process.
+    pub filtered: u64,
 }
 
 impl Workflow {
@@ -41,6 +48,7 @@ impl Workflow {
         });
         let dead_letters = self.dead_letters();
         let next_dead_letter = dead_letters.map_or(0, |dead_letters| dead_letters.bounds().1);
+        let (read_records, delivered_records) = self.record_counts();
         WorkflowTotals {
             taken: self.next_seq().saturating_sub(first_seq),
             dead_letters: next_dead_letter.saturating_sub(first_dead_letter),
@@ -48,6 +56,9 @@ impl Workflow {
             latency_seconds: duration.get_sample_sum(),
             batches: duration.get_sample_count(),
             sinks: sinks.collect(),
+            read_records,
+            delivered_records,
+            filtered: metrics.filtered.with_label_values(&[workflow]).get(),
         }
     }
 }

@@ -92,8 +92,6 @@ struct GraphEvaluator {
     workflow: Text,
     filtered: IntCounter,
     taps: Arc<TapRegistry>,
-    // Only the dispatcher counts messages; a sink that is catching up sees them a second time.
-    counts_messages: bool,
     out: EvaluationOutput,
     counters: EvaluatorCounters,
     tap_sessions: Vec<TapChunkSession>,
@@ -162,12 +160,12 @@ pub(crate) struct EvaluatorContext {
 }
 
 impl ChunkEvaluator {
-    pub(crate) fn new(cx: EvaluatorContext, is_dispatcher: bool) -> Self {
+    pub(crate) fn new(cx: EvaluatorContext) -> Self {
         Self {
             compute: cx.versions.computes().then(|| cx.compute.clone()),
             is_busy: false,
             failures: FailureRecorder::new(&cx),
-            graph: Some(Box::new(GraphEvaluator::new(cx, is_dispatcher))),
+            graph: Some(Box::new(GraphEvaluator::new(cx))),
         }
     }
 
@@ -207,7 +205,7 @@ impl ChunkEvaluator {
 }
 
 impl GraphEvaluator {
-    fn new(cx: EvaluatorContext, is_dispatcher: bool) -> Self {
+    fn new(cx: EvaluatorContext) -> Self {
         Self {
             filtered: cx.metrics.filtered.with_label_values(&[&*cx.workflow]),
             crash_watch: cx.crash_watch.filter(|_| cx.versions.computes()),
@@ -219,7 +217,6 @@ impl GraphEvaluator {
             metrics: cx.metrics,
             workflow: cx.workflow,
             taps: cx.taps,
-            counts_messages: is_dispatcher,
             out: EvaluationOutput::default(),
             counters: EvaluatorCounters::default(),
             tap_sessions: Vec::new(),
@@ -425,6 +422,7 @@ impl GraphEvaluator {
         };
         let (graph, out, counters) = (&version.graph, &mut self.out, &mut self.counters);
         counters.seq = seq;
+        let filtered = out.filtered;
         if self.tap_sessions.is_empty() && !version.has_lookups {
             if let Some(sink) = graph.passthrough_sink(&message, enabled_sinks, counters) {
                 if let Some(output) = output.records.get_mut(sink) {
@@ -441,7 +439,7 @@ impl GraphEvaluator {
                 original,
             };
             if version.has_lookups {
-                let (events, filtered) = (&mut self.deferred_events, out.filtered);
+                let events = &mut self.deferred_events;
                 events.keeps_messages = !tap_observer.sessions.is_empty();
                 graph.enter(GraphInput { message, is_raw }, enabled_sinks, out, events);
                 if out.lookups.has_missing() {
@@ -458,6 +456,9 @@ impl GraphEvaluator {
                     tap_observer,
                 );
             }
+        }
+        if out.filtered > filtered && !version.counters.claim_filtered(seq) {
+            out.filtered = filtered;
         }
         for (messages, output) in self.out.by_sink.iter_mut().zip(output.records.iter_mut()) {
             output.extend(
@@ -517,9 +518,7 @@ impl GraphEvaluator {
             return;
         };
         self.tap_sessions.drain(..).for_each(TapChunkSession::end);
-        if self.counts_messages {
-            self.filtered.inc_by(self.out.filtered);
-        }
+        self.filtered.inc_by(self.out.filtered);
         self.out.clear();
         let (metrics, workflow) = (&self.metrics, &*self.workflow);
         self.counters

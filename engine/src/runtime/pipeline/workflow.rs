@@ -30,7 +30,7 @@ use crate::{
         status::{SinkStatus, SourceStatus, WorkflowRunState, WorkflowRunStatus},
         tap::{LiveTap, TapError},
     },
-    plan::WorkflowPlan,
+    plan::{ExecutionPlan, WorkflowPlan},
     storage::held,
 };
 
@@ -73,6 +73,11 @@ impl Workflow {
         self.shared.start_seqs
     }
 
+    /// Returns the number of messages read, and delivered to each sink, without table events.
+    pub(crate) fn record_counts(&self) -> (u64, Vec<u64>) {
+        self.shared.status.record_counts()
+    }
+
     /// Returns the sequence number of the next message.
     pub(crate) fn next_seq(&self) -> u64 {
         self.shared.buffer.bounds().1
@@ -90,6 +95,10 @@ impl Workflow {
 
     /// Returns the running plan.
     pub fn plan(&self) -> &WorkflowPlan {
+        &self.shared.public_plan
+    }
+
+    pub(crate) fn execution_plan(&self) -> &ExecutionPlan {
         &self.shared.plan
     }
 
@@ -102,7 +111,7 @@ impl Workflow {
     /// Describes the workflow's remote buffer, if it has one. What it holds is known only once the
     /// workflow has ended.
     pub fn remote_buffer(&self) -> Option<RemoteBufferRecord> {
-        let sink = self.shared.plan.remote_buffer_sink()?;
+        let sink = self.shared.plan.options.buffer_location.remote_sink()?;
         let mut record = RemoteBufferRecord::in_use(self.shared.buffer.stream(), sink);
         let status = self.status();
         if matches!(
@@ -300,7 +309,7 @@ impl Workflow {
     /// With a dead-letter sink, it imports them from there.
     pub fn passes_on_dead_letters(&self) -> bool {
         let plan = &self.shared.plan;
-        plan.prioritizes_dead_letters() && !plan.has_dead_letter_sink()
+        plan.options.prioritizes_dead_letters && plan.options.dead_letter_sink.is_none()
     }
 
     /// Returns the status of each stateful step, in status order. It is `None` for all other sinks,
@@ -326,7 +335,7 @@ impl Workflow {
 
     /// Returns the IDs of the sinks that are not stateful steps.
     pub fn connector_sinks(&self) -> Vec<Text> {
-        let sinks = self.shared.plan.written();
+        let sinks = self.shared.plan.sinks.iter();
         let connectors = sinks.filter(|sink| stateful_kind(sink.kind).is_none());
         connectors.map(|sink| sink.id.clone()).collect()
     }
