@@ -5,7 +5,7 @@ sed 's/orders/mine/g; s/type: webhook, config: .*/type: generator, config: { cou
 cp examples/workflows/orders.yaml workflows/
 printf '%s\n' "$PASSWORD" >FILE
 # `hermod run` has replaced the node, but creating users needs a node with a metadata store.
-before_5() {
+before_6() {
     end_node
     rm -rf data
     make run

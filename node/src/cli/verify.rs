@@ -2,11 +2,9 @@
 
 mod file;
 mod print;
+mod progress;
 
-use std::{
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{path::Path, time::Duration};
 
 use clap::Args;
 use hermod_api::ErrorCode;
@@ -17,14 +15,16 @@ use serde_json::{Value, json};
 use super::ClientArgs;
 use crate::{
     config::NodeConfig,
-    console::output::{self, CliOutputFormat},
+    console::{
+        output::{self, CliOutputFormat},
+        progress::ProgressDisplay,
+    },
     error::{CommandError, ProcessExit},
 };
+pub(super) use file::compare;
+pub(super) use print::report as print_report;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-
-/// Interval between progress lines.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 const AFTER_HELP: &str = "Examples:\n  \
  hermod verify orders                          a workflow on a server\n  \
@@ -118,13 +118,14 @@ fn on_server(
             .body(&json!(options))
             .send()?
     };
-    let (mut verification, mut reported) = (parse(response.body)?, Instant::now());
+
+    let mut verification = parse(response.body)?;
+    let mut display = ProgressDisplay::new(false);
     while verification.state == VerificationState::Running {
         std::thread::sleep(POLL_INTERVAL);
         verification = parse(client.get(&path)?.body)?;
-        if reported.elapsed() >= PROGRESS_INTERVAL {
-            reported = Instant::now();
-            print::progress(&verification);
+        if arguments.client.output == CliOutputFormat::Table {
+            progress::show(&mut display, &verification);
         }
     }
     Ok(verification)
@@ -139,8 +140,15 @@ fn finish(
         CliOutputFormat::Json => output::json(verification),
         CliOutputFormat::Table => print::report(verification),
     }
+    if arguments.cancel {
+        return Ok(ProcessExit::Success);
+    }
+    exit_status(verification)
+}
+
+/// Returns the exit status of a verification that has ended.
+pub(super) fn exit_status(verification: &Verification) -> Result<ProcessExit, CommandError> {
     match (verification.outcome, &verification.message) {
-        _ if arguments.cancel => Ok(ProcessExit::Success),
         (Some(VerificationOutcome::Equal), _) => Ok(ProcessExit::Success),
         (Some(VerificationOutcome::Different), _) => Ok(ProcessExit::Different),
         (Some(VerificationOutcome::Inconclusive), _) => Ok(ProcessExit::Inconclusive),

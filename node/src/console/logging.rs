@@ -29,7 +29,7 @@ use streams::StderrWriter;
 
 pub(crate) use engine_failure::omit_engine_failure;
 pub(crate) use streams::{
-    FlushOnExit, error_line, queue_for_stdout, register_metrics, start_queues,
+    FlushOnExit, error_line, queue_for_stdout, register_metrics, start_queues, writes_json,
 };
 
 /// Number of recent log lines kept for the API.
@@ -62,7 +62,12 @@ pub(crate) fn start(config: &NodeConfig) -> LogRing {
             .with_span_list(false)
             .boxed()
     } else {
-        lines.with_ansi(io::stderr().is_terminal()).boxed()
+        // Module paths matter only to someone who is debugging.
+        let shows_modules = config.log.contains("debug") || config.log.contains("trace");
+        lines
+            .with_ansi(io::stderr().is_terminal())
+            .with_target(shows_modules)
+            .boxed()
     };
     let started = tracing_subscriber::registry()
         .with(filter)

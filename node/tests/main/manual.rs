@@ -75,6 +75,7 @@ fn run_page(page: &Path, blocks: &[String]) -> Option<String> {
         .env("PROGRAM", binary)
         .env("ROOT", root())
         .env("PAGE", name.trim_start_matches("docs-"))
+        .env("XDG_STATE_HOME", directory.join("state"))
         .env("XDG_CONFIG_HOME", directory.join("config"))
         .output()
         .unwrap();

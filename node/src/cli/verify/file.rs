@@ -8,17 +8,19 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_api::ErrorCode;
+use hermod_engine::WorkflowPlan;
 use hermod_sdk::SourceCommand;
 use hermod_verify::{
     Pipeline, PipelineStatus, SharedVerification, Verification, VerificationOptions,
 };
 use tokio::time::timeout;
 
-use super::{PROGRESS_INTERVAL, print};
+use super::progress;
 use crate::{
     admin::control::{ControlRequest, send_request},
     bundle,
     config::NodeConfig,
+    console::progress::{ProgressDisplay, REFRESH_INTERVAL},
     error::{CommandError, ProcessExit},
     node,
 };
@@ -36,6 +38,15 @@ pub(super) fn run(
         ));
     };
     let plan = document.checked.plan;
+    node::block_on(async { finish(&compare(&config.data_dir, plan, options).await) })
+}
+
+/// Verifies a plan whose data directory is `directory`, and shows the progress.
+pub(in crate::cli) async fn compare(
+    directory: &Path,
+    plan: WorkflowPlan,
+    options: VerificationOptions,
+) -> Verification {
     let shared = SharedVerification::new(Verification::new(
         "local".to_owned(),
         &plan.id,
@@ -43,24 +54,25 @@ pub(super) fn run(
         "cli",
     ));
     let mut pipeline = LocalPipeline {
-        directory: config.data_dir.clone(),
+        directory: directory.to_owned(),
         workflow: plan.id.to_string(),
         was_running: true,
     };
-    node::block_on(async move {
-        pipeline.was_running = pipeline.ask("", "").await.is_some();
-        let mut work = Box::pin(hermod_verify::verify(
-            plan,
-            Arc::new(pipeline),
-            shared.clone(),
-        ));
-        while timeout(PROGRESS_INTERVAL, &mut work).await.is_err() {
-            print::progress(&shared.snapshot());
-        }
-        let mut ended = shared.snapshot();
-        ended.hide_checkpoints();
-        finish(&ended)
-    })
+    pipeline.was_running = pipeline.ask("", "").await.is_some();
+
+    let mut display = ProgressDisplay::new(false);
+    let mut work = Box::pin(hermod_verify::verify(
+        plan,
+        Arc::new(pipeline),
+        shared.clone(),
+    ));
+    while timeout(REFRESH_INTERVAL, &mut work).await.is_err() {
+        progress::show(&mut display, &shared.snapshot());
+    }
+
+    let mut ended = shared.snapshot();
+    ended.hide_checkpoints();
+    ended
 }
 
 struct LocalPipeline {

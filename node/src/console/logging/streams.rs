@@ -18,6 +18,7 @@ use prometheus::{
 };
 
 use super::{json_line, queue::LineQueue, timestamp};
+use crate::console::bars::AboveBars;
 
 /// Maximum bytes queued for standard error (I9).
 const STDERR_BYTES: usize = 8 << 20;
@@ -64,7 +65,7 @@ pub(crate) fn start_queues() -> io::Result<()> {
     };
     let banner_notice = |dropped: u64| format!("({dropped} lines dropped)");
     let queues = OutputQueues {
-        stderr: LineQueue::start("stderr", io::stderr(), STDERR_BYTES, Box::new(notice))?,
+        stderr: LineQueue::start("stderr", AboveBars, STDERR_BYTES, Box::new(notice))?,
         stdout: LineQueue::start(
             "stdout",
             io::stdout(),
@@ -83,10 +84,15 @@ pub(super) fn set_json(is_json: bool) {
     IS_JSON.store(is_json, Ordering::Relaxed);
 }
 
+/// Returns whether standard error carries JSON lines.
+pub(crate) fn writes_json() -> bool {
+    IS_JSON.load(Ordering::Relaxed)
+}
+
 /// Formats a line without `tracing`, which may be the source of the panic and whose filter must not
 /// suppress it.
 fn format_line(level: &str, message: &str) -> String {
-    if IS_JSON.load(Ordering::Relaxed) {
+    if writes_json() {
         let mut line = json_line(level, message);
         line["target"] = "hermod".into();
         return line.to_string();
@@ -127,7 +133,7 @@ impl Write for StderrWriter {
         match QUEUES.get() {
             Some(queues) => queues.stderr.push(lines.to_vec()),
             // There is nowhere to report a failure to write to standard error.
-            None => drop(io::stderr().write_all(lines)),
+            None => drop(AboveBars.write_all(lines)),
         }
         Ok(lines.len())
     }

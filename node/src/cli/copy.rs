@@ -1,0 +1,72 @@
+//! `hermod copy FROM TO`: copies a database or a file, as a workflow that it builds and runs.
+//!
+//! - [`endpoint`] and [`url`] parse the two sides, and [`request`] holds what the user asked for.
+//! - [`document`] turns that into a workflow, and [`preflight`] connects to both sides.
+//! - [`target`] finds, counts and deletes the rows that the target has.
+//! - [`state`] is what a copy keeps between runs, and [`attempt`] decides from it what to do.
+//! - [`transfer`] runs the workflow, and [`report`] verifies and prints the result.
+
+mod attempt;
+mod document;
+mod endpoint;
+mod error;
+mod preflight;
+mod report;
+mod request;
+mod state;
+mod target;
+mod transfer;
+mod url;
+
+use clap::Arg;
+
+use crate::{
+    bundle,
+    config::NodeConfig,
+    console::output::{self, CliOutputFormat},
+    error::{CommandError, ProcessExit},
+    node,
+};
+use attempt::CopyAttempt;
+pub(super) use request::CopyArgs;
+use request::CopyRequest;
+pub(super) use state::default_data_dir;
+
+/// Warnings, except for the one that each dead letter gets. The copy ends with their number.
+pub(super) const DEFAULT_LOG: &str = "warn,hermod_engine::delivery::dead_letters=error,\
+    hermod_engine::delivery::dispatcher::failures=error";
+
+pub(super) fn run(config: NodeConfig, arguments: CopyArgs) -> Result<ProcessExit, CommandError> {
+    let mut request = CopyRequest::new(arguments)?;
+    node::block_on(Box::pin(async {
+        if request.arguments.clean_up {
+            attempt::clean_up(&config, &mut request).await?;
+            return Ok(ProcessExit::Success);
+        }
+
+        preflight::select_sqlite_tables(&mut request).await?;
+        if request.arguments.print {
+            let document = document::printable(&request)?;
+            match request.arguments.output.output {
+                CliOutputFormat::Json => output::json(&document),
+                CliOutputFormat::Table => output::line(bundle::yaml(&document).trim_end()),
+            }
+            return Ok(ProcessExit::Success);
+        }
+
+        CopyAttempt::prepare(config, request).await?.run().await
+    }))
+}
+
+/// Describes the node settings that have other defaults in this command.
+pub(super) fn describe_flag(flag: Arg) -> Arg {
+    let help = match flag.get_long() {
+        Some("data-dir") => {
+            "Where progress and dead letters are kept [default: ~/.local/state/hermod]"
+        }
+        Some("log") => "Log level or filter [default: warn]",
+        Some("log-format") => "Format of standard error: `text` or `json` [default: as --output]",
+        _ => return flag,
+    };
+    flag.help(help)
+}

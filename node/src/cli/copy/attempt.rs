@@ -1,0 +1,336 @@
+//! Decides whether a copy starts, resumes or is already done, and sees it through.
+
+use std::{fs, path::Path};
+
+use hermod_engine::WorkflowPlan;
+use hermod_sdk::Message;
+
+use super::{
+    document::{self, ROW_ID, source_of},
+    endpoint::{CopyEndpoint, CopySide, partial_path},
+    error::{ConnectorResult, refused},
+    preflight,
+    report::{self, CopyCheck},
+    request::CopyRequest,
+    state::{self, CopyRecord, CopyState},
+    target::{self, OccupiedTable},
+    transfer,
+};
+use crate::{
+    config::NodeConfig,
+    console::progress::note,
+    data_dir::{file_failure, sync_parent},
+    error::{CommandError, ProcessExit},
+    single_workflow::RunSummary,
+};
+
+/// A copy whose target is ready.
+pub(super) struct CopyAttempt {
+    config: NodeConfig,
+    request: CopyRequest,
+    state: CopyState,
+    record: CopyRecord,
+    tables: Vec<Message>,
+}
+
+impl CopyAttempt {
+    /// Checks both sides, and then continues the latest attempt or begins a new one.
+    pub(super) async fn prepare(
+        mut config: NodeConfig,
+        mut request: CopyRequest,
+    ) -> Result<Self, CommandError> {
+        preflight::log_in(&mut request, CopySide::From).await?;
+        preflight::log_in(&mut request, CopySide::To).await?;
+
+        let workflow = format!("copy-{:016x}", rand::random::<u64>());
+        let listing = document::plan(&request, &workflow, false)?;
+        preflight::ensure_distinct(&request, &source_of(&listing).1).await?;
+        let tables = preflight::source_tables(&request, &listing).await?;
+        preflight::name_targets(&mut request, &tables)?;
+
+        config.data_dir.push(request.name());
+        let record = CopyRecord {
+            workflow,
+            input_version: request.input_version(),
+            follows: request.arguments.follow,
+            target_name: request.target_name.clone(),
+            tables: tables
+                .iter()
+                .map(|table| table.qualified_table().to_string())
+                .collect(),
+            rows_before: 0,
+            has_target_key: false,
+            is_complete: false,
+        };
+        let mut attempt = Self {
+            state: CopyState::lock(&config.data_dir)?,
+            config,
+            request,
+            record,
+            tables,
+        };
+
+        let earlier = attempt.state.read()?;
+        if !attempt.resume(earlier.as_ref()).await? {
+            attempt.begin(earlier.as_ref()).await?;
+        }
+        Ok(attempt)
+    }
+
+    fn plan(&self) -> Result<WorkflowPlan, CommandError> {
+        document::plan(&self.request, &self.record.workflow, self.record.follows)
+    }
+
+    /// Returns whether the target is a database that may have tables.
+    fn target_database_exists(&self) -> bool {
+        match &self.request.to {
+            CopyEndpoint::Sqlite(path) => path.exists(),
+            other => other.is_database(),
+        }
+    }
+
+    async fn occupied_tables(&self) -> Result<Vec<OccupiedTable>, CommandError> {
+        if !self.target_database_exists() {
+            return Ok(Vec::new());
+        }
+        target::occupied(&self.plan()?, &self.tables).await
+    }
+
+    /// Adopts an earlier attempt, if it had the same input and its rows are still in the target.
+    async fn resume(&mut self, earlier: Option<&CopyRecord>) -> Result<bool, CommandError> {
+        let Some(earlier) = earlier.filter(|earlier| {
+            earlier.input_version == self.record.input_version && !self.request.arguments.replace
+        }) else {
+            return Ok(false);
+        };
+
+        self.request.target_name.clone_from(&earlier.target_name);
+        let occupied = self.occupied_tables().await?;
+        // While following, tables are added without being recorded.
+        let is_own = |table: &OccupiedTable| {
+            earlier.follows
+                || earlier
+                    .tables
+                    .contains(&table.source.qualified_table().to_string())
+        };
+        if occupied.is_empty() || !occupied.iter().all(is_own) {
+            self.request
+                .target_name
+                .clone_from(&self.record.target_name);
+            return Ok(false);
+        }
+
+        self.record = earlier.clone();
+        if !earlier.is_complete {
+            note(format!(
+                "resuming the copy of {} to {}",
+                self.request.from, self.request.to
+            ));
+        }
+        Ok(true)
+    }
+
+    /// Starts from the beginning. Every check comes before the first change to the target.
+    async fn begin(&mut self, earlier: Option<&CopyRecord>) -> Result<(), CommandError> {
+        let plan = self.plan()?;
+        let occupied = self.occupied_tables().await?;
+        self.ensure_may_write(&occupied)?;
+        preflight::check_source(&plan).await?;
+        if self.request.loads_file()
+            && self.target_database_exists()
+            && let [table] = &self.tables[..]
+        {
+            self.record.has_target_key = target::check_file_fits(&plan, table).await?;
+        }
+
+        let request = &self.request;
+        release_source(request, earlier).await?;
+        self.state.clear()?;
+        note(format!("copying {} to {}", request.from, request.to));
+        if request.to.is_database() && !request.sqlite_tables.iter().all(document::has_key) {
+            note(format!(
+                "tables without a primary key get SQLite's `{ROW_ID}` as their key"
+            ));
+        }
+
+        let names = target::names(&occupied);
+        if let CopyEndpoint::File(path, _) = &request.to {
+            // The sink may repeat rows after a crash, so a file is always written from its start.
+            state::remove(&partial_path(path))?;
+            if has_content(path) {
+                tracing::warn!("`{}` will be overwritten", path.display());
+            }
+        } else if request.arguments.append && !occupied.is_empty() {
+            self.record.rows_before = target::count(&plan, &self.tables).await?;
+            if self.record.has_target_key {
+                tracing::warn!(
+                    "rows of {names} that have the key of a new row will be overwritten"
+                );
+            }
+        } else if !occupied.is_empty() {
+            tracing::warn!("deleting all rows of {names} in {}", request.to);
+            target::empty(&plan, occupied).await?;
+        }
+        self.state.write(&self.record)
+    }
+
+    fn ensure_may_write(&self, occupied: &[OccupiedTable]) -> Result<(), CommandError> {
+        let CopyRequest { to, arguments, .. } = &self.request;
+        if arguments.replace || arguments.append {
+            return Ok(());
+        }
+        if matches!(to, CopyEndpoint::File(path, _) if has_content(path)) {
+            let message = format!("nothing was copied, because `{to}` already exists");
+            return Err(refused(message, "add `--replace` to overwrite it"));
+        }
+        if occupied.is_empty() {
+            return Ok(());
+        }
+
+        let message = format!(
+            "nothing was copied, because `{to}` already has rows in {}",
+            target::names(occupied)
+        );
+        let alternative = if self.request.loads_file() {
+            "`--append` to keep them"
+        } else {
+            "`--tables` to copy other tables"
+        };
+        Err(refused(
+            message,
+            format!(
+                "add `--replace` to delete those rows, {alternative}, or `--into` for another name"
+            ),
+        ))
+    }
+
+    /// Copies what remains, and reports the result.
+    pub(super) async fn run(self) -> Result<ProcessExit, CommandError> {
+        let Self {
+            request, record, ..
+        } = &self;
+        let plan = self.plan()?;
+        let check = CopyCheck {
+            request,
+            record,
+            plan: &plan,
+            tables: &self.tables,
+            directory: &self.config.data_dir,
+        };
+        if record.is_complete {
+            note(
+                "nothing to copy: an earlier run has already completed this copy; checking that the target still matches",
+            );
+            let verdict = check.run().await?;
+            return Ok(report::finish(
+                request,
+                &RunSummary::default(),
+                Some(&verdict),
+            ));
+        }
+
+        let mut transfer = transfer::run(&self.config, &self.state.directory, &check).await?;
+        let summary = &transfer.summary;
+        if summary.is_complete {
+            self.finish_target(&plan).await?;
+        }
+        let exit = transfer.exit.and_then(|exit| {
+            report::ensure_nothing_missing(summary, &self.config.data_dir).map(|()| exit)
+        });
+
+        let has_succeeded = exit == Ok(ProcessExit::Success);
+        if !request.to.is_database() && summary.dead_letters == 0 {
+            discard(request, &self.config.data_dir)?;
+        } else if has_succeeded && summary.is_complete {
+            self.state.write(&CopyRecord {
+                is_complete: true,
+                ..record.clone()
+            })?;
+            self.state.discard_log()?;
+        }
+
+        // Only a count shows whether rows of the file have overwritten each other.
+        let may_have_merged = record.has_target_key && record.rows_before == 0;
+        if has_succeeded && summary.is_complete && (request.arguments.verify || may_have_merged) {
+            transfer.verdict = Some(transfer::unless_interrupted(check.run()).await?);
+        }
+        let verified = report::finish(request, summary, transfer.verdict.as_ref());
+        if has_succeeded { Ok(verified) } else { exit }
+    }
+
+    async fn finish_target(&self, plan: &WorkflowPlan) -> Result<(), CommandError> {
+        let CopyEndpoint::File(path, _) = &self.request.to else {
+            return hermod_engine::internal::advance_sequences(plan)
+                .await
+                .at_target()
+                .map(drop);
+        };
+
+        // The sink has not created the file if there were no rows.
+        let partial = partial_path(path);
+        fs::File::options()
+            .create(true)
+            .append(true)
+            .open(&partial)
+            .and_then(|file| {
+                path.metadata()
+                    .map_or(Ok(()), |old| file.set_permissions(old.permissions()))
+            })
+            .and_then(|()| fs::rename(&partial, path))
+            .and_then(|()| sync_parent(path))
+            .map_err(|error| file_failure(path, &error))
+    }
+}
+
+/// Removes what a copy keeps at the source and on this machine. The target keeps its rows.
+pub(super) async fn clean_up(
+    config: &NodeConfig,
+    request: &mut CopyRequest,
+) -> Result<(), CommandError> {
+    let directory = config.data_dir.join(request.name());
+    if !directory.exists() {
+        return Err(refused(
+            format!("`{}` has no record of this copy", config.data_dir.display()),
+            "pass the same FROM, TO, `--tables`, `--into` and `--data-dir` as for the copy",
+        ));
+    }
+
+    let state = CopyState::lock(&directory)?;
+    let record = state.read()?;
+    if request.from.is_database() && record.as_ref().is_some_and(|record| record.follows) {
+        // The slot must go even if its tables can no longer be read. Any error that matters recurs.
+        drop(preflight::log_in(request, CopySide::From).await);
+        release_source(request, record.as_ref()).await?;
+    }
+    discard(request, &directory)?;
+    note(format!("removed {}", directory.display()));
+    Ok(())
+}
+
+/// Deletes a copy's directory and its unfinished target file.
+fn discard(request: &CopyRequest, directory: &Path) -> Result<(), CommandError> {
+    if let CopyEndpoint::File(path, _) = &request.to {
+        state::remove(&partial_path(path))?;
+    }
+    state::remove(directory)
+}
+
+/// Drops the replication slot of an attempt, if it has one.
+async fn release_source(
+    request: &CopyRequest,
+    record: Option<&CopyRecord>,
+) -> Result<(), CommandError> {
+    let Some(record) = record.filter(|record| record.follows) else {
+        return Ok(());
+    };
+    let (source, cx) = source_of(&document::plan(request, &record.workflow, true)?);
+    if let Some(resources) = source.traces(&cx) {
+        source.remove(&cx).await.at_source()?;
+        note(format!("removed {resources}"));
+    }
+    Ok(())
+}
+
+fn has_content(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.len() > 0)
+}

@@ -1,0 +1,318 @@
+//! Builds the workflow of a copy.
+
+use std::{path::Path, sync::Arc};
+
+use hermod_connectors::internal::{COPY_SINK_ID, OFFSET_TABLE};
+use hermod_engine::{WorkflowPlan, internal::DEFAULTS_VERSION};
+use hermod_sdk::{
+    ConnectorError, Dataset, ErrorKind, SourceContext, SourceFactory, SourceOpener, fingerprint,
+};
+use serde_json::{Value, json};
+
+use super::{
+    endpoint::{CopyEndpoint, CopySide, FileLayout, partial_path},
+    error::{details, refused},
+    request::CopyRequest,
+    url::{DatabaseUrl, ServerKind},
+};
+use crate::{bundle, error::CommandError};
+
+/// The key of a SQLite table that declares none.
+pub(super) const ROW_ID: &str = "rowid";
+
+/// The largest record that the `file` source can read.
+const RECORD_BYTES_MAX: usize = 16 << 20;
+
+/// Keeps a source that is faster than the target from filling the local disk (I9).
+const BUFFER_BYTES: u64 = 1 << 30;
+
+/// Returns the workflow for the user to read and save. Secrets become references (I10).
+pub(super) fn printable(request: &CopyRequest) -> Result<Value, CommandError> {
+    plan(request, "copy", request.arguments.follow)?;
+
+    let mut document = workflow(request, &request.name(), request.arguments.follow)?;
+    for (section, side, endpoint) in [
+        ("source", CopySide::From, &request.from),
+        ("sink", CopySide::To, &request.to),
+    ] {
+        if let CopyEndpoint::Server(url) = endpoint
+            && url.has_password()
+        {
+            document[section][url_key(url)] = format!("${{env:{}_URL}}", side.name()).into();
+        }
+    }
+    Ok(document)
+}
+
+/// Returns the plan to run.
+pub(super) fn plan(
+    request: &CopyRequest,
+    id: &str,
+    follow: bool,
+) -> Result<WorkflowPlan, CommandError> {
+    let mut document = workflow(request, id, follow)?;
+    if request.to.server_kind() != Some(ServerKind::Mongodb) {
+        document["sink"]["id"] = COPY_SINK_ID.into();
+    }
+    if let CopyEndpoint::File(path, _) = &request.to {
+        document["sink"]["filename"] = json!(partial_path(path));
+    }
+
+    match bundle::validate_value(Path::new("copy"), document) {
+        Ok(valid) => Ok(valid.plan_with_defaults(DEFAULTS_VERSION)),
+        Err(error) => {
+            let problems = error
+                .details
+                .iter()
+                .map(|detail| detail.text.replacen("copy: ", "", 1));
+            let hint = "`hermod connectors TYPE` lists the options of a source or sink";
+            Err(refused("a URL or an option is invalid", hint).with_details(details(problems)))
+        }
+    }
+}
+
+/// Returns a plan's source, and the context in which it runs.
+pub(super) fn source_of(plan: &WorkflowPlan) -> (Arc<dyn SourceFactory>, SourceContext) {
+    let SourceOpener::Pull(source) = &plan.source.opener else {
+        unreachable!("a copy has no push source")
+    };
+    let cx = SourceContext {
+        workflow: plan.id.clone(),
+        source: plan.source.id.clone(),
+        generation: 0,
+    };
+    (source.clone(), cx)
+}
+
+/// Configures a source that is not part of the workflow.
+pub(super) fn standalone_source(
+    kind: &str,
+    config: &Value,
+) -> Result<Arc<dyn SourceFactory>, ConnectorError> {
+    match hermod_connectors::source(kind).map(|entry| entry.configure(config)) {
+        Some(Ok(SourceOpener::Pull(source))) => Ok(source),
+        Some(Err(problems)) => Err(ConnectorError::new(
+            ErrorKind::Invalid,
+            problems.to_string(),
+        )),
+        _ => unreachable!("`{kind}` is a pull source of every build"),
+    }
+}
+
+/// Returns the options with which the `file` source reads a file.
+pub(super) fn file_options(path: &Path, layout: FileLayout) -> Value {
+    let format = match layout {
+        FileLayout::Cells => "csv",
+        FileLayout::Json => "ndjson",
+    };
+    json!({"local_path": path, "format": format, "line_bytes_max": RECORD_BYTES_MAX})
+}
+
+pub(super) fn has_key(table: &Dataset) -> bool {
+    table
+        .shape
+        .as_ref()
+        .is_some_and(|shape| shape.key().next().is_some())
+}
+
+/// Applies `KEY=VALUE` arguments to a source or sink.
+pub(super) fn with_options(
+    mut connector: Value,
+    options: &[String],
+) -> Result<Value, CommandError> {
+    for option in options {
+        let Some((key, text)) = option.split_once('=') else {
+            return Err(refused(
+                "an option is not of the form KEY=VALUE",
+                "write it like `encoding=utf-8`",
+            ));
+        };
+        // The checks that protect the target rely on these.
+        if matches!(
+            key,
+            "type"
+                | "id"
+                | "config"
+                | "connection_string"
+                | "uri"
+                | "url"
+                | "host"
+                | "port"
+                | "dbname"
+                | "database"
+                | "password"
+                | "path"
+                | "local_path"
+                | "filename"
+                | "mode"
+                | "snapshot"
+                | "table"
+                | "tables"
+                | "collection"
+                | "collections"
+        ) {
+            return Err(refused(
+                format!("option `{key}` follows from the other arguments"),
+                "use FROM, TO, `--tables`, `--into` or `--follow`, or edit the output of `--print`",
+            ));
+        }
+
+        if key == "exclude_tables"
+            && let Some(Value::Array(excluded)) = connector.get_mut(key)
+        {
+            let listed: Option<Vec<Value>> = serde_json::from_str(text).ok();
+            excluded.extend(
+                listed.unwrap_or_else(|| text.split(',').map(|name| name.trim().into()).collect()),
+            );
+            continue;
+        }
+
+        // Validation converts a string to the option's type.
+        let nested = serde_json::from_str(text)
+            .ok()
+            .filter(|_| text.starts_with(['[', '{']));
+        connector[key] = nested.unwrap_or_else(|| Value::from(text));
+    }
+    Ok(connector)
+}
+
+fn workflow(request: &CopyRequest, id: &str, follow: bool) -> Result<Value, CommandError> {
+    let arguments = &request.arguments;
+    let sources = match &request.from {
+        CopyEndpoint::Server(url) => vec![server_source(request, url, follow)],
+        CopyEndpoint::Sqlite(path) => request
+            .sqlite_tables
+            .iter()
+            .map(|table| sqlite_source(path, table))
+            .collect(),
+        CopyEndpoint::File(path, layout) => vec![file_source(request, path, *layout, follow)],
+        CopyEndpoint::Stdout => Vec::new(),
+    };
+    let sources = sources
+        .into_iter()
+        .map(|source| with_options(source, &arguments.from_option))
+        .collect::<Result<Vec<_>, _>>()?;
+
+    let mut document = match &sources[..] {
+        [source] => json!({"id": id, "source": source}),
+        _ => json!({"id": id, "sources": sources}),
+    };
+    if !request.to.is_database() && !request.sqlite_tables.iter().all(has_key) {
+        document["steps"] = json!([{"mapping": format!("del(.{ROW_ID})")}]);
+    }
+    document["sink"] = with_options(sink(request), &arguments.to_option)?;
+    document["buffer"] = json!({"type": "file", "bytes": BUFFER_BYTES});
+    Ok(document)
+}
+
+fn url_key(url: &DatabaseUrl) -> &'static str {
+    match url.kind {
+        ServerKind::Postgres | ServerKind::Mysql => "connection_string",
+        ServerKind::Mongodb => "uri",
+    }
+}
+
+fn server_connector(kind: &str, url: &DatabaseUrl) -> Value {
+    let mut connector = json!({"type": kind, url_key(url): url.reveal()});
+    if url.kind == ServerKind::Mongodb {
+        connector["database"] = url.database().into();
+    }
+    connector
+}
+
+fn server_source(request: &CopyRequest, url: &DatabaseUrl, follow: bool) -> Value {
+    let (kind, selection_key, everything) = match url.kind {
+        ServerKind::Postgres => ("postgres_cdc", "tables", "*.*"),
+        ServerKind::Mysql => ("mysql_cdc", "tables", "*"),
+        ServerKind::Mongodb => ("mongodb", "collections", "*"),
+    };
+
+    let mut source = server_connector(kind, url);
+    source[selection_key] = match &request.arguments.tables[..] {
+        [] => json!([everything]),
+        tables => json!(tables),
+    };
+    if !follow {
+        source["snapshot"] = "only".into();
+    }
+    if url.kind == ServerKind::Mongodb {
+        return source;
+    }
+
+    // The source may itself be the target of a copy.
+    source["exclude_tables"] = json!([OFFSET_TABLE]);
+    match request.to {
+        CopyEndpoint::Server(_) => source["copy"] = json!(["indexes", "defaults", "sequences"]),
+        CopyEndpoint::Sqlite(_) => source["copy"] = json!(["indexes"]),
+        CopyEndpoint::File(..) | CopyEndpoint::Stdout => {}
+    }
+    source
+}
+
+fn sqlite_source(path: &Path, table: &Dataset) -> Value {
+    let quoted = format!("\"{}\"", table.name.replace('"', "\"\""));
+    // A position is stored under this ID, so it must not depend on the other tables.
+    let id = format!("table-{:016x}", fingerprint(table.name.as_bytes()));
+    let mut source =
+        json!({"type": "sql_query", "id": id, "path": path, "table": quoted, "once": true});
+    if !has_key(table) {
+        source["query"] = format!("SELECT *, _rowid_ AS {ROW_ID} FROM {quoted}").into();
+        source["key"] = json!([ROW_ID]);
+    }
+    source
+}
+
+fn file_source(request: &CopyRequest, path: &Path, layout: FileLayout, follow: bool) -> Value {
+    let mut source = file_options(path, layout);
+    if let Some(options) = source.as_object_mut() {
+        options.shift_insert(0, "type".to_owned(), "file".into());
+    }
+    if !follow {
+        source["mode"] = "once".into();
+    }
+    if layout == FileLayout::Cells {
+        source["null_if_empty"] = true.into();
+    }
+    if request.to.layout() != Some(layout) {
+        source["infer_types"] = true.into();
+    }
+    if matches!(request.to, CopyEndpoint::Sqlite(_)) {
+        source["float_decimals"] = true.into();
+    }
+    source
+}
+
+fn sink(request: &CopyRequest) -> Value {
+    let mut sink = match &request.to {
+        CopyEndpoint::Server(url) => match url.kind {
+            ServerKind::Postgres => server_connector("postgres", url),
+            ServerKind::Mysql => server_connector("mysql", url),
+            ServerKind::Mongodb => server_connector("mongodb", url),
+        },
+        CopyEndpoint::Sqlite(path) => json!({"type": "sqlite", "path": path}),
+        CopyEndpoint::File(path, FileLayout::Json) => json!({"type": "file", "filename": path}),
+        CopyEndpoint::File(path, FileLayout::Cells) => {
+            json!({"type": "file", "filename": path, "format": "csv", "delimiter": target_delimiter(request, path)})
+        }
+        CopyEndpoint::Stdout => json!({"type": "stdout"}),
+    };
+
+    match (&request.target_name, request.to.server_kind()) {
+        (Some(name), Some(ServerKind::Mongodb)) => sink["collection"] = json!(name),
+        (Some(name), _) => {
+            sink["table"] = json!(name);
+            sink["mapping"] = "auto".into();
+        }
+        (None, _) => {}
+    }
+    sink
+}
+
+/// Returns the delimiter with which a target file is written.
+pub(super) fn target_delimiter<'a>(request: &'a CopyRequest, path: &Path) -> &'a str {
+    let is_tsv = bundle::extension(path).is_some_and(|extension| extension == "tsv");
+    let mut options = request.arguments.to_option.iter().rev();
+    options
+        .find_map(|option| option.strip_prefix("delimiter="))
+        .unwrap_or(if is_tsv { "\t" } else { "," })
+}

@@ -1,0 +1,161 @@
+//! One side of a copy.
+
+use std::{
+    fmt,
+    path::{Path, PathBuf},
+};
+
+use super::{
+    error::refused,
+    url::{DatabaseUrl, ServerKind},
+};
+use crate::{bundle::extension, error::CommandError};
+
+/// Which side of a copy an endpoint is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum CopySide {
+    From,
+    To,
+}
+
+impl CopySide {
+    /// Returns the name of the argument.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::From => "FROM",
+            Self::To => "TO",
+        }
+    }
+
+    pub(super) fn password_variable(self) -> String {
+        format!("HERMOD_{}_PASSWORD", self.name())
+    }
+}
+
+/// How a file's records are laid out.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum FileLayout {
+    /// Delimited text or a workbook.
+    Cells,
+    Json,
+}
+
+/// A database or a file.
+pub(super) enum CopyEndpoint {
+    Server(DatabaseUrl),
+    Sqlite(PathBuf),
+    File(PathBuf, FileLayout),
+    Stdout,
+}
+
+impl CopyEndpoint {
+    pub(super) fn parse(text: &str, side: CopySide) -> Result<Self, CommandError> {
+        if let Some(path) = text.strip_prefix("sqlite:") {
+            return Ok(Self::Sqlite(path.strip_prefix("//").unwrap_or(path).into()));
+        }
+        let text = text.strip_prefix("file://").unwrap_or(text);
+        if let Some((scheme, rest)) = text.split_once("://") {
+            let mut url = DatabaseUrl::parse(&scheme.to_ascii_lowercase(), rest)?;
+            url.read_password_from(&side.password_variable());
+            return Ok(Self::Server(url));
+        }
+
+        match (text, side) {
+            ("-", CopySide::To) => Ok(Self::Stdout),
+            ("-", CopySide::From) => Err(refused(
+                "standard input cannot be copied, because inferring types takes two passes",
+                "save it to a file, or run a workflow with the `stdin` source",
+            )),
+            _ => Self::from_path(text.into(), side),
+        }
+    }
+
+    fn from_path(path: PathBuf, side: CopySide) -> Result<Self, CommandError> {
+        let mut format = extension(&path).unwrap_or_default();
+        if side == CopySide::From && matches!(&*format, "gz" | "zst" | "bz2" | "xz") {
+            format = extension(&path.with_extension("")).unwrap_or_default();
+        }
+
+        // I10: the argument is not echoed, because it may be a mistyped URL with a password.
+        let unknown = |formats: &str| {
+            refused(
+                format!(
+                    "{} is neither a database URL nor a supported file",
+                    side.name()
+                ),
+                format!(
+                    "use a URL such as `postgres://user@host/shop`, or a name that ends in {formats}"
+                ),
+            )
+        };
+        match (&*format, side) {
+            ("db" | "db3" | "sqlite" | "sqlite3", _) => Ok(Self::Sqlite(path)),
+            ("csv" | "tsv", _)
+            | ("txt" | "tab" | "psv" | "xlsx" | "xlsm" | "xlsb" | "xls" | "ods", CopySide::From) => {
+                Ok(Self::File(path, FileLayout::Cells))
+            }
+            ("ndjson" | "jsonl", _) | ("json" | "avro", CopySide::From) => {
+                Ok(Self::File(path, FileLayout::Json))
+            }
+            (_, CopySide::From) => Err(unknown(
+                ".db, .csv, .tsv, .xlsx, .ods, .json, .ndjson or .avro",
+            )),
+            (_, CopySide::To) => Err(unknown(".db, .csv, .tsv or .ndjson")),
+        }
+    }
+
+    pub(super) fn is_database(&self) -> bool {
+        matches!(self, Self::Server(_) | Self::Sqlite(_))
+    }
+
+    pub(super) fn server_kind(&self) -> Option<ServerKind> {
+        match self {
+            Self::Server(url) => Some(url.kind),
+            _ => None,
+        }
+    }
+
+    /// Returns the layout of anything but a database.
+    pub(super) fn layout(&self) -> Option<FileLayout> {
+        match self {
+            Self::File(_, layout) => Some(*layout),
+            Self::Stdout => Some(FileLayout::Json),
+            Self::Server(_) | Self::Sqlite(_) => None,
+        }
+    }
+
+    /// Returns a name that is the same from any working directory, and has no password.
+    pub(super) fn identity(&self) -> String {
+        match self {
+            Self::Server(url) => url.identity(),
+            Self::Sqlite(path) | Self::File(path, _) => resolve(path).display().to_string(),
+            // Several commands may print the same source at once.
+            Self::Stdout => format!("stdout of {}", std::process::id()),
+        }
+    }
+}
+
+impl fmt::Display for CopyEndpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Server(url) => url.fmt(f),
+            Self::Sqlite(path) | Self::File(path, _) => path.display().fmt(f),
+            Self::Stdout => f.write_str("standard output"),
+        }
+    }
+}
+
+/// Returns where a target file is written until it is complete.
+pub(super) fn partial_path(path: &Path) -> PathBuf {
+    path.with_added_extension("hermod-partial")
+}
+
+/// Resolves the links in a path whose last components need not exist yet.
+fn resolve(path: &Path) -> PathBuf {
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    match (path.canonicalize(), path.parent(), path.file_name()) {
+        (Ok(real), ..) => real,
+        (Err(_), Some(parent), Some(name)) => resolve(parent).join(name),
+        _ => path,
+    }
+}

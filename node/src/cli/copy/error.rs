@@ -1,0 +1,44 @@
+//! The errors of `hermod copy`.
+
+use std::{borrow::Cow, fmt::Display};
+
+use hermod_api::ErrorCode;
+use hermod_sdk::ConnectorError;
+
+use crate::error::{CommandError, ErrorDetail};
+
+/// The command cannot be carried out as given, and has changed nothing.
+pub(super) fn refused(message: impl Display, hint: impl Into<Cow<'static, str>>) -> CommandError {
+    CommandError::new(ErrorCode::Configuration, message).with_hint(hint)
+}
+
+/// The copy failed, or is incomplete.
+pub(super) fn failed(message: impl Display) -> CommandError {
+    CommandError::new(ErrorCode::WorkflowFailed, message).with_hint(
+        "fix the cause and run the command again; set a connector's option with \
+         `--from-option KEY=VALUE` or `--to-option KEY=VALUE`",
+    )
+}
+
+pub(super) fn details(lines: impl IntoIterator<Item = String>) -> Vec<ErrorDetail> {
+    lines
+        .into_iter()
+        .map(|line| ErrorDetail::at("", line))
+        .collect()
+}
+
+/// Attributes a connector's error to one side of the copy.
+pub(super) trait ConnectorResult<T> {
+    fn at_source(self) -> Result<T, CommandError>;
+    fn at_target(self) -> Result<T, CommandError>;
+}
+
+impl<T> ConnectorResult<T> for Result<T, ConnectorError> {
+    fn at_source(self) -> Result<T, CommandError> {
+        self.map_err(|error| failed(format!("source: {}", error.report())))
+    }
+
+    fn at_target(self) -> Result<T, CommandError> {
+        self.map_err(|error| failed(format!("target: {}", error.report())))
+    }
+}

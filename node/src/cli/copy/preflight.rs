@@ -1,0 +1,285 @@
+//! Connects to both sides and lists the source's tables, without changing anything.
+
+use std::{
+    collections::BTreeSet,
+    io::{self, IsTerminal},
+};
+
+use hermod_connectors::internal::{OFFSET_TABLE, TablePattern};
+use hermod_engine::WorkflowPlan;
+use hermod_sdk::{
+    ConnectorError, ErrorKind, FindingSeverity, Message, Payload, ReadLimit, ReadOutcome,
+    SourceContext, Text,
+};
+use serde_json::json;
+
+use super::{
+    document::{self, source_of, standalone_source},
+    endpoint::{CopyEndpoint, CopySide},
+    error::{ConnectorResult, details, failed, refused},
+    request::CopyRequest,
+    url::{DatabaseUrl, ServerKind},
+};
+use crate::{
+    client::{PasswordPrompt, read_password},
+    console::progress,
+    error::CommandError,
+};
+
+/// Finds the tables to read if the source is a SQLite file.
+pub(super) async fn select_sqlite_tables(request: &mut CopyRequest) -> Result<(), CommandError> {
+    let CopyEndpoint::Sqlite(path) = &request.from else {
+        return Ok(());
+    };
+    let source = standalone_source(
+        "sql_query",
+        &json!({"path": path, "table": "sqlite_schema"}),
+    );
+    let mut tables = source.at_source()?.discover().await.at_source()?;
+    tables.retain(|table| table.kind == "table" && table.name != OFFSET_TABLE);
+
+    let mut filters = Vec::new();
+    for pattern in &request.arguments.tables {
+        let filter =
+            TablePattern::parse(pattern).map_err(|message| refused(message, "check `--tables`"))?;
+        if !tables
+            .iter()
+            .any(|table| filter.matches("main", &table.name))
+        {
+            return Err(refused(
+                format!("no table matches `{pattern}`"),
+                "check `--tables`",
+            ));
+        }
+        filters.push(filter);
+    }
+    tables.retain(|table| {
+        filters.is_empty()
+            || filters
+                .iter()
+                .any(|filter| filter.matches("main", &table.name))
+    });
+
+    if tables.is_empty() {
+        return Err(no_tables(request));
+    }
+    request.sqlite_tables = tables;
+    Ok(())
+}
+
+/// Tests the connection to one side, and prompts for a password if it needs one.
+pub(super) async fn log_in(request: &mut CopyRequest, side: CopySide) -> Result<(), CommandError> {
+    loop {
+        let plan = document::plan(request, "copy", false)?;
+        let (result, endpoint) = match side {
+            CopySide::From => (source_of(&plan).0.probe().await, &mut request.from),
+            CopySide::To => (plan.sinks[0].factory.probe().await, &mut request.to),
+        };
+        let Err(error) = result else {
+            return Ok(());
+        };
+
+        let failure = failed(format!("cannot use `{endpoint}`: {}", error.report()));
+        let url = match endpoint {
+            CopyEndpoint::Server(url) if error.is_denied() && !url.has_password() => url,
+            _ => return Err(failure),
+        };
+        if !io::stdin().is_terminal() {
+            let variable = side.password_variable();
+            return Err(failure.with_hint(format!("if the user has a password, set `{variable}`")));
+        }
+        let password = read_password(
+            None,
+            PasswordPrompt::Existing(&format!("Password for {url}")),
+        )?;
+        url.set_password(password.reveal());
+    }
+}
+
+/// Refuses to copy something onto itself, which with `--replace` would delete the source (I11).
+pub(super) async fn ensure_distinct(
+    request: &CopyRequest,
+    cx: &SourceContext,
+) -> Result<(), CommandError> {
+    let mut is_same = request.from.identity() == request.to.identity();
+    if let (CopyEndpoint::Server(from), CopyEndpoint::Server(to)) = (&request.from, &request.to)
+        && from.kind == to.kind
+        && request.arguments.replace
+    {
+        let source = instance_of(from, &request.arguments.from_option, cx).await?;
+        is_same |= source == instance_of(to, &request.arguments.to_option, cx).await?;
+    }
+
+    if is_same {
+        return Err(refused(
+            "FROM and TO seem to be the same database or file",
+            "name another target; if it is another one, empty it yourself instead of using `--replace`",
+        ));
+    }
+    Ok(())
+}
+
+/// Identifies a database by what its server says, because a server can have many addresses.
+async fn instance_of(
+    url: &DatabaseUrl,
+    options: &[String],
+    cx: &SourceContext,
+) -> Result<Vec<u8>, CommandError> {
+    let instance = match url.kind {
+        ServerKind::Postgres => {
+            "concat(extract(epoch FROM pg_postmaster_start_time()), current_database())"
+        }
+        ServerKind::Mysql => "concat(@@hostname, @@port, @@datadir, database())",
+        // The name is all there is to go by.
+        ServerKind::Mongodb => return Ok(url.database().into_bytes()),
+    };
+    let config = json!({
+        "connection_string": url.reveal(),
+        "query": format!("SELECT 1 AS id, {instance} AS name"),
+        "table": "instance",
+        "key": ["id"],
+        "once": true,
+    });
+    let mut options = options.to_vec();
+    options.retain(|option| {
+        ["identity", "proxy", "ssl", "tls", "user"]
+            .iter()
+            .any(|key| option.starts_with(key))
+    });
+    let config = document::with_options(config, &options)?;
+
+    let read = async {
+        let mut source = standalone_source("sql_query", &config)?
+            .open(None, cx.clone())
+            .await?;
+        let outcome = source
+            .read(ReadLimit {
+                messages: 1,
+                bytes: 1 << 20,
+            })
+            .await?;
+        source.close().await?;
+        match outcome {
+            ReadOutcome::Batch(batch) => Ok(batch
+                .messages
+                .iter()
+                .flat_map(|row| row.payload.bytes())
+                .collect()),
+            ReadOutcome::End => Err(ConnectorError::new(
+                ErrorKind::Invalid,
+                "the query returned no row",
+            )),
+        }
+    };
+    read.await
+        .map_err(|error| failed(format!("cannot identify `{url}`: {}", error.report())))
+}
+
+/// Fails with the prerequisites that the source's server does not meet.
+pub(super) async fn check_source(plan: &WorkflowPlan) -> Result<(), CommandError> {
+    let mut findings = source_of(plan).0.check().await.at_source()?;
+    findings.retain(|finding| finding.weight == FindingSeverity::Fault);
+    if findings.is_empty() {
+        return Ok(());
+    }
+
+    let faults = findings.into_iter().map(|finding| match finding.mend {
+        Some(remedy) => format!("{}; to fix it: {remedy}", finding.text),
+        None => finding.text,
+    });
+    Err(failed("the source is not ready to be copied").with_details(details(faults)))
+}
+
+/// Returns, for each source table, a message that a sink routes like the table's rows.
+pub(super) async fn source_tables(
+    request: &CopyRequest,
+    plan: &WorkflowPlan,
+) -> Result<Vec<Message>, CommandError> {
+    let message = |table: Text| Message::new("table", Payload::absent()).with_table(table);
+    let (source, cx) = source_of(plan);
+    match &request.from {
+        CopyEndpoint::Server(_) => {}
+        CopyEndpoint::Sqlite(_) => {
+            return Ok(request
+                .sqlite_tables
+                .iter()
+                .map(|table| message(table.name.clone()))
+                .collect());
+        }
+        CopyEndpoint::File(..) | CopyEndpoint::Stdout => {
+            let report = source.open(None, cx).await.at_source()?.report();
+            return Ok(report
+                .tables
+                .into_iter()
+                .map(|table| message(table.name))
+                .collect());
+        }
+    }
+
+    let catalog = source.table_source(&cx).ok_or_else(|| no_tables(request))?;
+    let mut tables = Vec::new();
+    for dataset in catalog.tables().await.at_source()? {
+        let mut table = message(dataset.name);
+        match &request.from {
+            CopyEndpoint::Server(url) if url.kind == ServerKind::Postgres => {
+                table.database = url.database().into();
+                table.schema = dataset.schema;
+            }
+            _ => table.database = dataset.schema,
+        }
+        tables.push(table);
+    }
+    if tables.is_empty() {
+        return Err(no_tables(request));
+    }
+    Ok(tables)
+}
+
+/// Ensures that each source table has a target of its own.
+pub(super) fn name_targets(
+    request: &mut CopyRequest,
+    tables: &[Message],
+) -> Result<(), CommandError> {
+    let name = request.target_name.as_deref();
+    let has_one_target =
+        !request.to.is_database() || name.is_some_and(|name| !name.contains("{table}"));
+    if has_one_target && tables.len() > 1 {
+        let message = format!(
+            "the source has {} tables, but the target holds one",
+            tables.len()
+        );
+        let names = tables
+            .iter()
+            .map(|table| table.qualified_table().to_string());
+        return Err(refused(message, "select one with `--tables`").with_details(details(names)));
+    }
+
+    let names: BTreeSet<_> = tables.iter().map(|table| &*table.table).collect();
+    let has_schemas = |side: &CopyEndpoint| side.server_kind() == Some(ServerKind::Postgres);
+    let qualifier = if has_schemas(&request.from) {
+        "{schema}"
+    } else {
+        "{database}"
+    };
+    let is_qualified = match name {
+        Some(name) => name.contains(qualifier),
+        None => has_schemas(&request.from) && has_schemas(&request.to),
+    };
+    if names.len() < tables.len() && !is_qualified {
+        let name = name
+            .unwrap_or("{table}")
+            .replace("{table}", &format!("{qualifier}_{{table}}"));
+        progress::note(format!(
+            "some source tables share a name, so all targets are named `{name}`"
+        ));
+        request.target_name = Some(name);
+    }
+    Ok(())
+}
+
+fn no_tables(request: &CopyRequest) -> CommandError {
+    refused(
+        format!("`{}` has no table to copy", request.from),
+        "check the database's name, `--tables` and the user's privileges",
+    )
+}

@@ -1,0 +1,204 @@
+//! Verifies a copy and reports its result.
+
+use std::path::Path;
+
+use hermod_engine::{DivergenceCause, WorkflowPlan};
+use hermod_sdk::{ConnectorError, Message, SourceFactory};
+use hermod_verify::{VerificationOptions, VerificationOutcome};
+use serde_json::{Value, json};
+
+use super::{
+    document::{self, source_of},
+    endpoint::{CopyEndpoint, FileLayout},
+    error::{ConnectorResult, details, failed},
+    request::CopyRequest,
+    state::CopyRecord,
+    target,
+};
+use crate::{
+    cli::verify,
+    console::{
+        output::{self, CliOutputFormat},
+        progress::{count, note},
+        shell,
+    },
+    error::{CommandError, ProcessExit},
+    single_workflow::RunSummary,
+};
+
+/// The result of comparing the target with the source.
+pub(super) struct CopyVerdict {
+    exit: ProcessExit,
+    document: Value,
+}
+
+/// Compares a copy's target with its source.
+pub(super) struct CopyCheck<'a> {
+    pub(super) request: &'a CopyRequest,
+    pub(super) record: &'a CopyRecord,
+    pub(super) plan: &'a WorkflowPlan,
+    pub(super) tables: &'a [Message],
+    pub(super) directory: &'a Path,
+}
+
+impl CopyCheck<'_> {
+    /// Compares all rows of two databases, or else the row counts, and prints the result as text.
+    pub(super) async fn run(&self) -> Result<CopyVerdict, CommandError> {
+        if !self.request.from.is_database() || !self.request.to.is_database() {
+            return self.compare_counts().await;
+        }
+
+        let options = VerificationOptions::default();
+        let verification = verify::compare(self.directory, self.plan.clone(), options).await;
+        if prints_text(self.request) {
+            verify::print_report(&verification);
+        }
+        Ok(CopyVerdict {
+            exit: verify::exit_status(&verification)?,
+            document: json!(verification),
+        })
+    }
+
+    async fn compare_counts(&self) -> Result<CopyVerdict, CommandError> {
+        let source_rows = self.count_source().await.at_source()?;
+        let target_rows = match &self.request.to {
+            CopyEndpoint::File(path, layout) => {
+                self.count_target_file(path, *layout).await.at_target()?
+            }
+            _ => target::count(self.plan, self.tables).await?,
+        };
+
+        let before = self.record.rows_before;
+        let mut text = format!(
+            "the source has {}, and the target has {}",
+            count(source_rows, "row"),
+            count(target_rows, "row")
+        );
+        if before > 0 {
+            text += &format!(" ({} before the copy)", count(before, "row"));
+        }
+        let is_merged = self.record.has_target_key && target_rows < before + source_rows;
+        if is_merged {
+            text += "; rows with the same key overwrite each other";
+        }
+
+        let (outcome, exit) = if target_rows == before + source_rows {
+            (VerificationOutcome::Equal, ProcessExit::Success)
+        } else if is_merged && before > 0 {
+            (VerificationOutcome::Inconclusive, ProcessExit::Inconclusive)
+        } else {
+            (VerificationOutcome::Different, ProcessExit::Different)
+        };
+        if prints_text(self.request) {
+            output::line(format!("{}: {text}", output::cell(&json!(outcome))));
+        }
+        let document = json!({"outcome": outcome, "source_rows": source_rows, "target_rows": target_rows, "rows_before": before});
+        Ok(CopyVerdict { exit, document })
+    }
+
+    async fn count_source(&self) -> Result<u64, ConnectorError> {
+        let (source, cx) = source_of(self.plan);
+        let Some(catalog) = source.table_source(&cx) else {
+            return count_records(&*source).await;
+        };
+
+        let mut rows = 0;
+        for table in catalog.tables().await? {
+            if let Some(mut scan) = catalog.open(&table).await? {
+                rows += target::count_up_to(&mut *scan, usize::MAX).await?;
+            }
+        }
+        Ok(rows)
+    }
+
+    async fn count_target_file(
+        &self,
+        path: &Path,
+        layout: FileLayout,
+    ) -> Result<u64, ConnectorError> {
+        // The format is known, so nothing is left to detection.
+        let mut config = document::file_options(path, layout);
+        config["encoding"] = "utf-8".into();
+        match layout {
+            FileLayout::Cells => {
+                config["delimiter"] = document::target_delimiter(self.request, path).into();
+                config["quote"] = "double".into();
+                config["header_line"] = 1.into();
+            }
+            FileLayout::Json => config["json_layout"] = "lines".into(),
+        }
+        count_records(&*document::standalone_source("file", &config)?).await
+    }
+}
+
+async fn count_records(file: &dyn SourceFactory) -> Result<u64, ConnectorError> {
+    Ok(file
+        .discover()
+        .await?
+        .iter()
+        .filter_map(|table| table.rows)
+        .sum())
+}
+
+/// Fails if a row or table did not arrive as it is at the source.
+pub(super) fn ensure_nothing_missing(
+    summary: &RunSummary,
+    directory: &Path,
+) -> Result<(), CommandError> {
+    let mut problems: Vec<_> = summary.omissions().collect();
+    for table in &summary.tables {
+        for divergence in &table.divergences {
+            let text = format!("`{}`: {}", table.name, divergence.reason);
+            match divergence.cause {
+                DivergenceCause::DeadLetters => {}
+                DivergenceCause::Unverified => note(text),
+                _ => problems.push(text),
+            }
+        }
+    }
+
+    let mut hint = "fix the cause, and copy again with `--replace`".to_owned();
+    if summary.dead_letters > 0 {
+        let reason = summary.first_failure.as_deref().unwrap_or("unknown");
+        problems.push(format!(
+            "{} could not be copied; first cause: {reason}",
+            count(summary.dead_letters, "row")
+        ));
+        hint = format!(
+            "list the rows with `hermod dlq list --data-dir {}`, {hint}",
+            shell::quote(directory)
+        );
+    }
+    if problems.is_empty() {
+        return Ok(());
+    }
+    Err(failed("the copy is incomplete")
+        .with_details(details(problems))
+        .with_hint(hint))
+}
+
+/// Prints the JSON result if it was requested, and returns the verification's exit status.
+pub(super) fn finish(
+    request: &CopyRequest,
+    summary: &RunSummary,
+    verdict: Option<&CopyVerdict>,
+) -> ProcessExit {
+    if !prints_text(request) {
+        let mut document = json!(summary.totals);
+        document["tables"] = json!(summary.tables);
+        document["verification"] = json!(verdict.map(|verdict| &verdict.document));
+        output::json(&document);
+    }
+
+    let exit = verdict.map_or(ProcessExit::Success, |verdict| verdict.exit);
+    if exit == ProcessExit::Different {
+        note(
+            "`--replace` copies everything again, and `--follow` keeps up with a source that changes",
+        );
+    }
+    exit
+}
+
+fn prints_text(request: &CopyRequest) -> bool {
+    request.arguments.output.output == CliOutputFormat::Table
+}

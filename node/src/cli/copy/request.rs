@@ -1,0 +1,160 @@
+//! What the user asked `hermod copy` to do.
+
+use std::os::unix::fs::MetadataExt;
+
+use clap::Args;
+use hermod_sdk::{Dataset, fingerprint};
+use serde_json::json;
+
+use super::{
+    endpoint::{CopyEndpoint, CopySide},
+    error::refused,
+};
+use crate::{cli::OutputArgs, console::output::CliOutputFormat, error::CommandError};
+
+const AFTER_HELP: &str = "Examples:\n  \
+ hermod copy orders.csv shop.db\n  \
+ hermod copy postgres://ann@old/shop mysql://ann@new/shop --verify\n  \
+ hermod copy postgres://ann@old/shop postgres://ann@new/shop --follow\n  \
+ hermod copy mysql://ann@db/shop orders.csv --tables orders\n  \
+ hermod copy sales.xlsx shop.db --into sales --from-option sheet=2026\n\n\
+ Tables are created as needed; a database on a server must exist. A file's columns are typed by\n\
+ their contents. A target that already has rows is changed only with --replace or --append.\n\
+ To resume an interrupted copy, run the command again.\n\n\
+ Passwords come from the URL, HERMOD_FROM_PASSWORD and HERMOD_TO_PASSWORD, PGPASSWORD or\n\
+ MYSQL_PWD, or a prompt.\n\n\
+ Exit codes:\n  \
+ 0    everything was copied\n  \
+ 1    the copy failed, or a row or table was left out\n  \
+ 2    invalid input, or the target already has rows\n  \
+ 3    the target differs from the source\n  \
+ 4    a table could not be compared\n  \
+ 130  interrupted (143: by SIGTERM)";
+
+/// Copy a database or a file to a database or a file
+#[derive(Args)]
+#[command(after_help = AFTER_HELP)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
+pub(in crate::cli) struct CopyArgs {
+    /// A PostgreSQL, MySQL or MongoDB URL, a SQLite file (*.db), or a CSV, Excel, JSON or Avro file
+    #[arg(value_name = "FROM", value_hint = clap::ValueHint::FilePath)]
+    from: String,
+    /// A database URL, a SQLite file, a *.csv, *.tsv or *.ndjson file, or - for standard output
+    #[arg(value_name = "TO", value_hint = clap::ValueHint::FilePath)]
+    to: String,
+    /// Copy only these tables, separated by commas; * matches any characters [default: all]
+    #[arg(long, alias = "table", value_name = "TABLES", value_delimiter = ',')]
+    pub(super) tables: Vec<String>,
+    /// Name of the target table; {table} and {schema} stand for the source's [default: the same name]
+    #[arg(long, value_name = "TABLE")]
+    pub(super) into: Option<String>,
+    /// Keep copying changes until stopped; needs replication privileges at the source
+    #[arg(long)]
+    pub(super) follow: bool,
+    /// Compare every row afterward, or the row counts if one side is a file
+    #[arg(long)]
+    pub(super) verify: bool,
+    /// Start over: delete all rows from the target tables, or overwrite the target file
+    #[arg(long)]
+    pub(super) replace: bool,
+    /// Add a file's rows to a table that has rows; a row with the same key is overwritten
+    #[arg(long, conflicts_with = "replace")]
+    pub(super) append: bool,
+    /// Set an option of the source, as listed by `hermod connectors`; can be repeated
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub(super) from_option: Vec<String>,
+    /// Set an option of the sink; can be repeated
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub(super) to_option: Vec<String>,
+    /// Print the workflow instead of running it
+    #[arg(long)]
+    pub(super) print: bool,
+    /// Drop this copy's replication slot, saved progress and dead letters, and exit
+    #[arg(long, conflicts_with = "print")]
+    pub(super) clean_up: bool,
+    #[command(flatten)]
+    pub(super) output: OutputArgs,
+}
+
+/// A valid combination of arguments.
+pub(super) struct CopyRequest {
+    pub(super) from: CopyEndpoint,
+    pub(super) to: CopyEndpoint,
+    pub(super) arguments: CopyArgs,
+    /// The name or name template of the target tables, unless they are named as at the source.
+    pub(super) target_name: Option<String>,
+    /// The selected tables of a SQLite source, which each need a source of their own.
+    pub(super) sqlite_tables: Vec<Dataset>,
+}
+
+impl CopyRequest {
+    pub(super) fn new(arguments: CopyArgs) -> Result<Self, CommandError> {
+        let request = Self {
+            from: CopyEndpoint::parse(&arguments.from, CopySide::From)?,
+            to: CopyEndpoint::parse(&arguments.to, CopySide::To)?,
+            target_name: arguments.into.clone(),
+            sqlite_tables: Vec::new(),
+            arguments,
+        };
+        match request.conflict() {
+            Some(message) => Err(refused(message, "`hermod copy --help` has examples")),
+            None => Ok(request),
+        }
+    }
+
+    fn conflict(&self) -> Option<&'static str> {
+        let Self {
+            from,
+            to,
+            arguments,
+            ..
+        } = self;
+        let names_database = arguments
+            .into
+            .as_ref()
+            .is_some_and(|name| name.contains("{database}"));
+        let prints_json = arguments.output.output == CliOutputFormat::Json && !arguments.print;
+
+        if !arguments.tables.is_empty() && !from.is_database() {
+            Some("`--tables` selects from a database; to name a file's table, use `--into`")
+        } else if (arguments.into.is_some() || arguments.follow) && !to.is_database() {
+            Some("`--into` and `--follow` need a database as the target")
+        } else if names_database && from.server_kind().is_none() {
+            Some("`{database}` in `--into` needs a database server as the source")
+        } else if arguments.follow && matches!(from, CopyEndpoint::Sqlite(_)) {
+            Some("SQLite has no change log that `--follow` could read")
+        } else if arguments.append && !self.loads_file() {
+            // A database source empties a table whenever it has to read it again.
+            Some("`--append` needs a file as the source and a database as the target")
+        } else if matches!(to, CopyEndpoint::Stdout) && (arguments.verify || prints_json) {
+            Some("`--verify` and `--output json` do not work with standard output as the target")
+        } else {
+            None
+        }
+    }
+
+    /// Returns whether a file is copied to a database.
+    pub(super) fn loads_file(&self) -> bool {
+        !self.from.is_database() && self.to.is_database()
+    }
+
+    /// Returns a name that is the same whenever this data is copied to this place.
+    pub(super) fn name(&self) -> String {
+        let CopyArgs { tables, into, .. } = &self.arguments;
+        let identity = json!([self.from.identity(), self.to.identity(), tables, into]);
+        format!("copy-{:016x}", fingerprint(identity.to_string().as_bytes()))
+    }
+
+    /// Returns a hash of what must not change for an earlier run's progress to be valid.
+    pub(super) fn input_version(&self) -> u64 {
+        let version = match &self.from {
+            CopyEndpoint::File(path, _) if !self.arguments.follow => {
+                let file = path.metadata().ok();
+                let stamp = file.map(|file| (file.len(), file.mtime(), file.mtime_nsec()));
+                json!([stamp, self.arguments.from_option])
+            }
+            _ => json!(self.arguments.follow),
+        };
+        fingerprint(version.to_string().as_bytes())
+    }
+}

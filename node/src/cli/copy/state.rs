@@ -1,0 +1,105 @@
+//! What a copy keeps between runs: a data directory of its own, with a record of its latest attempt.
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::{
+    data_dir::{DataDir, file_failure, write_line},
+    error::CommandError,
+};
+
+const RECORD_FILE: &str = "copy.json";
+
+/// Returns the directory that holds the directories of the user's copies.
+pub(in crate::cli) fn default_data_dir() -> PathBuf {
+    let absolute = |name| {
+        std::env::var_os(name)
+            .map(PathBuf::from)
+            .filter(|path| path.is_absolute())
+    };
+    absolute("XDG_STATE_HOME")
+        .or_else(|| {
+            Some(
+                absolute("HOME")
+                    .filter(|home| home.is_dir())?
+                    .join(".local/state"),
+            )
+        })
+        .map_or_else(|| ".hermod".into(), |state| state.join("hermod"))
+}
+
+/// One attempt at a copy, which may take several runs.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct CopyRecord {
+    /// Each attempt is a new workflow, or the target would skip what an earlier one committed.
+    pub(super) workflow: String,
+    pub(super) input_version: u64,
+    pub(super) follows: bool,
+    pub(super) target_name: Option<String>,
+    /// The source tables whose targets the attempt may write to.
+    pub(super) tables: Vec<String>,
+    /// Number of rows that the target had before `--append`.
+    pub(super) rows_before: u64,
+    /// Whether a file's rows can overwrite each other in the target.
+    pub(super) has_target_key: bool,
+    pub(super) is_complete: bool,
+}
+
+/// The locked directory of one copy.
+pub(super) struct CopyState {
+    pub(super) directory: DataDir,
+}
+
+impl CopyState {
+    pub(super) fn lock(path: &Path) -> Result<Self, CommandError> {
+        Ok(Self {
+            directory: DataDir::create(path)?,
+        })
+    }
+
+    pub(super) fn read(&self) -> Result<Option<CopyRecord>, CommandError> {
+        let path = self.directory.path().join(RECORD_FILE);
+        match fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
+            Ok(record) => Ok(Some(record)),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(file_failure(&path, &error)),
+        }
+    }
+
+    /// # Durability
+    /// The record is on disk when this returns.
+    pub(super) fn write(&self, record: &CopyRecord) -> Result<(), CommandError> {
+        let directory = self.directory.path();
+        write_line(directory, RECORD_FILE, &json!(record).to_string())
+            .map_err(|error| file_failure(directory, &error))
+    }
+
+    /// Deletes the buffer, the position and the dead letters.
+    pub(super) fn discard_log(&self) -> Result<(), CommandError> {
+        remove(&self.directory.log())
+    }
+
+    /// Forgets the latest attempt. The record goes first, so that nothing resumes without its log.
+    pub(super) fn clear(&self) -> Result<(), CommandError> {
+        remove(&self.directory.path().join(RECORD_FILE))?;
+        self.discard_log()
+    }
+}
+
+/// Deletes a file or a directory, if it exists.
+pub(super) fn remove(path: &Path) -> Result<(), CommandError> {
+    let removed = if path.is_dir() {
+        fs::remove_dir_all(path)
+    } else {
+        fs::remove_file(path)
+    };
+    match removed {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(file_failure(path, &error)),
+        _ => Ok(()),
+    }
+}

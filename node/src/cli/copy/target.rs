@@ -1,0 +1,216 @@
+//! Finds, counts and deletes the rows in a target database.
+
+use hermod_engine::WorkflowPlan;
+use hermod_sdk::{
+    Batch, BatchToken, Column, ColumnKind, ConnectorError, ErrorKind, Message, RecordOutcome,
+    SinkContext, SinkOwnership, SinkRecord, SinkWriteResult, TableEvent,
+    scan::{ScannedRow, TableScan, TargetRequest, TargetTable},
+};
+
+use super::{
+    document::source_of,
+    error::{ConnectorResult, details, failed, refused},
+};
+use crate::error::CommandError;
+
+/// Number of rows that one statement skips while they are counted.
+const COUNT_STEP: usize = 1 << 16;
+
+/// A target table that has rows.
+pub(super) struct OccupiedTable {
+    pub(super) name: String,
+    /// Stands for the source table that is copied to it.
+    pub(super) source: Message,
+}
+
+/// Returns the targets of `tables` that have rows.
+pub(super) async fn occupied(
+    plan: &WorkflowPlan,
+    tables: &[Message],
+) -> Result<Vec<OccupiedTable>, CommandError> {
+    let mut occupied = Vec::new();
+    for source in tables {
+        let target = open(plan, source, &[]).await.at_target()?;
+        if let Some(mut scan) = target.scan
+            && count_up_to(&mut *scan, 1).await.at_target()? > 0
+        {
+            occupied.push(OccupiedTable {
+                name: target.name,
+                source: source.clone(),
+            });
+        }
+    }
+    Ok(occupied)
+}
+
+/// Returns the number of rows in the targets of `tables`.
+pub(super) async fn count(plan: &WorkflowPlan, tables: &[Message]) -> Result<u64, CommandError> {
+    let mut rows = 0;
+    for source in tables {
+        if let Some(mut scan) = open(plan, source, &[]).await.at_target()?.scan {
+            rows += count_up_to(&mut *scan, usize::MAX).await.at_target()?;
+        }
+    }
+    Ok(rows)
+}
+
+/// Counts a table's rows, but may stop once it has found `enough`.
+pub(super) async fn count_up_to(
+    scan: &mut dyn TableScan,
+    enough: usize,
+) -> Result<u64, ConnectorError> {
+    let mut rows = 0;
+    if scan.description().key.is_empty() {
+        let mut start = None;
+        loop {
+            start = scan
+                .read_segment(start, &[0], &mut |_: &ScannedRow| rows += 1)
+                .await?;
+            if start.is_none() || rows >= enough {
+                return Ok(rows as u64);
+            }
+        }
+    }
+
+    // Skips ahead in the key's index, in ever smaller steps toward its end.
+    let mut step = COUNT_STEP.min(enough);
+    let mut last = None;
+    while step > 0 && rows < enough {
+        if let Some(key) = scan.key_after(last.as_ref(), step).await? {
+            last = Some(key);
+            rows += step;
+        } else {
+            step /= 2;
+        }
+    }
+    Ok(rows as u64)
+}
+
+/// Reads the whole source file if its table already exists, so that a file that cannot be loaded
+/// changes nothing. Returns whether the table has a key, with which rows overwrite each other.
+pub(super) async fn check_file_fits(
+    plan: &WorkflowPlan,
+    table: &Message,
+) -> Result<bool, CommandError> {
+    let Some(scan) = open(plan, table, &[]).await.at_target()?.scan else {
+        return Ok(false);
+    };
+    let existing = scan.description().clone();
+    drop(scan);
+
+    let file = source_of(plan).0.discover().await.at_source()?.pop();
+    let shape = file.and_then(|file| file.shape).unwrap_or_default();
+    let target = open(plan, table, shape.columns()).await.at_target()?;
+    for (field, index) in shape.columns().iter().zip(target.columns) {
+        let kind = index.and_then(|index| Some(existing.columns.get(index)?.kind));
+        let has_text = field.kind == ColumnKind::Text && !field.native.is_empty();
+        // I12: the database would read `01/02/2026` or `1.234` by its own convention.
+        if has_text && kind.is_some_and(depends_on_notation) {
+            return Err(refused(
+                format!(
+                    "column `{}` of `{}` holds dates or numbers, but the file's values are ambiguous or not all of that type",
+                    field.name, target.name
+                ),
+                "correct the file, use `--into` for a new table, or add `--from-option` with \
+                 `date_order=day_first|month_first` or `decimal_comma=true|false`",
+            ));
+        }
+    }
+    Ok(!existing.key.is_empty())
+}
+
+fn depends_on_notation(kind: ColumnKind) -> bool {
+    use ColumnKind::{Date, DateTime, Decimal, Float, Instant};
+    matches!(kind, Date | DateTime | Instant | Decimal | Float)
+}
+
+/// Deletes all rows of the tables.
+pub(super) async fn empty(
+    plan: &WorkflowPlan,
+    mut tables: Vec<OccupiedTable>,
+) -> Result<(), CommandError> {
+    // A table that others reference may only be emptied after them, which takes another round.
+    while !tables.is_empty() {
+        let sources: Vec<_> = tables.into_iter().map(|table| table.source).collect();
+        let reasons = truncate(plan, &sources).await.at_target()?;
+        tables = occupied(plan, &sources).await?;
+        if tables.len() == sources.len() {
+            let message = format!("cannot delete the rows of {}", names(&tables));
+            return Err(failed(message).with_details(details(reasons)));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn names(tables: &[OccupiedTable]) -> String {
+    let names: Vec<_> = tables
+        .iter()
+        .map(|table| format!("`{}`", table.name))
+        .collect();
+    names.join(", ")
+}
+
+/// Sends the sink a truncate for each table, and returns why it rejected any.
+async fn truncate(plan: &WorkflowPlan, tables: &[Message]) -> Result<Vec<String>, ConnectorError> {
+    let cx = SinkContext {
+        workflow: format!("{}-replace-{}", plan.id, tables.len()).into(),
+        sink: plan.sinks[0].id.clone(),
+        stream: "replace".into(),
+        epoch: 1,
+        tenure: SinkOwnership::Owner,
+    };
+    let records = tables.iter().zip(1..).map(|(table, seq)| {
+        let mut message = table
+            .clone()
+            .with_table_event(TableEvent::truncate_before_snapshot());
+        // Sinks suspend foreign keys only for a table that comes from a database. Otherwise, a
+        // cascade would also empty tables that the user was not told about.
+        if message.database.is_empty() && message.schema.is_empty() {
+            message.database = "hermod".into();
+        }
+        SinkRecord { seq, message }
+    });
+    let batch = Batch {
+        records: records.collect(),
+        token: BatchToken {
+            stream: cx.stream.clone(),
+            epoch: cx.epoch,
+            first: 1,
+            last: tables.len() as u64,
+            position: None,
+        },
+    };
+
+    let mut sink = plan.sinks[0].factory.open(cx).await?;
+    let result = sink.write(&batch).await?;
+    sink.close().await?;
+
+    let SinkWriteResult::Each(outcomes) = result else {
+        return Ok(Vec::new());
+    };
+    let reasons = outcomes.into_iter().filter_map(|outcome| match outcome {
+        RecordOutcome::Written => None,
+        RecordOutcome::Rejected { reason } | RecordOutcome::Retry { reason, .. } => Some(reason),
+    });
+    Ok(reasons.collect())
+}
+
+async fn open(
+    plan: &WorkflowPlan,
+    message: &Message,
+    fields: &[Column],
+) -> Result<TargetTable, ConnectorError> {
+    let sink = &plan.sinks[0];
+    let target = sink
+        .factory
+        .table_target()
+        .ok_or_else(|| ConnectorError::new(ErrorKind::Invalid, "its tables cannot be inspected"))?;
+    target
+        .open(TargetRequest {
+            workflow: &plan.id,
+            sink: &sink.id,
+            message,
+            fields,
+        })
+        .await
+}

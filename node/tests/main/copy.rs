@@ -1,0 +1,144 @@
+//! `hermod copy` between files and SQLite databases.
+
+mod servers;
+
+use std::{
+    fs,
+    path::PathBuf,
+    process::{Command, Output},
+};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::process::{hermod, run, text};
+
+/// A working directory that also holds the state of its copies.
+struct CopyDirectory(TempDir);
+
+impl CopyDirectory {
+    fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn write(&self, name: &str, content: &str) {
+        fs::write(self.path(name), content).unwrap();
+    }
+
+    fn command(&self, arguments: &str) -> Command {
+        let mut command = hermod(self.0.path());
+        command
+            .arg("copy")
+            .args(arguments.split(' '))
+            .env("XDG_STATE_HOME", self.path("state"));
+        command
+    }
+
+    fn output(&self, arguments: &str, exit_code: i32) -> Output {
+        let output = self.command(arguments).output().unwrap();
+        assert_eq!(
+            output.status.code(),
+            Some(exit_code),
+            "{arguments}: {output:?}"
+        );
+        output
+    }
+
+    /// Runs a copy, and checks its exit code and that it says something.
+    fn copy(&self, arguments: &str, exit_code: i32, expected: &str) {
+        let output = self.output(arguments, exit_code);
+        let printed = text(&output.stderr) + &text(&output.stdout);
+        assert!(printed.contains(expected), "{arguments}: {printed}");
+    }
+
+    /// Returns a source's rows as JSON lines.
+    fn rows(&self, source: &str) -> String {
+        text(&self.output(&format!("{source} -"), 0).stdout)
+    }
+}
+
+#[test]
+fn csv_from_excel_becomes_a_typed_table() {
+    let directory = CopyDirectory::new();
+    directory.write(
+        "stock.csv",
+        "\u{feff}bin;count;price;seen\r\n007;2;1.234,50;02.01.2026\r\n120;;9,5;13.01.2026\r\n",
+    );
+
+    directory.copy("stock.csv shop.db --verify", 0, "2 read, 2 delivered");
+
+    assert_eq!(
+        directory.rows("shop.db --tables stock"),
+        "{\"bin\":\"007\",\"count\":2,\"price\":1234.5,\"seen\":\"2026-01-02\"}\n\
+         {\"bin\":\"120\",\"count\":null,\"price\":9.5,\"seen\":\"2026-01-13\"}\n"
+    );
+}
+
+#[test]
+fn i12_last_row_of_a_long_file_decides_the_type() {
+    let directory = CopyDirectory::new();
+    directory.write(
+        "codes.csv",
+        &format!("n,code\n{}1,007\n", "1,1.50\n".repeat(12_000)),
+    );
+
+    let rows = directory.rows("codes.csv");
+
+    assert!(rows.starts_with("{\"n\":1,\"code\":\"1.50\"}\n"));
+    assert!(rows.ends_with("{\"n\":1,\"code\":\"007\"}\n"));
+}
+
+#[test]
+fn existing_rows_change_only_on_request() {
+    let directory = CopyDirectory::new();
+    directory.write("a.csv", "n\n1\n");
+    directory.write("b.csv", "n\n2\n");
+    directory.copy("a.csv shop.db", 0, "1 delivered");
+
+    directory.copy("a.csv shop.db", 0, "already completed");
+    directory.copy("b.csv shop.db --into a", 2, "already has rows in `a`");
+    directory.copy("shop.db ./shop.db --replace", 2, "the same database");
+    directory.copy("shop.db b.csv", 2, "already exists");
+    directory.copy("b.csv shop.db --into a --append --verify", 0, "equal");
+    directory.copy("a.csv shop.db", 3, "the target has 2 rows");
+    assert_eq!(directory.rows("shop.db"), "{\"n\":1}\n{\"n\":2}\n");
+
+    directory.copy("a.csv shop.db --replace", 0, "deleting all rows of `a`");
+    directory.copy("shop.db b.csv --replace --verify", 0, "equal");
+    assert_eq!(directory.rows("b.csv"), "{\"n\":1}\n");
+}
+
+#[test]
+fn i3_dead_letter_fails_every_run_of_the_copy() {
+    let directory = CopyDirectory::new();
+    directory.write("a.csv", "a,b\n1,2\n3,4\n5,6,7\n8,9\n");
+
+    let output = directory.output("a.csv shop.db --output json", 1);
+
+    let totals: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(
+        [
+            &totals["read"],
+            &totals["delivered"],
+            &totals["dead_lettered"]
+        ],
+        [4, 3, 1]
+    );
+    directory.copy("a.csv shop.db", 1, "1 row could not be copied");
+}
+
+#[test]
+fn i10_printed_workflow_is_valid_and_has_no_password() {
+    let directory = CopyDirectory::new();
+
+    let output = directory.output("postgres://ann:hunter2@127.0.0.1:1/shop shop.db --print", 0);
+
+    assert!(!text(&output.stdout).contains("hunter2"));
+    directory.write("copy.yaml", &text(&output.stdout));
+    let validated = run(directory.0.path(), &["validate", "copy.yaml"]);
+    assert!(validated.status.success(), "{validated:?}");
+}

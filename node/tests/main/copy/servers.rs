@@ -1,0 +1,101 @@
+//! `hermod copy` with database servers.
+
+use std::process::{Child, Stdio};
+
+use hermod_testkit::{MariaDbTestServer, PostgresTestServer, wait_for};
+
+use super::CopyDirectory;
+
+/// A copy in the background, which is killed on drop.
+struct RunningCopy(Child);
+
+impl Drop for RunningCopy {
+    fn drop(&mut self) {
+        drop(self.0.kill());
+        drop(self.0.wait());
+    }
+}
+
+#[test]
+fn database_is_copied_and_verified_with_select_alone() {
+    let source = PostgresTestServer::start();
+    let target = MariaDbTestServer::start();
+    source.psql(
+        "CREATE TABLE items AS SELECT n AS id, n / 4.0 AS price FROM generate_series(1, 100) n; \
+         ALTER TABLE items ADD PRIMARY KEY (id); CREATE TABLE empty (id int PRIMARY KEY); \
+         CREATE SCHEMA old; CREATE TABLE old.items AS VALUES ('same'), ('same'); \
+         CREATE ROLE reader LOGIN PASSWORD 'secret' IN ROLE pg_read_all_data",
+    );
+    let url = source.url();
+    let (_, location) = url.split_once('@').unwrap();
+    let sides = format!("postgres://reader:secret@{location} {}", target.url());
+    let directory = CopyDirectory::new();
+
+    directory.copy(&format!("{sides} --verify"), 0, "102 read, 102 delivered");
+
+    source.psql("DELETE FROM items WHERE id = 1");
+    directory.copy(&sides, 3, "--replace");
+    directory.copy(&format!("{sides} --replace --verify"), 0, "equal: 101 rows");
+
+    // The target's offset table is not data.
+    directory.copy(
+        &format!("{} shop.db", target.url()),
+        0,
+        "101 read, 101 delivered",
+    );
+
+    let alias = url.replace("127.0.0.1", "localhost");
+    directory.copy(&format!("{url} {alias} --replace"), 2, "the same database");
+}
+
+#[test]
+fn replace_does_not_cascade_to_other_tables() {
+    let target = MariaDbTestServer::start();
+    target.sql(
+        "CREATE TABLE parents (id int PRIMARY KEY); INSERT INTO parents VALUES (1); \
+         CREATE TABLE children (id int, FOREIGN KEY (id) REFERENCES parents (id) ON DELETE CASCADE); \
+         INSERT INTO children VALUES (1)",
+    );
+    let directory = CopyDirectory::new();
+    directory.write("parents.csv", "id\n1\n2\n");
+
+    directory.copy(
+        &format!("parents.csv {} --replace", target.url()),
+        0,
+        "2 delivered",
+    );
+
+    assert_eq!(target.sql("SELECT count(*) FROM children").trim(), "1");
+}
+
+#[test]
+fn i11_followed_copy_resumes_after_a_kill_and_drops_its_slot_on_request() {
+    let source = PostgresTestServer::start_with(&[("wal_level", "logical")]);
+    let target = PostgresTestServer::start();
+    for server in [&source, &target] {
+        server.psql("CREATE TABLE items (id int PRIMARY KEY)");
+    }
+    let sides = format!("{} {} --follow", source.url(), target.url());
+    let directory = CopyDirectory::new();
+
+    for id in ["1", "2"] {
+        source.psql(&format!("INSERT INTO items VALUES ({id})"));
+        let _copy = RunningCopy(
+            directory
+                .command(&sides)
+                .stdout(Stdio::null())
+                .spawn()
+                .unwrap(),
+        );
+        wait_for("the row to arrive", || {
+            target.psql("SELECT count(*) FROM items").trim() == id
+        });
+    }
+
+    let slots = "SELECT active FROM pg_replication_slots";
+    wait_for("the slot to be released", || {
+        source.psql(slots).trim() == "f"
+    });
+    directory.copy(&format!("{sides} --clean-up"), 0, "slot");
+    assert_eq!(source.psql(slots).trim(), "");
+}
