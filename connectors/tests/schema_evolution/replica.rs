@@ -4,7 +4,7 @@ use hermod_sdk::{
     FindingSeverity, Message, Operation, RecordOutcome, SequenceColumn, SourceSequence, TableEvent,
     TableNoticeKind,
 };
-use hermod_testkit::MariaDbTestServer;
+use hermod_testkit::{MariaDbTestServer, MySqlTestServer};
 use serde_json::{Value, json};
 
 use super::{CREATE, DELETE, Target, UPDATE, deliver, integer, key, numbered, row};
@@ -261,4 +261,35 @@ async fn i12_sqlite_acts_as_a_replica() {
 
     target.sql("CREATE TRIGGER t AFTER INSERT ON parents BEGIN SELECT 1; END");
     check_refusal(&mut target, "drop the triggers", "replica_with_triggers").await;
+}
+
+async fn check_user_without_trigger_privilege(server: &MariaDbTestServer) {
+    let database = server.database();
+    let name = database.sql("SELECT DATABASE()");
+    database.sql(&format!(
+        "CREATE USER copier IDENTIFIED BY 'copies'; \
+         GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, CREATE TEMPORARY TABLES ON {name}.* TO copier"
+    ));
+    let url = database.url().replace("root@", "copier:copies@");
+    let client = |sql: &str| database.sql(sql);
+    let mut target = Target::new("mysql", replica_config(&url), &client).await;
+    check_snapshots(&mut target).await;
+    check_cascades(&mut target).await;
+
+    target.sql("CREATE TRIGGER t BEFORE INSERT ON parents FOR EACH ROW SET NEW.n = 1");
+    target.reopen().await;
+    let rows = batch(target.next_seq, [change("parents", SNAPSHOT, 8, 0)]);
+    let error = target.sink.write(&rows).await.unwrap_err();
+    assert!(error.report().contains("triggers would fire"), "{error:?}");
+    assert_eq!(target.sql("SELECT count(*) FROM parents WHERE id = 8"), "0");
+}
+
+#[tokio::test]
+async fn i12_triggers_are_refused_without_the_trigger_privilege() {
+    check_user_without_trigger_privilege(MariaDbTestServer::shared()).await;
+}
+
+#[tokio::test]
+async fn i12_triggers_that_mysql_8_4_hides_are_refused() {
+    check_user_without_trigger_privilege(&MySqlTestServer::start_with(&[])).await;
 }

@@ -4,7 +4,6 @@ use hermod_connectors_kit::finding::finding;
 use hermod_connectors_sql::{
     name::SqlTableName,
     sink::{
-        SqlApplyMode,
         replica::{check_apply_mode, triggers_error},
         table::SqlTargetTable,
     },
@@ -42,8 +41,7 @@ pub(crate) async fn check(options: &MysqlOptions) -> Result<Vec<PreflightFinding
     findings.extend(check_durability(&mut session).await?);
 
     let settings = options.write_settings()?;
-    let refuses_triggers =
-        settings.is_replica() && settings.apply_as == Some(SqlApplyMode::Replica);
+    let refuses_triggers = settings.forbids_triggers();
     findings.extend(check_privileges(&mut session, &database, refuses_triggers).await?);
 
     let route = &settings.route;

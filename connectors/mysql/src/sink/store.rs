@@ -1,5 +1,6 @@
 //! The MySQL backend of the generic SQL sink.
 
+mod hidden_triggers;
 mod steps;
 
 use std::{collections::HashSet, time::Duration};
@@ -13,6 +14,7 @@ use hermod_connectors_sql::{
         error::SqlTransactionError,
         offset_table::{self, SqlTextClient, SqlTextRow},
         origins::{OtherWriter, TableOriginSet},
+        replica::is_captured,
         step::SqlWriteStep,
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
@@ -23,6 +25,7 @@ use hermod_sdk::{
     SinkContext, fingerprint,
 };
 
+use self::hidden_triggers::TriggerWatch;
 use super::{
     MysqlOptions,
     alter::{MysqlAlterBuilder, SURROGATE_KEY, SURROGATE_KEY_TYPE},
@@ -49,6 +52,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 pub(crate) struct MysqlSinkTarget {
     connect_options: MysqlConnectOptions,
     creates_tables: bool,
+    refuses_triggers: bool,
     /// Maximum time to wait for a lock on a table, in seconds.
     lock_timeout_seconds: u64,
 }
@@ -58,6 +62,7 @@ impl MysqlSinkTarget {
         Ok(Self {
             connect_options: options.connect_options()?,
             creates_tables: options.create_table,
+            refuses_triggers: options.write_settings()?.forbids_triggers(),
             lock_timeout_seconds: options.timeout_ms.div_ceil(1000),
         })
     }
@@ -75,6 +80,7 @@ pub(crate) struct MysqlSinkConnection {
     requires_primary_key: bool,
     /// Staging tables created in this session.
     staging: HashSet<String>,
+    trigger_watch: Option<TriggerWatch>,
     is_broken: bool,
 }
 
@@ -146,9 +152,13 @@ impl SqlSinkDatabase for MysqlSinkTarget {
             },
             requires_primary_key: key_requirement.is_some(),
             staging: HashSet::new(),
+            trigger_watch: None,
             is_broken: false,
         };
         connection.ensure_offset_table(self.creates_tables).await?;
+        if self.refuses_triggers {
+            connection.watch_triggers().await;
+        }
         Ok(connection)
     }
 }
@@ -418,6 +428,12 @@ impl SqlSinkConnection for MysqlSinkConnection {
         cx: &SinkContext,
         batch: &Batch,
     ) -> Result<LockedSqlOffset, ConnectorError> {
+        if let Some(watch) = &mut self.trigger_watch {
+            watch.is_active = batch
+                .records
+                .iter()
+                .all(|record| is_captured(&record.message));
+        }
         offset_table::begin(self, cx, batch).await
     }
 

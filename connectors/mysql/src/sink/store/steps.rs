@@ -39,34 +39,42 @@ impl MysqlSinkConnection {
         steps: &[SqlWriteStep<'_>],
     ) -> Result<(), SqlTransactionError> {
         for step in steps {
-            let staging = if needs_staging(step) && !step.rows.is_empty() {
-                self.ensure_staging_table(step.table).await?
-            } else {
-                String::new()
-            };
-            let builder = MysqlStatementBuilder::new(step, self.max_packet, &staging);
-            let statements = builder.statements();
-            let statements = statements.map_err(SqlTransactionError::rejected)?;
-            for GuardedStatement { guard, sql } in statements {
-                if let Some(query) = guard
-                    && self.finds_no_rows(&query, step.table).await?
-                {
-                    continue;
-                }
-                self.write(&sql, Some(step.table)).await?;
-                let unchanged = "SELECT 1 FROM DUAL WHERE ROW_COUNT() < 1";
-                if matches!(step.action, SqlStatementKind::DeleteMatching { .. })
-                    && !self.finds_no_rows(unchanged, step.table).await?
-                {
-                    return Err(SqlTransactionError::no_matching_row(&step.table.name));
-                }
+            self.apply_watched(step).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn apply_step(
+        &mut self,
+        step: &SqlWriteStep<'_>,
+    ) -> Result<(), SqlTransactionError> {
+        let staging = if needs_staging(step) && !step.rows.is_empty() {
+            self.ensure_staging_table(step.table).await?
+        } else {
+            String::new()
+        };
+        let builder = MysqlStatementBuilder::new(step, self.max_packet, &staging);
+        let statements = builder.statements();
+        let statements = statements.map_err(SqlTransactionError::rejected)?;
+        for GuardedStatement { guard, sql } in statements {
+            if let Some(query) = guard
+                && self.finds_no_rows(&query, step.table).await?
+            {
+                continue;
+            }
+            self.write(&sql, Some(step.table)).await?;
+            let unchanged = "SELECT 1 FROM DUAL WHERE ROW_COUNT() < 1";
+            if matches!(step.action, SqlStatementKind::DeleteMatching { .. })
+                && !self.finds_no_rows(unchanged, step.table).await?
+            {
+                return Err(SqlTransactionError::no_matching_row(&step.table.name));
             }
         }
         Ok(())
     }
 
-    /// Returns whether a locking query returns no rows.
-    async fn finds_no_rows(
+    /// Returns whether a query returns no rows.
+    pub(super) async fn finds_no_rows(
         &mut self,
         query: &str,
         table: &SqlTargetTable,

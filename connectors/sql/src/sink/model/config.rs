@@ -175,6 +175,11 @@ impl SqlWriteSettings {
                 .is_some_and(|mode| mode != SqlApplyMode::Client)
     }
 
+    /// Returns whether captured rows must fire no trigger.
+    pub fn forbids_triggers(&self) -> bool {
+        self.copies_tables() && self.apply_as == Some(SqlApplyMode::Replica)
+    }
+
     /// Returns whether existing tables are left as they are.
     pub(crate) fn ignores_schema_changes(&self) -> bool {
         self.on_schema_change == SchemaChangePolicy::Ignore

@@ -28,7 +28,7 @@ pub enum SqlApplyMode {
 }
 
 /// Returns whether a message is a row or an event of a database's table.
-pub(crate) fn is_captured(message: &Message) -> bool {
+pub fn is_captured(message: &Message) -> bool {
     let has_database = !message.database.is_empty() || !message.schema.is_empty();
     has_database && (message.row().is_some() || message.table_event().is_some())
 }

@@ -25,7 +25,7 @@ const LOOK_AHEAD_FROM: usize = 8;
 /// Maximum number of those rows, which keeps a write to a distant server within its time limit.
 const LOOK_AHEAD_ROWS: usize = 64;
 /// Length of a streak from which on its table is paused.
-const PAUSE_FROM: usize = 500;
+const PAUSE_FROM: usize = 200;
 /// Number of rows of a batch that must fail for the table's others to be rejected untried.
 const SAMPLE_ROWS: usize = 16;
 
