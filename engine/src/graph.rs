@@ -26,9 +26,7 @@ use std::{collections::HashSet, sync::Arc};
 use hermod_formats::{Decoder, Encoder};
 use hermod_sdk::{ConfigProblem, ConfigProblems, Message, Text};
 
-use crate::plan::{
-    EdgeDocument, GraphDocument, SinkPlan, StepDocument, ValidationReport, extra_settings::SCHEMA,
-};
+use crate::plan::{EdgeDocument, GraphDocument, LookupSource, StepDocument, ValidationReport};
 use branch::ERROR;
 use operator::StatefulStep;
 use passthrough::PassthroughRoute;
@@ -41,7 +39,7 @@ pub(crate) use evaluation::{
 };
 pub(crate) use lineage::DIVERGED_REASON;
 pub(crate) use lookups::LookupResults;
-pub(crate) use schema_gate::{STOP_REASON, SchemaDriftPolicy};
+pub(crate) use schema_gate::{SCHEMA, STOP_REASON, SchemaDriftPolicy};
 pub(crate) use selection::ON_ROW_EXIT;
 pub(crate) use sink_set::SinkSet;
 pub(crate) use step::{
@@ -222,7 +220,7 @@ impl CompiledGraph {
     }
 
     /// Connects lookup steps to their sources. No connection is opened yet.
-    pub(crate) fn connect(&self, lookup_sources: &[SinkPlan]) {
+    pub(crate) fn connect(&self, lookup_sources: &[LookupSource]) {
         for step in 0..self.steps.len() {
             if let Some(lookup) = self.lookup(step) {
                 lookup.connect(lookup_sources);

@@ -1,16 +1,19 @@
 //! The plan of a workflow: its source, sinks, graph and settings, in the form that the engine runs.
 //!
+//! The engine runs an [`ExecutionPlan`]. Its public API takes and returns a [`WorkflowPlan`], which
+//! [`released`] converts.
+//!
 //! [`validation`](crate::validation) builds plans from definitions. The reader for one object of a
 //! definition ([`DocumentSection`]) and its [`ValidationReport`] are here because steps also use
 //! them, to parse their own configuration.
 
-pub(crate) mod extra_settings;
+mod execution;
 mod graph;
-mod idempotency;
 mod lane_key;
 mod lanes;
+mod options;
+mod released;
 mod report;
-mod retention;
 mod retry;
 mod section;
 mod unknown_keys;
@@ -20,16 +23,16 @@ use std::{sync::Arc, time::Duration};
 use hermod_sdk::{ConfigProblem, SinkEntry, SinkFactory, SourceEntry, SourceOpener, Text};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use extra_settings::{
-    LANES, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY, WORKFLOW_SETTINGS,
-};
+pub(crate) use execution::{ExecutionPlan, LookupFactory, LookupSource};
 pub use graph::{EdgeDocument, GraphDocument, StepDocument};
 pub use hermod_sdk::nearest;
-pub(crate) use idempotency::IdempotencyPlan;
 pub(crate) use lane_key::{LaneKey, LaneRoute};
 pub(crate) use lanes::{LANES_MAX, LanePlan, lanes_unsupported_reason};
+pub(crate) use options::{
+    BufferLocation, IdempotencyPlan, RetentionPlan, SinkOptions, VerificationPlan, WorkflowOptions,
+};
+pub(crate) use released::encoded_option_keys;
 pub(crate) use report::ValidationReport;
-pub(crate) use retention::RetentionPlan;
 pub(crate) use section::{DocumentSection, UnparsedKeys, check_label, escape, is_empty};
 pub(crate) use unknown_keys::find_unknown_keys;
 
@@ -110,7 +113,7 @@ pub struct WorkflowPlan {
 
 /// A validated source.
 // Applications construct this struct and the next two, so a new field would be a breaking change.
-// New settings go in `custom`.
+// New settings go in `ExecutionPlan`.
 #[derive(Clone)]
 pub struct SourcePlan {
     /// Source ID.
@@ -151,15 +154,17 @@ pub(crate) fn follows_row_exits(terms: &hermod_sdk::SinkCapabilities) -> bool {
 impl WorkflowPlan {
     /// Returns the push sources.
     pub fn pushed(&self) -> Vec<SourceOpener> {
-        let inputs = self.push_inputs().into_iter();
+        let inputs = self.source.push_inputs().into_iter();
         inputs.map(|(_, opener)| opener).collect()
     }
+}
 
+impl SourcePlan {
     /// Returns the push sources, each with the step at which its messages enter the graph. `None`
     /// means the default entry point.
     pub(crate) fn push_inputs(&self) -> Vec<(Option<Text>, SourceOpener)> {
-        match &self.source.opener {
-            SourceOpener::Push { .. } => vec![(None, self.source.opener.clone())],
+        match &self.opener {
+            SourceOpener::Push { .. } => vec![(None, self.opener.clone())],
             SourceOpener::Pull(merged) => {
                 let pushed = merged.pushed().into_iter();
                 pushed.map(|(node, opener)| (Some(node), opener)).collect()

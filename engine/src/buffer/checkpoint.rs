@@ -12,7 +12,7 @@ use super::{
     retention::BufferRetention,
 };
 use crate::{
-    plan::{AcknowledgmentLevel, WorkflowPlan},
+    plan::{AcknowledgmentLevel, ExecutionPlan},
     primitives::stop::StopReason,
     storage::{
         cursor::StoredCursor,
@@ -59,7 +59,7 @@ pub(crate) struct Checkpointer {
 /// The run that a [`Checkpointer`] records.
 pub(crate) struct CheckpointSetup<'a> {
     pub(crate) log: Option<DataLog>,
-    pub(crate) plan: &'a WorkflowPlan,
+    pub(crate) plan: &'a ExecutionPlan,
     pub(crate) scope: Text,
     pub(crate) epoch: u64,
     pub(crate) buffer: WorkflowBuffer,

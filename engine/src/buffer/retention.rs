@@ -15,7 +15,7 @@ use hermod_sdk::Text;
 
 use super::{FileBuffer, WorkflowBuffer, seek};
 use crate::{
-    plan::{RetentionPlan, WorkflowPlan},
+    plan::{ExecutionPlan, RetentionPlan},
     primitives::clock,
 };
 
@@ -41,13 +41,13 @@ pub(crate) struct BufferRetention {
 
 impl BufferRetention {
     /// Returns `None` unless the workflow has a file buffer and retains delivered messages.
-    pub(crate) fn new(plan: &WorkflowPlan, buffer: &WorkflowBuffer) -> Option<Self> {
+    pub(crate) fn new(plan: &ExecutionPlan, buffer: &WorkflowBuffer) -> Option<Self> {
         let WorkflowBuffer::File(file) = buffer else {
             return None;
         };
         Some(Self {
             workflow: plan.id.clone(),
-            plan: plan.retention()?,
+            plan: plan.options.retention?,
             file: file.clone(),
             first: AtomicU64::new(0),
             last_check: Mutex::default(),

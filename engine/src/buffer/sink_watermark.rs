@@ -12,14 +12,14 @@ use hermod_wal::Log;
 
 use super::WorkflowBuffer;
 use crate::{
-    plan::WorkflowPlan,
+    plan::ExecutionPlan,
     storage::{cursor::StoredCursor, keys},
 };
 
 /// Returns the registers to write when taking over a workflow whose buffer ends at `end`.
 pub(crate) fn registers(
     log: &Log,
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     buffer: &WorkflowBuffer,
     epoch: u64,
     end: u64,

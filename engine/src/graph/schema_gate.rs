@@ -5,7 +5,8 @@ use hermod_sdk::{Message, Operation};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::plan::extra_settings::SCHEMA;
+/// Key in the first source step under which the graph stores the workflow's schema.
+pub(crate) const SCHEMA: &str = "schema";
 
 /// Metadata key for the schema violation of a message that was accepted anyway.
 const SCHEMA_VIOLATION: &str = "schema_misfit";

@@ -36,15 +36,14 @@ use hermod_sdk::{ConfigProblem, ConfigProblems, Transform};
 use serde_json::{Map, Value};
 
 use super::{
-    GraphTarget,
+    GraphTarget, SCHEMA,
     branch::OutputBranches,
     lineage::{TraceFields, TracedTransform},
     operator::StatefulOperator,
     selection::RowSelection,
 };
 use crate::plan::{
-    DocumentSection, LANES, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY, StepDocument,
-    UnparsedKeys, ValidationReport, WORKFLOW_SETTINGS, nearest,
+    DocumentSection, StepDocument, UnparsedKeys, ValidationReport, encoded_option_keys, nearest,
 };
 use typed::{TypedOperator, TypedStep};
 
@@ -300,8 +299,8 @@ pub(super) fn read(
         "source" => {
             let (decoder, mut normalized) =
                 format(DECODE, hermod_formats::decoder, &mut section, report);
-            for key in WORKFLOW_SETTINGS.into_iter().chain([ON_OVERSIZED]) {
-                copy_setting(key, &mut section, &mut normalized);
+            if let Some(schema) = section.value(SCHEMA) {
+                normalized.insert(SCHEMA.to_owned(), schema.clone());
             }
             Some(endpoint(
                 "source",
@@ -312,11 +311,8 @@ pub(super) fn read(
         }
         "sink" => {
             let sink = target.sink(&document.ref_id);
-            let (encoder, mut normalized) =
+            let (encoder, normalized) =
                 format(ENCODE, hermod_formats::encoder, &mut section, report);
-            for key in [ON_TABLE_EVENT, RATE_LIMIT, LANES, SHARD_KEY] {
-                copy_setting(key, &mut section, &mut normalized);
-            }
             Some(endpoint(
                 "sink",
                 OutputBranches::none(),
@@ -330,6 +326,10 @@ pub(super) fn read(
             read_typed(step_type, &mut section, report)
         }
     };
+    // These do not affect the graph, but are not unknown.
+    for key in encoded_option_keys(&document.kind) {
+        section.value(key);
+    }
     section.check_unread_keys(&COMMON_KEYS, report);
     step
 }
@@ -380,17 +380,6 @@ impl StepDocument {
             read(self, GraphTarget::Anywhere, pointer, &mut report);
         }
         report.unknown_keys
-    }
-}
-
-/// Copies a connector setting that the graph stores but does not use itself.
-fn copy_setting(
-    key: &'static str,
-    section: &mut DocumentSection<'_>,
-    normalized: &mut Map<String, Value>,
-) {
-    if let Some(value) = section.value(key) {
-        normalized.insert(key.to_owned(), value.clone());
     }
 }
 

@@ -10,7 +10,7 @@ use super::{
     spans::SpanRecorder,
 };
 use crate::tables::status::TableSummary;
-use crate::{WorkflowPlan, graph::CompiledGraph};
+use crate::{graph::CompiledGraph, plan::ExecutionPlan};
 
 /// Metrics for all workflows of a node, in one registry.
 #[derive(Clone, Debug)]
@@ -132,7 +132,7 @@ impl EngineMetrics {
 
     /// Initializes a workflow's counters to 0, because `rate()` misses the first increment of a
     /// series that did not exist before.
-    pub(crate) fn init_workflow(&self, plan: &WorkflowPlan, graph: &CompiledGraph) {
+    pub(crate) fn init_workflow(&self, plan: &ExecutionPlan, graph: &CompiledGraph) {
         let (workflow, source) = (&*plan.id, &*plan.source.id);
         self.workflow_failures.with_label_values(&[workflow]);
         for stage in ["read", "transform", "sink"] {
@@ -153,7 +153,7 @@ impl EngineMetrics {
 
     /// Removes the gauges of a workflow that has left this node. Stale values would keep alerts
     /// firing.
-    pub(crate) fn remove_workflow(&self, plan: &WorkflowPlan) {
+    pub(crate) fn remove_workflow(&self, plan: &ExecutionPlan) {
         let workflow = &*plan.id;
         for gauge in [
             &self.buffered,

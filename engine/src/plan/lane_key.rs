@@ -1,6 +1,9 @@
 //! The partitioning key that assigns a message to a lane.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::{
+    fmt,
+    hash::{DefaultHasher, Hash, Hasher},
+};
 
 use hermod_sdk::{Message, Payload, get_path};
 use serde_json::Value;
@@ -20,6 +23,17 @@ pub(crate) enum LaneKey {
     Metadata(String),
     /// A value in the payload.
     Payload(String),
+}
+
+impl fmt::Display for LaneKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Key => f.write_str("key"),
+            Self::Id => f.write_str("@id"),
+            Self::Metadata(name) => write!(f, "@metadata.{name}"),
+            Self::Payload(path) => f.write_str(path),
+        }
+    }
 }
 
 /// The lane assignment of a message.

@@ -5,7 +5,7 @@ use hermod_sdk::{DeliveryGuarantee, SinkFactory};
 use super::LaneKey;
 
 /// A sink's parallelism settings from the workflow definition.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LanePlan {
     pub(crate) count: usize,
     pub(crate) key: LaneKey,

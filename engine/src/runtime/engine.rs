@@ -27,7 +27,7 @@ use crate::{
     },
     dead_letter::{DeadLetterQueue, DeadLetterRegistry, crash_guard::CrashGuard},
     observe::{metrics::EngineMetrics, status::WorkflowRunState},
-    plan::{SinkPlan, WorkflowPlan},
+    plan::{ExecutionPlan, SinkPlan, WorkflowPlan},
     primitives::{compute::ComputePool, tasks::TaskGroup},
     state,
     storage::{keys, log::DataLog},
@@ -120,16 +120,16 @@ impl Engine {
 
     async fn take_over(
         &self,
-        mut plan: WorkflowPlan,
+        plan: WorkflowPlan,
         ownership: Option<WorkflowOwnership>,
         cluster_log: Option<&ClusterLog>,
         previous: Option<&RemoteBufferRecord>,
     ) -> Result<Workflow, StartError> {
-        let lookups = plan.take_lookup_sources();
-        let dead_letter_sink = plan.take_dead_letter_sink();
+        let mut plan = ExecutionPlan::from(plan);
+        let dead_letter_sink = plan.dead_letter_sink();
         plan.sinks
             .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
-        let buffer_sink = plan.take_buffer_sink();
+        let buffer_sink = plan.buffer_sink();
         self.ensure_not_running(&plan.id)?;
         self.ensure_ring_hides_nothing(&plan, ownership.as_ref())?;
         let (options, has_store) = (&self.inner.options, ownership.is_some());
@@ -178,7 +178,7 @@ impl Engine {
             let record = remote_sink.map(|sink| RemoteBufferRecord::in_use(stream, &sink));
             RemoteBufferRecord::write(record, &node_log, &plan.id).await?;
         }
-        takeover.versions.connect(&lookups);
+        takeover.versions.connect(&plan.lookup_sources);
         let dead_letter_sink = if let (Some(sink), Some(log)) = (dead_letter_sink, &log) {
             Some((sink, takeover::node_id(log).await?))
         } else {
@@ -200,7 +200,7 @@ impl Engine {
     /// Opens the log of a workflow that uses a remote buffer.
     async fn open_remote_buffer(
         &self,
-        plan: &WorkflowPlan,
+        plan: &ExecutionPlan,
         sink: SinkPlan,
         replicas: Option<u8>,
     ) -> Result<RemoteBufferLog, StartError> {
@@ -245,20 +245,19 @@ impl Engine {
     /// See [`Engine::start`].
     pub async fn drain_orphaned(
         &self,
-        mut plan: WorkflowPlan,
+        plan: WorkflowPlan,
         scope: &str,
         epoch: u64,
     ) -> Result<Workflow, StartError> {
         self.ensure_not_running(scope)?;
-        let lookups = plan.take_lookup_sources();
-        drop(plan.take_dead_letter_sink());
+        let mut plan = ExecutionPlan::from(plan);
         plan.sinks
             .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
         let log = self.log().ok_or(StartError::NoLog)?;
         let droppable_sinks = &self.inner.options.drop_removed_sinks;
         let takeover =
             takeover::take_over_orphan(&log, &plan, droppable_sinks, scope, epoch).await?;
-        takeover.versions.connect(&lookups);
+        takeover.versions.connect(&plan.lookup_sources);
         self.run(plan, takeover, Some(log), None, None, None)
     }
 
@@ -373,7 +372,7 @@ impl Engine {
 
     fn run(
         &self,
-        plan: WorkflowPlan,
+        plan: ExecutionPlan,
         takeover: WorkflowTakeover,
         log: Option<DataLog>,
         cluster_log: Option<&ClusterLog>,

@@ -17,7 +17,7 @@ use crate::{
     },
     delivery::dispatcher::GraphVersions,
     graph::{CompiledGraph, GraphTarget},
-    plan::{BufferPlan, GraphDocument, WorkflowPlan},
+    plan::{BufferPlan, ExecutionPlan, GraphDocument},
     storage::{
         cursor::StoredCursor, epoch, held, keys, log::DataLog, row_schemas, source_position,
     },
@@ -95,13 +95,13 @@ pub(crate) struct WorkflowTakeover {
 
 impl WorkflowTakeover {
     /// Returns whether this run only drains an orphaned buffer and ingests nothing.
-    pub(crate) fn is_draining_orphan(&self, plan: &WorkflowPlan) -> bool {
+    pub(crate) fn is_draining_orphan(&self, plan: &ExecutionPlan) -> bool {
         self.scope != plan.id
     }
 }
 
 /// Takes over a workflow without a log, keeping everything in memory.
-pub(crate) fn in_memory(plan: &WorkflowPlan) -> Result<WorkflowTakeover, StartError> {
+pub(crate) fn in_memory(plan: &ExecutionPlan) -> Result<WorkflowTakeover, StartError> {
     let BufferPlan::Ring { messages, bytes } = plan.buffer else {
         return Err(StartError::NoLog);
     };
@@ -127,7 +127,7 @@ pub(crate) fn in_memory(plan: &WorkflowPlan) -> Result<WorkflowTakeover, StartEr
 /// been orphaned or discarded.
 pub(crate) async fn take_over(
     log: &DataLog,
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     droppable_sinks: &[Text],
     ownership: Option<&WorkflowOwnership>,
 ) -> Result<WorkflowTakeover, StartError> {
@@ -167,7 +167,7 @@ pub(crate) async fn take_over(
         record_owner(plan, epoch, latest, ownership, &mut batch);
         if let WorkflowBuffer::File(file) = &buffer {
             // Retained messages still need their row schemas.
-            if low == end && (plan.retention().is_none() || file.bounds().0 == end) {
+            if low == end && (plan.options.retention.is_none() || file.bounds().0 == end) {
                 row_schemas::remove_all(log.log(), file.name(), &mut batch);
             }
             record_buffer(plan, file, epoch, &cursors, &mut batch);
@@ -204,7 +204,7 @@ pub(crate) async fn take_over(
 
 /// Adds the new owner's epoch and store to `batch`.
 fn record_owner(
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     epoch: u64,
     latest: u64,
     ownership: Option<&WorkflowOwnership>,
@@ -221,7 +221,7 @@ fn record_owner(
 
 /// Adds the active buffer and each sink's cursor to `batch`.
 fn record_buffer(
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     file: &FileBuffer,
     epoch: u64,
     cursors: &[u64],
@@ -251,7 +251,7 @@ impl StartPosition {
     /// Uses the position in the local log, unless a later owner has fenced it.
     fn find(
         log: &Log,
-        plan: &WorkflowPlan,
+        plan: &ExecutionPlan,
         ownership: Option<&WorkflowOwnership>,
         is_fenced: bool,
     ) -> Result<Self, StartError> {
@@ -296,7 +296,7 @@ impl StartPosition {
 /// Takes over an orphaned buffer in order to drain it.
 pub(crate) async fn take_over_orphan(
     log: &DataLog,
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     droppable_sinks: &[Text],
     scope: &str,
     epoch: u64,
@@ -363,7 +363,7 @@ fn ring_buffer(limits: RingLimits) -> WorkflowBuffer {
 
 async fn file_buffer(
     log: &DataLog,
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     epoch: u64,
     is_fenced: bool,
 ) -> Result<(WorkflowBuffer, bool), StartError> {
@@ -402,7 +402,7 @@ pub(crate) async fn node_id(log: &DataLog) -> Result<u64, StartError> {
     Ok(id)
 }
 
-fn stored_position(log: &Log, plan: &WorkflowPlan) -> Result<Option<Position>, StartError> {
+fn stored_position(log: &Log, plan: &ExecutionPlan) -> Result<Option<Position>, StartError> {
     let key = keys::position(&plan.id, &plan.source.id);
     source_position::read(log, &key).map_err(|error| corrupt(&key, &error))
 }
@@ -410,7 +410,7 @@ fn stored_position(log: &Log, plan: &WorkflowPlan) -> Result<Option<Position>, S
 /// Returns each sink's stored cursor if it belongs to this buffer. A new sink starts at the end.
 fn cursors(
     log: &Log,
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     scope: &str,
     buffer: &WorkflowBuffer,
     end: u64,
@@ -429,7 +429,7 @@ fn cursors(
 /// output. To those messages, that is the same as its removal (I3).
 fn ensure_held_messages_have_outlet(
     log: &Log,
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     scope: &str,
     droppable_sinks: &[Text],
 ) -> Result<(), StartError> {
@@ -455,7 +455,7 @@ fn ensure_held_messages_have_outlet(
 /// Returns the registers of removed sinks that can be deleted.
 fn removed_sinks(
     log: &Log,
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     scope: &str,
     stream: &Text,
     end: u64,
@@ -517,7 +517,7 @@ impl GraphVersionUpdate {
 /// segment and all later ones. The versions of a fenced buffer stay with that buffer.
 fn versions(
     log: &DataLog,
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     scope: &str,
     is_fenced: bool,
     buffer: &WorkflowBuffer,
@@ -606,7 +606,7 @@ fn version_of(name: &str, prefix: &str) -> Option<u64> {
 
 fn compile(
     graph: &GraphDocument,
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
 ) -> Result<CompiledGraph, hermod_sdk::ConfigProblems> {
     let sinks: Vec<Text> = plan.sinks.iter().map(|sink| sink.id.clone()).collect();
     let mut compiled = CompiledGraph::compile(graph, GraphTarget::Sinks(&sinks))?;

@@ -23,7 +23,7 @@ use crate::{
     },
     graph,
     ingest::position_tracker::IngestPositionTracker,
-    plan::{AcknowledgmentLevel, WorkflowPlan},
+    plan::{AcknowledgmentLevel, ExecutionPlan},
     storage::wire::{WireError, WireFieldReader, put_bytes},
 };
 
@@ -53,7 +53,7 @@ const ACKNOWLEDGMENT_DELAY_MAX: Duration = Duration::from_mins(10);
 
 /// Returns whether a workflow uses savepoints, given a metadata store: its source must be
 /// replayable and its buffer local.
-pub(crate) fn are_supported(plan: &WorkflowPlan) -> bool {
+pub(crate) fn are_supported(plan: &ExecutionPlan) -> bool {
     let SourceOpener::Pull(source) = &plan.source.opener else {
         return false;
     };
@@ -63,9 +63,8 @@ pub(crate) fn are_supported(plan: &WorkflowPlan) -> bool {
         && nodes.any(|node| graph::stateful_kind(&node.kind).is_some())
         && plan.acknowledge == AcknowledgmentLevel::Delivered
         && plan.source.rereadable
-        && plan.push_inputs().is_empty()
-        && !plan.has_remote_buffer()
-        && !plan.uses_cluster_buffer()
+        && plan.source.push_inputs().is_empty()
+        && !plan.options.buffer_location.is_replicated()
 }
 
 /// Creates savepoints while a workflow runs.

@@ -8,11 +8,7 @@ use crate::{
     graph::{DECODE, ENCODE},
     plan::{
         ConnectorCatalog, DeliveryPlan, DocumentSection, SinkPlan, SourcePlan, ValidationReport,
-        escape,
-        extra_settings::{
-            LANES, ON_OVERSIZED, ON_TABLE_EVENT, OVERSIZED_OPTIONS, RATE_LIMIT, TABLE_EVENT_OPTIONS,
-        },
-        is_empty,
+        escape, is_empty,
     },
 };
 
@@ -37,8 +33,32 @@ pub(super) struct DeclaredConnector<T> {
     pub(super) id: String,
     pub(super) pointer: String,
     pub(super) plan: Option<T>,
-    /// Settings passed on to the step that refers to it.
-    pub(super) step_settings: Map<String, Value>,
+    pub(super) settings: ConnectorSettings,
+}
+
+/// The keys next to a connector's `config` that are not part of its own plan.
+#[derive(Default)]
+pub(super) struct ConnectorSettings {
+    /// `decode` or `encode`, as the connector's step stores it.
+    pub(super) format: Map<String, Value>,
+    pub(super) stops_at_oversized: Option<bool>,
+    pub(super) ignores_table_events: Option<bool>,
+    pub(super) rate_limit: Option<u64>,
+    pub(super) lanes: Option<u64>,
+}
+
+impl ConnectorSettings {
+    /// Returns the first key that a sink sets.
+    pub(super) fn first_key(&self) -> Option<&'static str> {
+        [
+            (ENCODE, !self.format.is_empty()),
+            ("on_table_event", self.ignores_table_events.is_some()),
+            ("rate_limit", self.rate_limit.is_some()),
+            ("lanes", self.lanes.is_some()),
+        ]
+        .into_iter()
+        .find_map(|(key, is_set)| is_set.then_some(key))
+    }
 }
 
 /// Parses the sources.
@@ -66,19 +86,21 @@ pub(super) fn sources(
         if entry.is_some_and(|entry| entry.push.is_some()) {
             warn_of_push_state(&mut section, report);
         }
-        let mut step_settings = read_format(
+        let format = read_format(
             &mut section,
             DECODE,
             |settings| hermod_formats::decoder(settings).map(drop),
             report,
         );
-        read_choice(
-            &mut section,
-            ON_OVERSIZED,
-            OVERSIZED_OPTIONS,
-            &mut step_settings,
-            report,
-        );
+        let settings = ConnectorSettings {
+            format,
+            stops_at_oversized: section.one_of(
+                "on_oversized",
+                &[("dead_letter", false), ("stop", true)],
+                report,
+            ),
+            ..ConnectorSettings::default()
+        };
         section.check_unread_keys(&keys::SOURCE, report);
         let Some(mut fields) = fields else { continue };
         if let Some(entry) = entry {
@@ -108,7 +130,7 @@ pub(super) fn sources(
             fields.id,
             &section,
             plan,
-            step_settings,
+            settings,
             report,
         );
     }
@@ -146,27 +168,27 @@ pub(super) fn sinks(
             (defaults.batch.messages, defaults.batch.bytes) = (size.messages, size.bytes);
         }
         let mut delivery = delivery(&mut section, &defaults, report);
-        let mut step_settings = read_format(
+        let format = read_format(
             &mut section,
             ENCODE,
             |settings| hermod_formats::encoder(settings).map(drop),
             report,
         );
-        read_choice(
-            &mut section,
-            ON_TABLE_EVENT,
-            TABLE_EVENT_OPTIONS,
-            &mut step_settings,
-            report,
-        );
-        if let Some(limit) = section.number(RATE_LIMIT, RATE_LIMIT_RANGE, report) {
-            step_settings.insert(RATE_LIMIT.to_owned(), limit.into());
+        let settings = ConnectorSettings {
+            format,
+            stops_at_oversized: None,
+            ignores_table_events: section.one_of(
+                "on_table_event",
+                &[("stop", false), ("ignore", true)],
+                report,
+            ),
+            rate_limit: section.number("rate_limit", RATE_LIMIT_RANGE, report),
+            lanes: section.number("lanes", lanes::COUNT_RANGE, report),
+        };
+        if let Some(limit) = settings.rate_limit {
             // A batch never exceeds one second's worth of messages.
             let max = usize::try_from(limit).unwrap_or(usize::MAX);
             delivery.batch.messages = delivery.batch.messages.min(max);
-        }
-        if let Some(count) = section.number(LANES, lanes::COUNT_RANGE, report) {
-            step_settings.insert(LANES.to_owned(), count.into());
         }
         section.check_unread_keys(&keys::SINK, report);
         let Some(mut fields) = fields else { continue };
@@ -190,24 +212,11 @@ pub(super) fn sinks(
             fields.id,
             &section,
             plan,
-            step_settings,
+            settings,
             report,
         );
     }
     declared
-}
-
-/// Parses a two-valued option into the step settings.
-fn read_choice(
-    section: &mut DocumentSection<'_>,
-    key: &'static str,
-    options: [&'static str; 2],
-    step_settings: &mut Map<String, Value>,
-    report: &mut ValidationReport,
-) {
-    if let Some(option) = section.one_of(key, &options.map(|option| (option, option)), report) {
-        step_settings.insert(key.to_owned(), option.into());
-    }
 }
 
 /// Parses the decoding or encoding options into step settings, which are empty if the options are
@@ -282,7 +291,7 @@ fn add_connector<T>(
     id: &str,
     section: &DocumentSection<'_>,
     plan: Option<T>,
-    step_settings: Map<String, Value>,
+    settings: ConnectorSettings,
     report: &mut ValidationReport,
 ) {
     if declared.iter().any(|candidate| candidate.id == id) {
@@ -295,7 +304,7 @@ fn add_connector<T>(
         id: id.to_owned(),
         pointer: section.pointer().to_owned(),
         plan,
-        step_settings,
+        settings,
     });
 }
 

@@ -1,7 +1,7 @@
 //! Validates a complete workflow definition.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
 };
 
@@ -9,9 +9,12 @@ use hermod_sdk::{ConfigProblem, ConfigProblems, SourceOpener, Text};
 use serde_json::Value;
 
 use super::{
+    connection,
     connector::{self, DeclaredConnector},
     graph::DraftGraph,
-    group, lookup_source, pitfalls, schema,
+    group,
+    lanes::ShardingSettings,
+    lookup_source, pitfalls, schema,
     short_form::{ExpandedWorkflow, expand_short_form, is_short_form},
     workflow::{self, WorkflowSettings},
 };
@@ -19,9 +22,8 @@ use crate::{
     graph::{self, SinkSet},
     ingest::merged_source::{MergedSourceFactory, MergedSourceMember},
     plan::{
-        BufferPlan, ConnectorCatalog, DeliveryPlan, DocumentSection, GraphDocument, SinkPlan,
-        SourcePlan, UnparsedKeys, ValidatedWorkflow, ValidationReport, WorkflowPlan,
-        extra_settings::{BUFFER_SINK, DEAD_LETTER_SINK},
+        BufferPlan, ConnectorCatalog, DeliveryPlan, DocumentSection, ExecutionPlan, GraphDocument,
+        SinkOptions, SinkPlan, SourcePlan, UnparsedKeys, ValidatedWorkflow, ValidationReport,
     },
 };
 
@@ -74,13 +76,22 @@ impl ValidatedWorkflow {
         bundle: &Value,
         catalog: &ConnectorCatalog,
     ) -> (Result<Self, ConfigProblems>, Vec<ConfigProblem>) {
+        let (bundle, origins) = match connection::inline(bundle, catalog) {
+            Ok(inlined) => inlined,
+            Err(problems) => return (Err(problems), Vec::new()),
+        };
+
         let mut report = ValidationReport::default();
-        let checked = match build_plan(bundle, catalog, &mut report) {
+        let plan = build_plan(&bundle, catalog, &mut report);
+        for warning in &mut report.warnings {
+            warning.pointer = origins.original(&warning.pointer);
+        }
+        let checked = match plan {
             Some(plan) if report.problems.is_empty() => Ok(Self {
-                plan,
+                plan: plan.into(),
                 warnings: report.warnings,
             }),
-            _ => Err(report.problems),
+            _ => Err(origins.relocate(&report.problems)),
         };
         (checked, report.unknown_keys)
     }
@@ -91,7 +102,7 @@ fn build_plan(
     bundle: &Value,
     catalog: &ConnectorCatalog,
     report: &mut ValidationReport,
-) -> Option<WorkflowPlan> {
+) -> Option<ExecutionPlan> {
     let mut root = DocumentSection::new(bundle, "", report)?;
     let workflow = root.value("workflow");
     if workflow.is_none() {
@@ -117,27 +128,27 @@ fn assemble(
     sources: &[DeclaredConnector<SourcePlan>],
     sinks: Vec<DeclaredConnector<SinkPlan>>,
     report: &mut ValidationReport,
-) -> Option<WorkflowPlan> {
+) -> Option<ExecutionPlan> {
     let mut draft = settings.graph.take()?;
     draft.find_unknown_keys(report);
-    draft.apply_connector_settings("source", sources);
-    draft.apply_connector_settings("sink", &sinks);
-    draft.apply_workflow_settings(&settings.extra_settings);
-    let setting = |key: &str| settings.extra_settings.get(key).and_then(Value::as_str);
-    let auxiliary = [
-        (setting(DEAD_LETTER_SINK), DEAD_LETTER_POINTER),
-        (setting(BUFFER_SINK), BUFFER_POINTER),
-    ];
-    let auxiliary = auxiliary.map(|(id, pointer)| id.map(|id| (id, pointer)));
-    let auxiliary: Vec<_> = auxiliary.into_iter().flatten().collect();
-    let pointers = sinks.iter();
-    let pointers = pointers.map(|declared| (declared.id.clone(), declared.pointer.clone()));
-    let pointers: Vec<_> = pointers.collect();
-    let mut used = used_sinks(&draft, sinks, &auxiliary, report);
-    let lookups = lookup_source::lookup_sources(&draft, sources, report);
-    settings
-        .sharding
-        .apply(&mut draft, &used.plans, &pointers, report);
+    draft.set_formats("source", sources);
+    draft.set_formats("sink", &sinks);
+
+    let auxiliary: Vec<_> = [
+        (
+            settings.options.dead_letter_sink.as_deref(),
+            DEAD_LETTER_POINTER,
+        ),
+        (
+            settings.options.buffer_location.remote_sink(),
+            BUFFER_POINTER,
+        ),
+    ]
+    .into_iter()
+    .filter_map(|(id, pointer)| Some((id?, pointer)))
+    .collect();
+    let used = used_sinks(&draft, sinks, &auxiliary, &settings.sharding, report);
+    let lookup_sources = lookup_source::lookup_sources(&draft, sources, report);
     let source = used_source(&draft, sources, report);
     let graph = draft.check(&used.ids, report);
     if let Some(graph) = &graph {
@@ -150,16 +161,23 @@ fn assemble(
         source.as_ref().is_none_or(|source| source.rereadable),
         report,
     );
-    used.plans.extend(used.auxiliary);
-    used.plans.extend(lookups);
-    Some(WorkflowPlan {
+
+    let source = source?;
+    settings.options.stops_at_oversized = sources.iter().any(|declared| {
+        *declared.id == *source.id && declared.settings.stops_at_oversized == Some(true)
+    });
+    Some(ExecutionPlan {
         acknowledge,
         id: settings.id?,
         name: settings.name?,
         active: settings.active,
         buffer: settings.buffer,
-        source: source?,
+        options: settings.options,
+        source,
+        lookup_sources,
         sinks: used.plans,
+        sink_options: used.options,
+        auxiliary_sinks: used.auxiliary,
         graph: graph?,
     })
 }
@@ -278,8 +296,8 @@ struct UsedSinks {
     ids: Vec<Text>,
     /// Plans of those that are valid.
     plans: Vec<SinkPlan>,
-    /// The dead-letter sink and the remote buffer sink. They are not in the graph, and follow the
-    /// other sinks in the plan.
+    options: BTreeMap<Text, SinkOptions>,
+    /// The dead-letter sink and the remote buffer sink. They are not in the graph.
     auxiliary: Vec<SinkPlan>,
 }
 
@@ -287,6 +305,7 @@ fn used_sinks(
     draft: &DraftGraph,
     sinks: Vec<DeclaredConnector<SinkPlan>>,
     auxiliary: &[(&str, &str)],
+    sharding: &ShardingSettings,
     report: &mut ValidationReport,
 ) -> UsedSinks {
     check_references(draft, "sink", &sinks, report);
@@ -307,10 +326,17 @@ fn used_sinks(
     let mut used = UsedSinks {
         ids: Vec::new(),
         plans: Vec::new(),
+        options: BTreeMap::new(),
         auxiliary: Vec::new(),
     };
     for declared in sinks {
         if references.contains(declared.id.as_str()) {
+            let options = SinkOptions {
+                ignores_table_events: declared.settings.ignores_table_events == Some(true),
+                rate_limit: declared.settings.rate_limit,
+                lanes: sharding.lanes_of(&declared, report),
+            };
+            used.options.insert(declared.id.as_str().into(), options);
             used.ids.push(Text::from(declared.id));
             used.plans.extend(declared.plan);
         } else if auxiliary.iter().any(|(id, _)| *id == declared.id) {

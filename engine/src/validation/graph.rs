@@ -9,12 +9,10 @@ use super::{
     notes::{self, GraphWithoutNotes},
 };
 use crate::{
-    graph::{self, CompiledGraph, DECODE, ENCODE, GraphTarget},
+    graph::{self, CompiledGraph, DECODE, ENCODE, GraphTarget, SCHEMA},
     plan::{
         DocumentSection, EdgeDocument, GraphDocument, StepDocument, ValidationReport, check_label,
-        extra_settings::{
-            LANES, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY, WORKFLOW_SETTINGS,
-        },
+        encoded_option_keys,
     },
 };
 
@@ -48,41 +46,26 @@ fn read_with(
 }
 
 impl DraftGraph {
-    /// Copies the settings next to each connector's `config` into the steps that refer to it, so
+    /// Copies each connector's format into the steps that refer to it, so
     /// that a backlog is decoded and encoded with the settings it was accepted under.
-    pub(super) fn apply_connector_settings<T>(
-        &mut self,
-        kind: &str,
-        declared: &[DeclaredConnector<T>],
-    ) {
+    pub(super) fn set_formats<T>(&mut self, kind: &str, declared: &[DeclaredConnector<T>]) {
         let nodes = self.0.nodes.iter_mut().flatten();
         for node in nodes.filter(|node| node.kind == kind) {
             let connector = declared.iter().find(|declared| declared.id == node.ref_id);
             node.config.extend(
                 connector
                     .into_iter()
-                    .flat_map(|connector| connector.step_settings.clone()),
+                    .flat_map(|connector| connector.settings.format.clone()),
             );
         }
     }
 
-    /// Copies workflow-level settings into the source step.
-    pub(super) fn apply_workflow_settings(&mut self, settings: &Map<String, Value>) {
+    /// Stores the workflow's schema in the first source step.
+    pub(super) fn set_schema(&mut self, schema: Option<Value>) {
         let mut nodes = self.0.nodes.iter_mut().flatten();
         if let Some(node) = nodes.find(|node| node.kind == "source") {
-            node.config.extend(settings.clone());
-        }
-    }
-
-    /// Updates the configuration of the steps that refer to a sink.
-    pub(super) fn update_sink_steps(
-        &mut self,
-        id: &str,
-        mut change: impl FnMut(&mut Map<String, Value>),
-    ) {
-        let nodes = self.0.nodes.iter_mut().flatten();
-        for node in nodes.filter(|node| node.kind == "sink" && node.ref_id == id) {
-            change(&mut node.config);
+            node.config
+                .extend(schema.map(|schema| (SCHEMA.to_owned(), schema)));
         }
     }
 
@@ -241,22 +224,8 @@ fn read_step(
     let kind = section.required("type", report);
     let ref_id = section.text("ref_id", report).unwrap_or_default();
     let mut config = section.map("config", report);
-    let workflow_level = WORKFLOW_SETTINGS.map(|key| ("source", key, "at the workflow level"));
-    let misplaced = [
-        ("source", DECODE, "next to the source's `config`"),
-        ("source", ON_OVERSIZED, "next to the source's `config`"),
-        ("sink", ENCODE, "next to the sink's `config`"),
-        ("sink", ON_TABLE_EVENT, "next to the sink's `config`"),
-        ("sink", RATE_LIMIT, "next to the sink's `config`"),
-        ("sink", LANES, "next to the sink's `config`"),
-        ("sink", SHARD_KEY, "at the workflow level"),
-    ];
-    for (step_kind, key, location) in misplaced.into_iter().chain(workflow_level) {
-        let config = config.as_mut().filter(|_| kind == Some(step_kind));
-        if config.is_some_and(|config| config.shift_remove(key).is_some()) {
-            let message = format!("belongs {location}, not in the step");
-            report.error(format!("{}/{key}", section.pointer_to("config")), message);
-        }
+    if let (Some(kind), Some(config)) = (kind, &mut config) {
+        reject_misplaced_settings(kind, config, &section.pointer_to("config"), report);
     }
     section.check_unread_keys(&keys::NODE, report);
     Some(StepDocument {
@@ -265,6 +234,35 @@ fn read_step(
         ref_id: ref_id.to_owned(),
         config: config?,
     })
+}
+
+/// Removes and reports the settings of a connector or the workflow in a source or sink step.
+fn reject_misplaced_settings(
+    kind: &str,
+    config: &mut Map<String, Value>,
+    pointer: &str,
+    report: &mut ValidationReport,
+) {
+    let graph_keys: &[&str] = match kind {
+        "source" => &[DECODE, SCHEMA],
+        "sink" => &[ENCODE],
+        _ => return,
+    };
+
+    for key in graph_keys.iter().chain(encoded_option_keys(kind)) {
+        if config.shift_remove(*key).is_none() {
+            continue;
+        }
+        let location = match *key {
+            DECODE | "on_oversized" => "next to the source's `config`",
+            ENCODE | "on_table_event" | "rate_limit" | "lanes" => "next to the sink's `config`",
+            _ => "at the workflow level",
+        };
+        report.error(
+            format!("{pointer}/{key}"),
+            format!("belongs {location}, not in the step"),
+        );
+    }
 }
 
 fn read_edge(

@@ -91,7 +91,7 @@ fn ineligible_reason(
             "sink `{id}` is already a member of group `{owner}`"
         ));
     }
-    let key = member.step_settings.keys().next()?;
+    let key = member.settings.first_key()?;
     Some(format!(
         "`{key}` has no effect on group member `{id}`; set it on the group instead"
     ))

@@ -2,11 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use serde_json::{Map, Value, json};
-
-use crate::plan::{
-    BufferPlan, DocumentSection, UnparsedKeys, ValidationReport, extra_settings::IDEMPOTENCY,
-};
+use crate::plan::{BufferPlan, DocumentSection, IdempotencyPlan, UnparsedKeys, ValidationReport};
 
 /// One second to one year, in milliseconds.
 const WINDOW_MS: RangeInclusive<u64> = 1000..=31_622_400_000;
@@ -18,11 +14,11 @@ const MAX_KEYS: RangeInclusive<u64> = 1..=100_000_000;
 pub(super) fn read(
     section: &mut DocumentSection<'_>,
     buffer: &BufferPlan,
-    extra_settings: &mut Map<String, Value>,
     report: &mut ValidationReport,
-) {
-    let Some(mut settings) = section.section(IDEMPOTENCY, report) else {
-        return;
+) -> IdempotencyPlan {
+    let defaults = IdempotencyPlan::default();
+    let Some(mut settings) = section.section("idempotency", report) else {
+        return defaults;
     };
     let enabled = settings.flag("enabled", report).unwrap_or(true);
     let window_ms = settings.duration_ms("window", WINDOW_MS, report);
@@ -33,13 +29,12 @@ pub(super) fn read(
         let message = "a `ring` buffer is in memory and cannot store idempotency keys; use a \
                        buffer of type `file`, `cluster`, `nats` or `kafka`";
         report.error(settings.pointer(), message);
-        return;
     }
-    let setting = json!({
-        "enabled": enabled,
-        "window_ms": window_ms,
-        "max_keys": max_keys,
-        "id_field": id_field.filter(|path| !path.is_empty()),
-    });
-    extra_settings.insert(IDEMPOTENCY.to_owned(), setting);
+
+    IdempotencyPlan {
+        enabled,
+        window_ms: window_ms.unwrap_or(defaults.window_ms),
+        max_keys: max_keys.unwrap_or(defaults.max_keys),
+        id_field: id_field.map(str::to_owned),
+    }
 }

@@ -2,18 +2,14 @@
 
 use std::ops::RangeInclusive;
 
-use hermod_sdk::Text;
-use serde_json::Value;
-
-use super::graph::DraftGraph;
-use crate::{
-    graph::ENCODE,
-    plan::{
-        DocumentSection, LANES_MAX, LaneKey, SinkPlan, ValidationReport,
-        extra_settings::{LANES, SHARD_KEY},
-        lanes_unsupported_reason,
-    },
+use super::connector::DeclaredConnector;
+use crate::plan::{
+    DocumentSection, LANES_MAX, LaneKey, LanePlan, SinkPlan, ValidationReport,
+    lanes_unsupported_reason,
 };
+
+const LANES: &str = "lanes";
+const SHARD_KEY: &str = "shard_key";
 
 /// Default number of lanes if the workflow has a `shard_key`: enough to hide most of the round-trip
 /// latency with few connections.
@@ -28,7 +24,7 @@ const SHARD_KEY_META: &str = "shard_key_meta";
 /// Workflow-level lane settings.
 #[derive(Default)]
 pub(super) struct ShardingSettings {
-    key: Option<(String, LaneKey)>,
+    key: Option<LaneKey>,
     count: Option<u64>,
 }
 
@@ -46,7 +42,7 @@ pub(super) fn read(
     let metadata_key = metadata_key.map(|name| format!("@metadata.{name}"));
     let text = key.map(str::to_owned).or(metadata_key);
     let key = text.and_then(|text| match LaneKey::parse(&text) {
-        Ok(key) => Some((text, key)),
+        Ok(key) => Some(key),
         Err(message) => {
             report.error(section.pointer_to(SHARD_KEY), message);
             None
@@ -59,55 +55,44 @@ pub(super) fn read(
 }
 
 impl ShardingSettings {
-    /// Stores each sink's lane count in its steps, or reports why the sink cannot have lanes. The
-    /// second list maps sink IDs to their JSON pointers.
-    pub(super) fn apply(
+    /// Returns a sink's lanes if it has more than one, or reports why it cannot have them.
+    pub(super) fn lanes_of(
         &self,
-        draft: &mut DraftGraph,
-        plans: &[SinkPlan],
-        pointers: &[(String, String)],
+        sink: &DeclaredConnector<SinkPlan>,
         report: &mut ValidationReport,
-    ) {
-        for plan in plans {
-            let (mut sink_count, mut is_encoded) = (None, false);
-            draft.update_sink_steps(&plan.id, |config| {
-                sink_count = config
-                    .shift_remove(LANES)
-                    .and_then(|sink_count| sink_count.as_u64());
-                is_encoded = config.contains_key(ENCODE);
-            });
-            let default = if self.key.is_some() { LANES_DEFAULT } else { 1 };
-            let count = sink_count.or(self.count).unwrap_or(default);
-            if count <= 1 {
-                continue;
-            }
-            let mut pointers = pointers.iter();
-            let sink_pointer = pointers.find(|(id, _)| **id == *plan.id);
-            let pointer = match (sink_pointer, sink_count, self.count) {
-                (Some((_, sink_pointer)), Some(_), _) => format!("{sink_pointer}/{LANES}"),
-                (_, _, Some(_)) => format!("/workflow/{LANES}"),
-                _ => format!("/workflow/{SHARD_KEY}"),
-            };
-            let Some((text, key)) = &self.key else {
-                let message = format!(
-                    "multiple lanes require a `{SHARD_KEY}` on the workflow; order is preserved per key value"
-                );
-                report.error(pointer, message);
-                continue;
-            };
-            if let Some(reason) = ineligible_reason(plan, key, is_encoded) {
-                let id: &Text = &plan.id;
-                let message = format!(
-                    "sink `{id}` cannot have {count} lanes: {reason}; set `{LANES}: 1` next to its `config`"
-                );
-                report.error(pointer, message);
-                continue;
-            }
-            draft.update_sink_steps(&plan.id, |config| {
-                config.insert(LANES.to_owned(), count.into());
-                config.insert(SHARD_KEY.to_owned(), Value::from(text.as_str()));
-            });
+    ) -> Option<LanePlan> {
+        let plan = sink.plan.as_ref()?;
+        let default = if self.key.is_some() { LANES_DEFAULT } else { 1 };
+        let count = sink.settings.lanes.or(self.count).unwrap_or(default);
+        if count <= 1 {
+            return None;
         }
+
+        let pointer = match (sink.settings.lanes, self.count) {
+            (Some(_), _) => format!("{}/{LANES}", sink.pointer),
+            (None, Some(_)) => format!("/workflow/{LANES}"),
+            (None, None) => format!("/workflow/{SHARD_KEY}"),
+        };
+        let Some(key) = &self.key else {
+            let message = format!(
+                "multiple lanes require a `{SHARD_KEY}` on the workflow; order is preserved per key value"
+            );
+            report.error(pointer, message);
+            return None;
+        };
+        if let Some(reason) = ineligible_reason(plan, key, !sink.settings.format.is_empty()) {
+            let id = &sink.id;
+            let message = format!(
+                "sink `{id}` cannot have {count} lanes: {reason}; set `{LANES}: 1` next to its `config`"
+            );
+            report.error(pointer, message);
+            return None;
+        }
+
+        Some(LanePlan {
+            count: count as usize,
+            key: key.clone(),
+        })
     }
 }
 

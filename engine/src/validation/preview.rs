@@ -1,7 +1,7 @@
 //! Compiles the graph and schema of a workflow that is still being edited.
 
 use hermod_sdk::{ConfigProblems, Text};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::{graph, schema};
 use crate::{
@@ -34,9 +34,8 @@ pub(crate) fn compile_preview(workflow: &Value) -> Result<PreviewGraph, ConfigPr
 fn read(workflow: &Value, report: &mut ValidationReport) -> Option<PreviewGraph> {
     let mut section = DocumentSection::new(workflow, "/workflow", report)?;
     let mut draft = graph::read_for_preview(&mut section, report)?;
-    let (schemas, mut settings) = (schema::read_bundled(&mut section, report), Map::new());
-    schema::read(&mut section, &schemas, &mut settings, report);
-    draft.apply_workflow_settings(&settings);
+    let schemas = schema::read_bundled(&mut section, report);
+    draft.set_schema(schema::read(&mut section, &schemas, report));
     let (document, graph) = draft.compile(GraphTarget::Anywhere, report)?;
     let nodes = document.nodes.iter();
     Some(PreviewGraph {

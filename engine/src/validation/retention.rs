@@ -1,11 +1,10 @@
 //! Parses the retention settings.
 
 use hermod_sdk::parse_size;
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
 use crate::plan::{
-    BufferPlan, DocumentSection, RetentionPlan, UnparsedKeys, ValidationReport,
-    extra_settings::{BUFFER_SINK, KEEP},
+    BufferLocation, BufferPlan, DocumentSection, RetentionPlan, UnparsedKeys, ValidationReport,
 };
 
 /// One minute to one year, in milliseconds.
@@ -15,13 +14,11 @@ const DURATION_MS: std::ops::RangeInclusive<u64> = 60_000..=31_622_400_000;
 pub(super) fn read(
     section: &mut DocumentSection<'_>,
     buffer: &BufferPlan,
-    extra_settings: &mut Map<String, Value>,
+    location: &BufferLocation,
     report: &mut ValidationReport,
-) {
-    let pointer = section.pointer_to(KEEP);
-    let Some(mut keep) = section.section(KEEP, report) else {
-        return;
-    };
+) -> Option<RetentionPlan> {
+    let pointer = section.pointer_to("keep");
+    let mut keep = section.section("keep", report)?;
     let for_ms = keep.duration_ms("for", DURATION_MS, report);
     let bytes = keep.value("bytes").and_then(|value| {
         let size = match value {
@@ -38,15 +35,13 @@ pub(super) fn read(
         size
     });
     keep.check_unread_keys(&UnparsedKeys::NONE, report);
-    if matches!(buffer, BufferPlan::Ring { .. }) || extra_settings.contains_key(BUFFER_SINK) {
+    if matches!(buffer, BufferPlan::Ring { .. }) || location.is_remote() {
         let message = "retaining delivered messages requires a buffer of type `file` or `cluster`";
         report.error(pointer, message);
-        return;
+        return None;
     }
-    let plan = RetentionPlan {
+    Some(RetentionPlan {
         duration_ms: for_ms.unwrap_or(RetentionPlan::DEFAULT.duration_ms),
         bytes: bytes.unwrap_or(RetentionPlan::DEFAULT.bytes),
-    };
-    let setting = json!({"for_ms": plan.duration_ms, "bytes": plan.bytes});
-    extra_settings.insert(KEEP.to_owned(), setting);
+    })
 }

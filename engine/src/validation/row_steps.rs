@@ -9,9 +9,9 @@ use serde_json::Value;
 use crate::{
     graph::{
         CompiledGraph, DECODE, ENCODE, EvaluationOutput, GraphInput, GraphObserver, GraphTarget,
-        SinkSet, stateful_kind,
+        SCHEMA, SinkSet, stateful_kind,
     },
-    plan::{EdgeDocument, GraphDocument, StepDocument, WorkflowPlan, extra_settings::SCHEMA},
+    plan::{EdgeDocument, GraphDocument, StepDocument, WorkflowPlan},
 };
 
 /// The ways in which VRL and Lua read the clock, or metadata that only a real change has.
@@ -40,7 +40,10 @@ impl RowSteps {
         }
         let mut document = plan.graph.clone();
         let (mut looked_up, mut volatile_reads) = (Vec::new(), 0);
-        let mut is_passthrough = plan.workflow_setting(SCHEMA).is_none();
+        let mut is_passthrough = !document
+            .nodes
+            .iter()
+            .any(|step| step.kind == "source" && step.config.contains_key(SCHEMA));
         for step in path {
             let (id, kind) = (&step.id, step.kind.as_str());
             match kind {

@@ -2,11 +2,11 @@
 //! `schema_drift`, and the schemas included in the bundle.
 
 use hermod_schemas::{ReferencedSchema, Schema, SchemaDefinition, SchemaKind};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::{
     graph::SchemaDriftPolicy,
-    plan::{DocumentSection, UnparsedKeys, ValidationReport, extra_settings::SCHEMA, nearest},
+    plan::{DocumentSection, UnparsedKeys, ValidationReport, nearest},
 };
 
 /// Prefix of a reference to a schema in the registry.
@@ -99,9 +99,8 @@ fn read_text(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -
 pub(super) fn read(
     section: &mut DocumentSection<'_>,
     bundled_schemas: &[BundledSchema],
-    extra_settings: &mut Map<String, Value>,
     report: &mut ValidationReport,
-) {
+) -> Option<Value> {
     let options = SchemaDriftPolicy::ALL.map(|drift| (drift.as_str(), drift));
     let drift = section.one_of("schema_drift", &options, report);
     let kind = read_kind(section, "schema_type", report);
@@ -115,7 +114,7 @@ pub(super) fn read(
             let message = "has no effect without `schema`";
             report.warn(section.pointer_to("schema_type"), message);
         }
-        return;
+        return None;
     };
     let pointer = section.pointer_to("schema");
     let reference = schema_value
@@ -124,7 +123,7 @@ pub(super) fn read(
     let bundled = reference.map(|reference| find(reference, bundled_schemas, &pointer, report));
     let definition = match (bundled, kind) {
         // The error has already been reported.
-        (Some(None), _) => return,
+        (Some(None), _) => return None,
         (Some(Some(bundled)), _) => bundled.definition.clone(),
         (None, Some(kind)) => {
             let text = schema_value.as_str().map(str::to_owned);
@@ -134,7 +133,7 @@ pub(super) fn read(
             let kinds = SchemaKind::ALL.map(SchemaKind::as_str).join("`, `");
             let message = format!("`schema_type` is missing; use one of `{kinds}`");
             report.error(section.pointer(), message);
-            return;
+            return None;
         }
     };
     if let Some(kind) = kind.filter(|kind| *kind != definition.kind) {
@@ -147,7 +146,7 @@ pub(super) fn read(
     };
     if let Err(error) = Schema::compile(&definition) {
         report.error(pointer, error.message);
-        return;
+        return None;
     }
     let mut stored = json!(definition);
     if let Some(bundled) = bundled.flatten() {
@@ -159,7 +158,7 @@ pub(super) fn read(
     if let Some(drift) = drift {
         stored["drift"] = drift.as_str().into();
     }
-    extra_settings.insert(SCHEMA.to_owned(), stored);
+    Some(stored)
 }
 
 /// Finds a schema by `NAME` or `NAME@VERSION`. Without a version, returns the latest.

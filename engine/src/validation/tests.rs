@@ -22,6 +22,7 @@ mod groups;
 mod lanes;
 mod lookups;
 mod pitfalls;
+mod released_plan;
 mod schemas;
 mod workflow_tests;
 

@@ -7,10 +7,9 @@ use croner::{
     parser::{CronParser, FixedTimeRule},
 };
 use jiff::{Timestamp, tz::TimeZone};
-use serde_json::{Map, Value, json};
 
 use crate::plan::{
-    DocumentSection, UnparsedKeys, ValidationReport, WorkflowPlan, extra_settings::VERIFY,
+    DocumentSection, UnparsedKeys, ValidationReport, VerificationPlan, WorkflowPlan,
 };
 
 const ROWS_PER_SECOND: RangeInclusive<u64> = 1..=100_000_000;
@@ -33,12 +32,12 @@ pub struct VerificationSchedule {
 impl VerificationSchedule {
     /// Returns a plan's schedule, if it has one.
     pub fn of(plan: &WorkflowPlan) -> Option<Self> {
-        let setting = plan.workflow_setting(VERIFY)?;
+        let setting = plan.options().verification?;
         Some(Self {
-            cron: parse_cron(setting["schedule"].as_str()?).ok()?,
-            zone: TimeZone::get(setting["timezone"].as_str()?).ok()?,
-            repair: setting["repair"].as_bool()?,
-            rows_per_second: setting["rows_per_second"].as_u64()?,
+            cron: parse_cron(&setting.schedule).ok()?,
+            zone: TimeZone::get(&setting.timezone).ok()?,
+            repair: setting.repair,
+            rows_per_second: setting.rows_per_second,
         })
     }
 
@@ -66,12 +65,9 @@ fn parse_cron(text: &str) -> Result<Cron, String> {
 /// Parses `verify: {schedule: "0 3 * * *", timezone: UTC, repair: false, rows_per_second: 100000}`.
 pub(super) fn read(
     section: &mut DocumentSection<'_>,
-    extra_settings: &mut Map<String, Value>,
     report: &mut ValidationReport,
-) {
-    let Some(mut settings) = section.section(VERIFY, report) else {
-        return;
-    };
+) -> Option<VerificationPlan> {
+    let mut settings = section.section("verify", report)?;
     let schedule = settings.required("schedule", report);
     if let Some(Err(message)) = schedule.map(parse_cron) {
         report.error(settings.pointer_to("schedule"), message);
@@ -85,11 +81,11 @@ pub(super) fn read(
     let repair = settings.flag("repair", report).unwrap_or(false);
     let rows_per_second = settings.number("rows_per_second", ROWS_PER_SECOND, report);
     settings.check_unread_keys(&UnparsedKeys::NONE, report);
-    let setting = json!({
-        "schedule": schedule,
-        "timezone": zone,
-        "repair": repair,
-        "rows_per_second": rows_per_second.unwrap_or(DEFAULT_ROWS_PER_SECOND),
-    });
-    extra_settings.insert(VERIFY.to_owned(), setting);
+
+    Some(VerificationPlan {
+        schedule: schedule?.to_owned(),
+        timezone: zone.to_owned(),
+        repair,
+        rows_per_second: rows_per_second.unwrap_or(DEFAULT_ROWS_PER_SECOND),
+    })
 }

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use hermod_sdk::{DeliveryGuarantee, SinkDurability, Text};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::{
     connector::check_id,
@@ -15,11 +15,8 @@ use super::{
     schema::{self, BundledSchema},
 };
 use crate::plan::{
-    AcknowledgmentLevel, BufferPlan, DeliveryPlan, DocumentSection, OnSlowSink, SinkPlan,
-    UnparsedKeys, ValidationReport,
-    extra_settings::{
-        BUFFER_COPIES, BUFFER_SINK, CLUSTER_BUFFER, DEAD_LETTER_SINK, PRIORITIZE_DEAD_LETTERS,
-    },
+    AcknowledgmentLevel, BufferLocation, BufferPlan, DeliveryPlan, DocumentSection, OnSlowSink,
+    SinkPlan, UnparsedKeys, ValidationReport, WorkflowOptions,
 };
 
 /// Valid number of messages in a ring. Each has a few hundred bytes of overhead (I9).
@@ -47,8 +44,7 @@ pub(super) struct WorkflowSettings {
     pub(super) delivery: DeliveryPlan,
     pub(super) require: SinkRequirements,
     pub(super) graph: Option<DraftGraph>,
-    /// Extra settings, such as those for dead letters and a remote buffer.
-    pub(super) extra_settings: Map<String, Value>,
+    pub(super) options: WorkflowOptions,
     pub(super) sharding: ShardingSettings,
     acknowledge: Option<AcknowledgmentLevel>,
 }
@@ -75,9 +71,8 @@ pub(super) fn read(
         report.error(section.pointer(), message);
     }
     let active = section.flag("active", report).unwrap_or(true);
-    let mut extra_settings = Map::new();
-    let buffer = read_buffer(section, &mut extra_settings, report);
-    let acknowledge = read_acknowledge(section, &extra_settings, report);
+    let (buffer, buffer_location) = read_buffer(section, report);
+    let acknowledge = read_acknowledge(section, &buffer_location, report);
     let mut delivery = DeliveryPlan::default();
     if matches!(buffer, BufferPlan::Ring { .. }) {
         delivery.on_slow_sink = OnSlowSink::Block;
@@ -90,12 +85,21 @@ pub(super) fn read(
         report,
     );
     let require = SinkRequirements::read(section, report);
-    let graph = graph::read(section, report);
-    read_dead_letter_settings(section, &mut extra_settings, report);
-    retention::read(section, &buffer, &mut extra_settings, report);
-    super::idempotency::read(section, &buffer, &mut extra_settings, report);
-    super::verification::read(section, &mut extra_settings, report);
-    schema::read(section, schemas, &mut extra_settings, report);
+    let mut graph = graph::read(section, report);
+    let options = WorkflowOptions {
+        dead_letter_sink: section.text("dead_letter_sink_id", report).map(Text::from),
+        prioritizes_dead_letters: section.flag("prioritize_dlq", report) == Some(true),
+        retention: retention::read(section, &buffer, &buffer_location, report),
+        idempotency: super::idempotency::read(section, &buffer, report),
+        verification: super::verification::read(section, report),
+        buffer_location,
+        // This is a setting of the source.
+        stops_at_oversized: false,
+    };
+    let schema = schema::read(section, schemas, report);
+    if let Some(graph) = &mut graph {
+        graph.set_schema(schema);
+    }
     let sharding = lanes::read(section, report);
     section.check_unread_keys(&keys::WORKFLOW, report);
     WorkflowSettings {
@@ -106,23 +110,9 @@ pub(super) fn read(
         delivery,
         require,
         graph,
-        extra_settings,
+        options,
         sharding,
         acknowledge,
-    }
-}
-
-fn read_dead_letter_settings(
-    section: &mut DocumentSection<'_>,
-    extra_settings: &mut Map<String, Value>,
-    report: &mut ValidationReport,
-) {
-    let sink = section.text(DEAD_LETTER_SINK, report);
-    if let Some(sink) = sink.filter(|sink| !sink.is_empty()) {
-        extra_settings.insert(DEAD_LETTER_SINK.to_owned(), sink.into());
-    }
-    if section.flag(PRIORITIZE_DEAD_LETTERS, report) == Some(true) {
-        extra_settings.insert(PRIORITIZE_DEAD_LETTERS.to_owned(), true.into());
     }
 }
 
@@ -131,11 +121,11 @@ fn read_dead_letter_settings(
 /// With the cluster buffer, both mean that a majority has fsynced it.
 fn read_acknowledge(
     section: &mut DocumentSection<'_>,
-    extra_settings: &Map<String, Value>,
+    location: &BufferLocation,
     report: &mut ValidationReport,
 ) -> Option<AcknowledgmentLevel> {
-    let is_remote = extra_settings.contains_key(BUFFER_SINK);
-    let is_replicated = is_remote || extra_settings.contains_key(CLUSTER_BUFFER);
+    let is_remote = location.is_remote();
+    let is_replicated = location.is_replicated();
     let requested = section.value("acknowledge").and_then(Value::as_str);
     let requested = requested.map(|requested| requested.trim().to_ascii_lowercase());
     let message = match requested.as_deref() {
@@ -167,11 +157,10 @@ enum BufferKind {
 
 fn read_buffer(
     section: &mut DocumentSection<'_>,
-    extra_settings: &mut Map<String, Value>,
     report: &mut ValidationReport,
-) -> BufferPlan {
+) -> (BufferPlan, BufferLocation) {
     let Some(mut buffer) = section.section("buffer", report) else {
-        return BufferPlan::FILE;
+        return (BufferPlan::FILE, BufferLocation::Local);
     };
     let kinds = [
         ("file", BufferKind::File),
@@ -189,56 +178,53 @@ fn read_buffer(
             "`type` is missing; use `file`, `cluster`, `ring`, `nats` or `kafka`",
         );
     }
-    if kind == Some(BufferKind::Remote) {
-        read_remote_buffer(&mut buffer, extra_settings, report);
-        return BufferPlan::FILE;
-    }
-    let BufferPlan::Ring {
-        mut messages,
-        mut bytes,
-    } = BufferPlan::RING
-    else {
-        return BufferPlan::FILE;
-    };
-    if kind == Some(BufferKind::Cluster) {
-        extra_settings.insert(CLUSTER_BUFFER.to_owned(), true.into());
-    }
-    if matches!(kind, Some(BufferKind::File | BufferKind::Cluster)) {
-        let bytes_max = buffer.number("bytes", FILE_BYTES, report);
-        if kind == Some(BufferKind::File) {
+
+    let (plan, location) = match kind {
+        Some(BufferKind::File) => {
+            let bytes_max = buffer.number("bytes", FILE_BYTES, report);
             // Only a cluster's scheduler acts on this key.
             buffer.one_of("failover", &[("takeover", ()), ("wait", ())], report);
+            (BufferPlan::File { bytes_max }, BufferLocation::Local)
         }
-        buffer.check_unread_keys(&UnparsedKeys::NONE, report);
-        return BufferPlan::File { bytes_max };
-    }
-    if let Some(number) = buffer.number("messages", RING_MESSAGES, report) {
-        messages = number as usize;
-    }
-    if let Some(number) = buffer.number("bytes", RING_BYTES, report) {
-        bytes = number as usize;
-    }
+        Some(BufferKind::Cluster) => {
+            let bytes_max = buffer.number("bytes", FILE_BYTES, report);
+            (BufferPlan::File { bytes_max }, BufferLocation::Cluster)
+        }
+        Some(BufferKind::Remote) => (BufferPlan::FILE, read_remote_buffer(&mut buffer, report)),
+        Some(BufferKind::Ring) => (read_ring(&mut buffer, report), BufferLocation::Local),
+        None => {
+            // The type is the error, so its limits are not reported as unknown keys.
+            read_ring(&mut buffer, report);
+            (BufferPlan::FILE, BufferLocation::Local)
+        }
+    };
     buffer.check_unread_keys(&UnparsedKeys::NONE, report);
-    if kind == Some(BufferKind::Ring) {
-        BufferPlan::Ring { messages, bytes }
-    } else {
-        BufferPlan::FILE
-    }
+    (plan, location)
 }
 
-/// Parses the settings of a remote buffer.
+fn read_ring(buffer: &mut DocumentSection<'_>, report: &mut ValidationReport) -> BufferPlan {
+    let mut ring = BufferPlan::RING;
+    if let BufferPlan::Ring { messages, bytes } = &mut ring {
+        if let Some(number) = buffer.number("messages", RING_MESSAGES, report) {
+            *messages = number as usize;
+        }
+        if let Some(number) = buffer.number("bytes", RING_BYTES, report) {
+            *bytes = number as usize;
+        }
+    }
+    ring
+}
+
 fn read_remote_buffer(
     buffer: &mut DocumentSection<'_>,
-    extra_settings: &mut Map<String, Value>,
     report: &mut ValidationReport,
-) {
-    if let Some(sink) = buffer.required("sink_id", report) {
-        extra_settings.insert(BUFFER_SINK.to_owned(), sink.into());
-    }
-    if let Some(replicas) = buffer.number("replicas", REPLICAS, report) {
-        extra_settings.insert(BUFFER_COPIES.to_owned(), replicas.into());
-    }
-    buffer.check_unread_keys(&UnparsedKeys::NONE, report);
+) -> BufferLocation {
+    let sink = buffer.required("sink_id", report);
+    let replicas = buffer.number("replicas", REPLICAS, report);
+    sink.map_or(BufferLocation::Local, |sink| BufferLocation::Remote {
+        sink: sink.into(),
+        replicas: replicas.and_then(|count| u8::try_from(count).ok()),
+    })
 }
 
 impl WorkflowSettings {

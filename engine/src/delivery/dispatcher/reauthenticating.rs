@@ -1,43 +1,25 @@
 //! Recreates a lookup after an authentication failure, so that `${file:…}` secrets are read again.
 
-use std::{
-    future::Future,
-    pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
-use hermod_sdk::{
-    ConfigProblems, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind, Lookup,
-    LookupQuery, LookupResult, Sink, SinkContext, SinkFactory,
-};
+use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Lookup, LookupQuery, LookupResult};
 use serde_json::Value;
 
-type LookupOpenFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
+use crate::plan::LookupFactory;
 
 /// A factory whose lookups are recreated after an [`ErrorKind::ACTION_REQUIRED`] error.
-pub(super) struct ReauthenticatingLookups(pub(super) Arc<dyn SinkFactory>);
+pub(super) struct ReauthenticatingLookups(pub(super) Arc<dyn LookupFactory>);
 
-impl SinkFactory for ReauthenticatingLookups {
-    fn spec(&self) -> ConnectorSpec {
-        self.0.spec()
+#[async_trait]
+impl LookupFactory for ReauthenticatingLookups {
+    async fn test_connection(&self) -> Result<(), ConnectorError> {
+        self.0.test_connection().await
     }
 
-    fn repeats(&self) -> DeliveryGuarantee {
-        self.0.repeats()
-    }
-
-    fn open(&self, context: SinkContext) -> LookupOpenFuture<'_, Box<dyn Sink>> {
-        self.0.open(context)
-    }
-
-    fn probe(&self) -> LookupOpenFuture<'_, ()> {
-        self.0.probe()
-    }
-
-    fn lookup(&self, query: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
+    fn create(&self, query: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
         Ok(Arc::new(ReauthenticatingLookup {
-            current: Mutex::new(self.0.lookup(query)?),
+            current: Mutex::new(self.0.create(query)?),
             factory: self.0.clone(),
             query: query.clone(),
         }))
@@ -46,7 +28,7 @@ impl SinkFactory for ReauthenticatingLookups {
 
 struct ReauthenticatingLookup {
     current: Mutex<Arc<dyn Lookup>>,
-    factory: Arc<dyn SinkFactory>,
+    factory: Arc<dyn LookupFactory>,
     query: LookupQuery,
 }
 
@@ -62,10 +44,14 @@ impl Lookup for ReauthenticatingLookup {
         let lookup = self.current().clone();
         lookup.find(keys).await.inspect_err(|error| {
             if error.kind() == ErrorKind::ACTION_REQUIRED
-                && let Ok(fresh) = self.factory.lookup(&self.query)
+                && let Ok(fresh) = self.factory.create(&self.query)
             {
                 *self.current() = fresh;
             }
         })
+    }
+
+    fn decimal_comma(&self) -> Option<bool> {
+        self.current().decimal_comma()
     }
 }

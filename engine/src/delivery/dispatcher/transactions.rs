@@ -5,7 +5,7 @@ use std::{collections::VecDeque, ops::Range};
 
 use hermod_sdk::{Message, Text};
 
-use crate::plan::WorkflowPlan;
+use crate::plan::ExecutionPlan;
 
 /// End offset of a transaction that is still open.
 const OPEN: u64 = u64::MAX;
@@ -19,7 +19,7 @@ pub(crate) struct TransactionalSources {
 }
 
 impl TransactionalSources {
-    pub(crate) fn from_plan(plan: &WorkflowPlan) -> Self {
+    pub(crate) fn from_plan(plan: &ExecutionPlan) -> Self {
         let hermod_sdk::SourceOpener::Pull(source) = &plan.source.opener else {
             return Self::default();
         };

@@ -7,7 +7,7 @@ use super::reauthenticating::ReauthenticatingLookups;
 use crate::{
     graph::CompiledGraph,
     observe::counters::{EdgeCount, GraphCounters, GraphCounts, StepCount},
-    plan::SinkPlan,
+    plan::LookupSource,
 };
 
 /// A graph version and its counters for this run.
@@ -41,8 +41,8 @@ impl GraphVersions {
     }
 
     /// Connects lookup steps to their sources.
-    pub(crate) fn connect(&self, lookup_sources: &[SinkPlan]) {
-        let lookup_sources = lookup_sources.iter().map(|plan| SinkPlan {
+    pub(crate) fn connect(&self, lookup_sources: &[LookupSource]) {
+        let lookup_sources = lookup_sources.iter().map(|plan| LookupSource {
             factory: Arc::new(ReauthenticatingLookups(plan.factory.clone())),
             ..plan.clone()
         });

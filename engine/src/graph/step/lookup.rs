@@ -20,8 +20,10 @@ use crate::{
         lookups::{
             KeyLookupOutcome, LookupCacheLimits, LookupResultCache, LookupResults, MissingLookupKey,
         },
+        numeral::DecimalMark,
+        value::{CombinedDecimalMark, NullRule},
     },
-    plan::{SinkPlan, StepDocument},
+    plan::{LookupSource, StepDocument},
 };
 use config::{LookupMissPolicy, LookupStepConfig};
 use projection::LookupProjection;
@@ -120,9 +122,9 @@ impl LookupStep {
     }
 
     /// Resolves the step's source among the lookup sources. No connection is opened yet.
-    pub(in crate::graph) fn connect(&self, sources: &[SinkPlan]) {
+    pub(in crate::graph) fn connect(&self, sources: &[LookupSource]) {
         let lookup = sources.iter().find(|plan| plan.id == self.source);
-        let lookup = lookup.map(|plan| plan.factory.lookup(&self.query));
+        let lookup = lookup.map(|plan| plan.factory.create(&self.query));
         let client = match lookup {
             Some(Ok(client)) => Ok(client),
             Some(Err(problems)) => Err(problems.to_string()),
@@ -184,9 +186,10 @@ impl LookupStep {
         let mut before = before
             .filter(|before| before.trim_ascii() != b"null")
             .map(Payload::from);
+        let nulls = NullRule::from_message(&message);
         let mut is_pending = false;
         let mut resolve = |image: &mut Payload| -> Result<KeyLookupOutcome, TransformError> {
-            let result = self.resolve(step, image, results)?;
+            let result = self.resolve(step, image, nulls, results)?;
             is_pending |= result.is_none();
             Ok(result.unwrap_or(KeyLookupOutcome::NotFound))
         };
@@ -214,6 +217,7 @@ impl LookupStep {
             _ => {}
         }
         if let Some(value) = after_result.and_then(|result| self.value(&result)) {
+            self.adopt_decimal_mark(&mut message, &value);
             self.write(&mut message.payload, "payload", value)?;
         }
         if let Some((mut image, value)) =
@@ -232,6 +236,7 @@ impl LookupStep {
         &self,
         step: usize,
         image: &mut Payload,
+        nulls: NullRule,
         results: &mut LookupResults,
     ) -> Result<Option<KeyLookupOutcome>, TransformError> {
         let root = image.value().map_err(|_| {
@@ -239,9 +244,9 @@ impl LookupStep {
         })?;
         let mut values = Vec::with_capacity(self.keys.len());
         for path in &self.keys {
-            match get_path(root, path) {
+            match get_path(root, path).filter(|value| !nulls.is_null(value)) {
                 // A missing key never matches.
-                None | Some(Value::Null) => return Ok(Some(KeyLookupOutcome::NotFound)),
+                None => return Ok(Some(KeyLookupOutcome::NotFound)),
                 Some(Value::Array(_) | Value::Object(_)) => {
                     let message = format!(
                         "`{path}` is an array or object, which cannot be used as a lookup key"
@@ -264,6 +269,20 @@ impl LookupStep {
             }
             (KeyLookupOutcome::NotFound, LookupMissPolicy::Null) => Some(Value::Null),
             (KeyLookupOutcome::NotFound, LookupMissPolicy::Default) => Some(self.default.clone()),
+        }
+    }
+
+    /// Keeps the numbers in a result's text readable in the message that receives it (I12).
+    fn adopt_decimal_mark(&self, message: &mut Message, result: &Value) {
+        let own_mark = DecimalMark::from_message(message);
+        let result_mark = match self.client().ok().and_then(|client| client.decimal_comma()) {
+            Some(true) => Some(DecimalMark::Comma),
+            Some(false) => Some(DecimalMark::Point),
+            None => None,
+        };
+
+        if let Ok(root) = message.payload.value() {
+            CombinedDecimalMark::of_pair((root, own_mark), (result, result_mark)).record(message);
         }
     }
 

@@ -20,14 +20,22 @@ pub struct ResendCheck {
 impl ResendCheck {
     /// Returns `None` unless the workflow's idempotency keys survive a failover.
     pub fn new(plan: &WorkflowPlan) -> Option<Self> {
-        let is_replicated = plan.uses_cluster_buffer() || plan.has_remote_buffer();
-        let settings = plan.idempotency().filter(|_| is_replicated)?;
-        let sources = plan.push_inputs().into_iter().filter_map(|(_, opener)| {
-            let SourceOpener::Push { protocol, open, .. } = opener else {
-                return None;
-            };
-            Some((protocol, open().ok()?))
-        });
+        let options = plan.options();
+        let settings = options.idempotency;
+        if !settings.enabled || !options.buffer_location.is_replicated() {
+            return None;
+        }
+
+        let sources = plan
+            .source
+            .push_inputs()
+            .into_iter()
+            .filter_map(|(_, opener)| {
+                let SourceOpener::Push { protocol, open, .. } = opener else {
+                    return None;
+                };
+                Some((protocol, open().ok()?))
+            });
         (settings.window_ms >= WINDOW_MS_MIN).then(|| Self {
             sources: sources.collect(),
             id_field: settings.id_field,

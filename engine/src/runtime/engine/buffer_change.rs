@@ -10,7 +10,7 @@ use crate::{
         remote::{RemoteBufferLog, record::RemoteBufferRecord},
     },
     dead_letter::DeadLetterQueue,
-    plan::{BufferPlan, WorkflowPlan},
+    plan::{BufferPlan, ExecutionPlan},
     runtime::takeover::StartError,
     storage::{cursor::StoredCursor, keys},
 };
@@ -19,7 +19,7 @@ impl Engine {
     /// Fails if a ring would take the place of a file buffer that has a backlog.
     pub(super) fn ensure_ring_hides_nothing(
         &self,
-        plan: &WorkflowPlan,
+        plan: &ExecutionPlan,
         ownership: Option<&WorkflowOwnership>,
     ) -> Result<(), StartError> {
         let (BufferPlan::Ring { .. }, Some(log)) = (&plan.buffer, &self.inner.options.log) else {
@@ -90,7 +90,7 @@ impl Engine {
     /// otherwise hide them.
     pub(super) async fn move_dead_letters(
         &self,
-        plan: &WorkflowPlan,
+        plan: &ExecutionPlan,
         remote_buffer: &RemoteBufferLog,
     ) -> Result<(), StartError> {
         self.inner.dead_letter_queues.remove(&plan.id);

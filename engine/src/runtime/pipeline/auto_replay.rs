@@ -13,7 +13,7 @@ use crate::{
         APPROVAL, DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState, QUARANTINED,
         QUARANTINED_REPLAY, coordinator::RecoveredSinks, sink_sync::DeadLetterSinkSync,
     },
-    plan::WorkflowPlan,
+    plan::ExecutionPlan,
     primitives::{backoff::Backoff, stop::StopReason},
     storage::log::LogError,
 };
@@ -55,8 +55,8 @@ impl AutoReplayer {
         })
     }
 
-    fn plan(&self) -> &WorkflowPlan {
-        self.workflow.plan()
+    fn plan(&self) -> &ExecutionPlan {
+        self.workflow.execution_plan()
     }
 
     /// Runs until the future is dropped.
@@ -73,7 +73,7 @@ impl AutoReplayer {
         }
         self.wait_for_previous_owners().await;
         self.start_key_queues();
-        let is_prioritized = self.plan().prioritizes_dead_letters();
+        let is_prioritized = self.plan().options.prioritizes_dead_letters;
         if let Some(dead_letter_sink) = self.dead_letter_sink.as_ref().filter(|_| is_prioritized) {
             dead_letter_sink.take_over().await?;
         }
@@ -143,7 +143,7 @@ impl AutoReplayer {
 
     /// Replays the dead letters below `end` that an earlier run or owner has left.
     async fn replay_inherited(&self, end: u64) -> Result<(), StopReason> {
-        let is_prioritized = self.plan().prioritizes_dead_letters();
+        let is_prioritized = self.plan().options.prioritizes_dead_letters;
         // An outage may have ended while the workflow was not running.
         let count = self.replay_matching(end, |dead_letter| {
             is_prioritized || is_caused_by_outage(dead_letter)

@@ -14,7 +14,7 @@ use crate::{
         stamp::IngestStamper,
     },
     observe::status::WorkflowStatusReporter,
-    plan::{AcknowledgmentLevel, WorkflowPlan},
+    plan::{AcknowledgmentLevel, ExecutionPlan},
     runtime::{options::EngineOptions, takeover::StartError},
 };
 
@@ -22,7 +22,7 @@ use crate::{
 pub(super) type PipelineInputs = (Option<Arc<dyn SourceFactory>>, Vec<Ingress>);
 
 pub(super) fn open_inputs(
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     buffer: &WorkflowBuffer,
     progress: &Arc<DeliveryProgress>,
     replay_coordinator: &Arc<ReplayCoordinator>,
@@ -30,15 +30,16 @@ pub(super) fn open_inputs(
     options: &EngineOptions,
     stopped: &CancellationToken,
 ) -> Result<PipelineInputs, StartError> {
-    let push_inputs = plan.push_inputs();
-    let idempotency = match (buffer, plan.idempotency()) {
-        (WorkflowBuffer::File(file), Some(settings)) if !push_inputs.is_empty() => {
+    let push_inputs = plan.source.push_inputs();
+    let settings = &plan.options.idempotency;
+    let idempotency = match buffer {
+        WorkflowBuffer::File(file) if settings.enabled && !push_inputs.is_empty() => {
             let repeats = &options.metrics.idempotency_repeats;
             Some(Arc::new(IdempotencyStore::new(
                 plan.id.clone(),
-                settings,
+                settings.clone(),
                 file.clone(),
-                !plan.has_remote_buffer(),
+                !plan.options.buffer_location.is_remote(),
                 repeats.with_label_values(&[&*plan.id]),
                 stopped.clone(),
             )))

@@ -28,7 +28,9 @@ impl Pipeline {
             ..
         } = &*self.shared;
         OversizedMessageHandler {
-            dead_letters: dead_letters.clone().filter(|_| !plan.stops_at_oversized()),
+            dead_letters: dead_letters
+                .clone()
+                .filter(|_| !plan.options.stops_at_oversized),
             sinks: plan.sinks.iter().map(|sink| sink.id.clone()).collect(),
             status: status.clone(),
             metrics: self.options.metrics.clone(),

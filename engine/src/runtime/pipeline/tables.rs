@@ -12,7 +12,7 @@ use super::{Pipeline, PipelineShared, Workflow};
 use crate::{
     buffer::table_store::{TableStorage, TableStore},
     dead_letter::{DeadLetterQueue, tables::DeadLetterCensus},
-    plan::{AcknowledgmentLevel, WorkflowPlan},
+    plan::{AcknowledgmentLevel, ExecutionPlan},
     primitives::stop::StopReason,
     runtime::takeover::WorkflowTakeover,
     storage::log::{DataLog, LogError},
@@ -44,7 +44,7 @@ const LAST_SAVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Opens the table status of a run.
 pub(super) fn open(
-    plan: &WorkflowPlan,
+    plan: &ExecutionPlan,
     takeover: &WorkflowTakeover,
     log: Option<&DataLog>,
 ) -> Arc<TableStore> {
@@ -60,10 +60,11 @@ pub(super) fn open(
     let run = RunStart {
         is_resumed: takeover.position.is_some(),
         may_strand_changes: plan.acknowledge == AcknowledgmentLevel::Durable
-            && !plan.uses_cluster_buffer()
-            && !plan.has_remote_buffer(),
+            && !plan.options.buffer_location.is_replicated(),
     };
-    store.tracker.start(CopyDefinition::of(plan), run);
+    store
+        .tracker
+        .start(CopyDefinition::of(&plan.public_view()), run);
     Arc::new(store)
 }
 

@@ -6,7 +6,7 @@ use hermod_wal::{Batch, Log};
 
 use super::StartError;
 use crate::{
-    plan::WorkflowPlan,
+    plan::ExecutionPlan,
     state::{self, savepoint::decode},
     storage::{keys, log::LogError},
 };
@@ -24,7 +24,7 @@ impl RestoredOperatorState {
     pub(crate) fn read(
         compressed: Option<Bytes>,
         log: &Log,
-        plan: &WorkflowPlan,
+        plan: &ExecutionPlan,
         buffer: &Text,
         next_seq: u64,
     ) -> Result<Self, StartError> {

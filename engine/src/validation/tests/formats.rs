@@ -55,14 +55,18 @@ fn reports_all_format_errors_with_pointers() {
 #[test]
 fn plan_includes_on_oversized_and_on_table_event() {
     let mut bundle = bundle("fake");
-    let plan = |bundle: &Value| check(bundle, &CATALOG).ok().unwrap().plan;
+    let plan = |bundle: &Value| ExecutionPlan::from(check(bundle, &CATALOG).ok().unwrap().plan);
     let defaults = plan(&bundle);
     let sink = defaults.sinks[0].id.clone();
-    assert!(!defaults.stops_at_oversized() && !defaults.ignores_table_events(&sink));
+    assert!(
+        !defaults.options.stops_at_oversized && !defaults.options_of(&sink).ignores_table_events
+    );
     bundle["sources"][0]["on_oversized"] = "Stop".into();
     bundle["sinks"][0]["on_table_event"] = "ignore".into();
     let configured = plan(&bundle);
-    assert!(configured.stops_at_oversized() && configured.ignores_table_events(&sink));
+    assert!(
+        configured.options.stops_at_oversized && configured.options_of(&sink).ignores_table_events
+    );
     bundle["sources"][0]["on_oversized"] = "skip".into();
     let problems = check(&bundle, &CATALOG).err().unwrap();
     assert_eq!(

@@ -106,7 +106,7 @@ fn group_can_be_dead_letter_sink() {
     bundle["workflow"]["nodes"][1]["ref_id"] = json!("main");
     let sinks = bundle["sinks"].as_array_mut().unwrap();
     sinks.push(json!({"id": "main", "type": "file", "config": {"path": "c"}}));
-    let mut plan = check(&bundle, &GROUP_CATALOG).ok().unwrap().plan;
-    let dead_letter_sink = plan.take_dead_letter_sink().unwrap();
+    let plan = ExecutionPlan::from(check(&bundle, &GROUP_CATALOG).ok().unwrap().plan);
+    let dead_letter_sink = plan.dead_letter_sink().unwrap();
     assert_eq!((&*dead_letter_sink.id, plan.sinks.len()), ("out", 1));
 }

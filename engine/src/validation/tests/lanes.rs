@@ -4,7 +4,7 @@ use super::*;
 
 fn lanes(bundle: &Value) -> Option<(usize, String)> {
     let plan = check(bundle, &CATALOG).ok().unwrap().plan;
-    let lanes = plan.lanes(&"out".into())?;
+    let lanes = ExecutionPlan::from(plan).options_of(&"out".into()).lanes?;
     Some((lanes.count, format!("{:?}", lanes.key)))
 }
 

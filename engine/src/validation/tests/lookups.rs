@@ -45,11 +45,11 @@ fn lookup_source_is_in_plan_and_receives_no_messages() {
     let unused_warning = "source `pushed` is not used by any step";
     assert!(warnings.contains(&unused_warning), "{warnings:?}");
     assert!(!warnings.iter().any(|warning| warning.contains("customers")));
-    let mut plan = checked.plan;
+    let plan = checked.plan;
     assert_eq!(plan.written().count() + 1, plan.sinks.len());
-    let lookup_sources = plan.take_lookup_sources();
-    assert_eq!(&*lookup_sources[0].id, "customers");
-    assert_eq!(plan.written().count(), plan.sinks.len());
+    let typed = ExecutionPlan::from(plan.clone());
+    assert_eq!(&*typed.lookup_sources[0].id, "customers");
+    assert_eq!(plan.written().count(), typed.sinks.len());
 }
 
 #[test]
