@@ -104,13 +104,19 @@ pub(crate) async fn misspelled_exclusion(
     else {
         return Ok(None);
     };
-    // The catalog hides the columns that the account may not read, and the entry may name one.
-    match session
-        .run(&format!("SELECT * FROM {} LIMIT 0", table.quoted_name()))
-        .await
-    {
-        Err(error) if matches!(error.code(), Some(1142 | 1143)) => Ok(None),
-        result => result.map(|()| Some(reason)),
+    // The entry may name a hidden column.
+    Ok((!has_hidden_columns(session, table).await?).then_some(reason))
+}
+
+/// Returns whether the table has columns that the account may not read, which the catalog hides.
+pub(crate) async fn has_hidden_columns(
+    session: &mut MysqlSession,
+    table: &MysqlCatalogTable,
+) -> Result<bool, MysqlSessionError> {
+    let sql = format!("SELECT * FROM {} LIMIT 0", table.quoted_name());
+    match session.run(&sql).await {
+        Err(error) if matches!(error.code(), Some(1142 | 1143)) => Ok(true),
+        result => result.map(|()| false),
     }
 }
 

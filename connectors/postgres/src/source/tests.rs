@@ -88,6 +88,8 @@ impl<'a> CdcFixture<'a> {
         config.slot_name = Some(name.clone());
         config.publication_name = Some(name.clone());
         config.heartbeat_ms = 3_600_000;
+        // Fixtures that share a task block it with their statements, also while one is connecting.
+        config.connect_timeout_ms = TIMEOUT.as_millis() as u64;
         let fixture = Self::attach(server, &name, &config);
         if !sql.is_empty() {
             fixture.run(sql);

@@ -87,6 +87,12 @@ impl MysqlCopyReader {
         };
         for table in &tables {
             check_table(&mut session, &scope, table).await?;
+            if coverage::has_hidden_columns(&mut session, table).await? {
+                listing.warnings.push(format!(
+                    "the account may read only some columns of {}; the others are not copied",
+                    table.quoted_name()
+                ));
+            }
             listing.tables.push(SnapshotTable {
                 name: table.table_name(),
                 rows_estimated: Some(table.rows),

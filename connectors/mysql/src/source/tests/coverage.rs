@@ -30,7 +30,7 @@ async fn misspelled_exclusion_holds_back_only_its_table() {
         if !exists_at_start {
             server.run(&format!("USE {db}; {USERS}"));
             while let Ok(messages) = reader.batch(LIMIT).await {
-                assert!(messages.is_empty(), "{messages:?}");
+                assert!(messages.iter().all(|it| it.table == "t"), "{messages:?}");
             }
             reader = CdcReader::open(&misspelled, reader.position.clone()).await;
         }

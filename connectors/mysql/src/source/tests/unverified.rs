@@ -53,6 +53,10 @@ async fn i12_reports_the_tables_that_a_cascade_may_reach() {
             "ALTER TABLE later ADD FOREIGN KEY (p) REFERENCES hidden (id) ON DELETE CASCADE",
             &[],
         ),
+        (
+            "SET foreign_key_checks = 0; DELETE FROM hidden WHERE id = 3",
+            &[],
+        ),
         ("DELETE FROM hidden WHERE id = 2", &["later", "nulled"]),
     ];
     check_notices(schema, steps).await;

@@ -6,8 +6,10 @@ use super::*;
 
 #[tokio::test]
 async fn watermark_waits_for_ddl_and_new_tables() {
+    // A barrier reaches every source of the database.
+    let server = start();
     let fixture = CdcFixture::new(
-        shared(),
+        &server,
         &["*"],
         "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)",
     );

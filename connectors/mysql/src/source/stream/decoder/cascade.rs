@@ -35,6 +35,10 @@ pub(super) struct CascadeWatch {
 impl CascadeWatch {
     /// Reports the tables that a row event of the parent may have changed.
     pub(super) fn observe(&self, rows: &RowsEvent<'_>, unverified: &UnverifiedTables) {
+        if rows.skips_foreign_keys {
+            return;
+        }
+
         let (cause, tables) = match rows.change {
             RowsEventKind::Delete => ("delete", &self.after_delete),
             RowsEventKind::Update
