@@ -7,7 +7,9 @@ mod alert;
 mod audit;
 mod bundle;
 mod connection;
+mod connector_kind;
 mod connectors;
+mod context;
 pub(crate) mod cors;
 mod dead_letter;
 mod dependents;
@@ -15,6 +17,7 @@ mod draft;
 mod dto;
 mod endpoints;
 mod error;
+mod etag;
 mod events;
 mod filter;
 mod fleet;
@@ -27,8 +30,10 @@ mod messages;
 mod middleware;
 mod oidc;
 mod openapi;
+mod options;
 mod overview;
 mod page;
+mod permission;
 mod pushed;
 mod request;
 mod resources;
@@ -36,11 +41,13 @@ mod route;
 mod routes;
 mod schema;
 mod scope;
+mod scoped_context;
 pub(crate) mod secret;
 mod session;
 mod sessions;
 mod setting;
 mod short_form;
+mod sign_in;
 mod sink_control;
 mod status_cache;
 mod stream;
@@ -54,11 +61,7 @@ mod validation;
 mod verification;
 mod workflow;
 
-use std::{
-    ops::Deref,
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::sync::{Arc, OnceLock};
 
 use axum::{Router, body::Body};
 use hermod_sdk::Secret;
@@ -66,86 +69,28 @@ use hermod_storage::registry::MetadataRegistry;
 use hyper::Response;
 use serde_json::Value;
 use tokio::sync::Semaphore;
-use tokio_util::sync::CancellationToken;
 
 use crate::{
     Ui,
-    access::{LoginRateLimiter, PasswordError, PasswordService},
+    access::{LoginRateLimiter, PasswordService},
     platform::PlatformServices,
 };
+use context::{ApiContext, ApiServices};
 use cors::AllowedOrigins;
 use login_audit::LoginAudit;
+use route::ApiRoute;
 use status_cache::WorkflowStatusCache;
 use validation::RequestValidators;
 
-pub(crate) use self::pushed::IngressAddresses;
+pub(crate) use context::IngressAddresses;
 pub use cors::HstsOptions;
+pub use options::{ApiError, ApiOptions};
 
 /// Prefix of all API paths.
 pub(crate) const PREFIX: &str = "/api";
 
-/// The default Content Security Policy. Inline styles are allowed because UI components use `style`
-/// attributes.
-const CONTENT_SECURITY_POLICY: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; \
-    img-src 'self' data:; object-src 'none'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
-
 /// Maximum number of concurrent event streams.
 const MAX_EVENT_STREAMS: usize = 256;
-
-/// Options for the REST API.
-#[derive(Clone, Debug)]
-pub struct ApiOptions {
-    /// Origins allowed to make cross-origin requests, exactly as browsers send them
-    /// (`HERMOD_CORS_ALLOW_ORIGINS`). Empty by default.
-    pub allow_origins: Vec<String>,
-    /// Whether to send HSTS even if the request is not known to have used HTTPS
-    /// (`HERMOD_HSTS_ENABLE`).
-    pub hsts: bool,
-    /// The token with which workers register themselves (`HERMOD_WORKER_REG_TOKEN`). If unset, only
-    /// administrators can register workers.
-    pub worker_registration_token: Option<Secret>,
-    /// The Content Security Policy (`HERMOD_CSP`).
-    pub content_security_policy: String,
-    /// Maximum size of a request body, in bytes. Defaults to 4 MiB.
-    pub body_bytes_max: usize,
-    /// Maximum duration of a live tap before the client must reconnect. Defaults to 10 minutes.
-    pub tap_duration_max: Duration,
-    /// Closes event streams, so that they do not delay shutdown.
-    pub stop: CancellationToken,
-    /// The web UI.
-    pub ui: Ui,
-}
-
-impl Default for ApiOptions {
-    fn default() -> Self {
-        Self {
-            allow_origins: Vec::new(),
-            hsts: false,
-            worker_registration_token: None,
-            content_security_policy: CONTENT_SECURITY_POLICY.to_owned(),
-            body_bytes_max: 4 << 20,
-            tap_duration_max: Duration::from_mins(10),
-            stop: CancellationToken::new(),
-            ui: Ui::default(),
-        }
-    }
-}
-
-/// An error initializing the API.
-#[derive(Debug, thiserror::Error)]
-pub enum ApiError {
-    /// An option is invalid.
-    #[error("invalid `{option}`: {reason}")]
-    Option {
-        /// Name of the option.
-        option: &'static str,
-        /// Why it is invalid.
-        reason: String,
-    },
-    /// Password hashing is unavailable.
-    #[error(transparent)]
-    Password(#[from] PasswordError),
-}
 
 /// The REST API for a store and a node. Pass it to [`Server::with_api`](crate::Server::with_api).
 #[derive(Clone)]
@@ -189,10 +134,12 @@ impl RestApi {
             Some(token) => Some(resolve_registration_token(token)?),
         };
         let routes = routes::routes();
-        let validators = RequestValidators::new(&routes).map_err(|reason| ApiError::Option {
-            option: "routes",
-            reason,
-        })?;
+        let (schemas, components) = openapi::request_schemas(&routes);
+        let validators =
+            RequestValidators::new(schemas, &components).map_err(|reason| ApiError::Option {
+                option: "routes",
+                reason,
+            })?;
         let options = Arc::new(options);
         let services = Arc::new(ApiServices {
             origins: AllowedOrigins::new(&options.allow_origins)?,
@@ -206,6 +153,7 @@ impl RestApi {
             trace_permits: Arc::new(Semaphore::new(trace::MAX_CONCURRENT_TRACES)),
             status_cache: WorkflowStatusCache::default(),
             ingress_address: Arc::default(),
+            permissions: routes.iter().map(ApiRoute::permission).collect(),
             openapi_document: openapi::document(&routes),
             options: options.clone(),
             hsts,
@@ -237,37 +185,4 @@ fn resolve_registration_token(token: &Secret) -> Result<String, ApiError> {
 /// Returns the OpenAPI 3.1 document of the API.
 pub fn openapi() -> Value {
     openapi::document(&routes::routes())
-}
-
-/// The context passed to every handler.
-pub(crate) struct ApiContext {
-    /// For a scoped token, this registry can write only the objects in scope.
-    registry: MetadataRegistry,
-    services: Arc<ApiServices>,
-}
-
-impl Deref for ApiContext {
-    type Target = ApiServices;
-
-    fn deref(&self) -> &ApiServices {
-        &self.services
-    }
-}
-
-/// The part of [`ApiContext`] that is the same for every caller.
-pub(crate) struct ApiServices {
-    options: Arc<ApiOptions>,
-    hsts: HstsOptions,
-    origins: AllowedOrigins,
-    platform: PlatformServices,
-    passwords: PasswordService,
-    login_limiter: LoginRateLimiter,
-    login_audit: LoginAudit,
-    validators: RequestValidators,
-    registration_token: Option<String>,
-    stream_permits: Arc<Semaphore>,
-    trace_permits: Arc<Semaphore>,
-    status_cache: WorkflowStatusCache,
-    ingress_address: Arc<OnceLock<IngressAddresses>>,
-    openapi_document: Value,
 }

@@ -54,6 +54,22 @@ fn api_modules_depend_one_way() {
 }
 
 #[test]
+fn rest_modules_form_no_cycles() {
+    let graph = ImportGraph::read("api/src/rest");
+    assert!(
+        graph.imports.len() >= graph.entries.len(),
+        "too few imports found"
+    );
+
+    let findings: Vec<_> = graph
+        .cyclic_imports()
+        .iter()
+        .map(|import| format!("{}: `{}`", import.file, import.to))
+        .collect();
+    assert_no_findings("imports that are part of a cycle", &findings);
+}
+
+#[test]
 fn node_modules_depend_one_way() {
     assert_layered(
         "node/src",

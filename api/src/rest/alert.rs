@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     dto::UnpagedList,
     error::{invalid_at, not_found},
     request::{ApiRequest, ApiResponse},

@@ -6,7 +6,7 @@ use hermod_storage::{AuditEntry, AuditQuery};
 use serde_json::Value;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     dto::{AuditPage, AuditView, TrimAuditRequest, TrimAuditResponse},
     request::{ApiRequest, ApiResponse},
 };

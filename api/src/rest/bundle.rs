@@ -10,9 +10,10 @@ use hermod_storage::{
 use serde_json::{Map, Value, json};
 
 use super::{
-    ApiContext,
-    connection::{config_schema, errors_only, new_id, object_kind, prepare},
-    error::{conflict, invalid, invalid_at, precondition_failed},
+    connection::{new_id, prepare},
+    connector_kind::{CONNECTION_LISTS, config_schema, object_kind},
+    context::ApiContext,
+    error::{conflict, errors_only, invalid, invalid_at, precondition_failed},
     request::{ApiRequest, ApiResponse},
     schema::ensure_cluster_support,
     secret,
@@ -22,12 +23,6 @@ use crate::{
     diagnostic::DocumentDiagnostic, http::problem::HttpProblem, platform::ConnectorDirection,
     schemas::import_schemas,
 };
-
-/// The source and sink lists of a bundle.
-pub(crate) const CONNECTION_LISTS: [(&str, ConnectorDirection); 2] = [
-    ("sources", ConnectorDirection::Source),
-    ("sinks", ConnectorDirection::Sink),
-];
 
 pub(crate) async fn export(
     context: Arc<ApiContext>,

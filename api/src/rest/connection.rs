@@ -3,23 +3,25 @@
 use std::sync::Arc;
 
 use hermod_storage::{
-    ObjectKey, ObjectKind, ObjectPrecondition,
+    ObjectKey, ObjectPrecondition,
     registry::{AuditAction, RegistryEntity},
 };
 use serde_json::{Map, Value, json};
 
 use super::{
-    ApiContext, dependents,
+    connector_kind::{config_schema, object_kind},
+    context::ApiContext,
+    dependents,
     dto::DependentWorkflows,
     endpoints,
-    error::{conflict, invalid, invalid_at, not_found, precondition_failed},
+    error::{conflict, errors_only, invalid, invalid_at, not_found, precondition_failed},
+    etag::etag,
     filter::list_filtered,
-    request::{ApiRequest, ApiResponse, etag},
+    request::{ApiRequest, ApiResponse},
     resources, secret,
 };
 use crate::{
     clock::rfc3339_ms,
-    diagnostic::DocumentDiagnostic,
     http::problem::HttpProblem,
     platform::{ConnectorDirection, DatasetSampleRequest},
 };
@@ -29,14 +31,6 @@ const READ_ONLY_FIELDS: [&str; 3] = ["etag", "created_at", "changed_at"];
 
 /// IDs that would collide with API routes.
 pub(crate) const RESERVED_IDS: [&str; 3] = ["test", "import", "validate"];
-
-/// Returns the object kind for sources or sinks.
-pub(crate) fn object_kind(direction: ConnectorDirection) -> ObjectKind {
-    match direction {
-        ConnectorDirection::Source => ObjectKind::Source,
-        ConnectorDirection::Sink => ObjectKind::Sink,
-    }
-}
 
 fn direction_name(direction: ConnectorDirection) -> &'static str {
     match direction {
@@ -120,25 +114,6 @@ pub(crate) async fn prepare(
         return Err(invalid(errors));
     }
     Ok(document)
-}
-
-/// Returns the configuration schema of a source or sink, if its connector type exists.
-pub(crate) fn config_schema<'a>(
-    context: &'a ApiContext,
-    direction: ConnectorDirection,
-    document: &Map<String, Value>,
-) -> Option<&'a Value> {
-    let kind = document.get("type")?.as_str()?;
-    let mut connectors = context.platform.connectors.connectors().iter();
-    let descriptor =
-        connectors.find(|connector| connector.direction == direction && connector.kind == kind);
-    descriptor.map(|connector| &connector.schema)
-}
-
-/// Filters out warnings.
-pub(crate) fn errors_only(mut diagnostics: Vec<DocumentDiagnostic>) -> Vec<DocumentDiagnostic> {
-    diagnostics.retain(|diagnostic| !diagnostic.warning);
-    diagnostics
 }
 
 /// Returns the ID for a new object, generating one if the document has none.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     dto::{ConnectorListResponse, LogLinesResponse},
     error::not_found,
     request::{ApiRequest, ApiResponse},

@@ -12,7 +12,7 @@ use hyper::{
     },
 };
 
-use super::{ApiError, ApiOptions};
+use super::options::{ApiError, ApiOptions};
 
 /// Settings for HTTP Strict Transport Security (HSTS).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

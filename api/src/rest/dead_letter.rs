@@ -6,7 +6,7 @@ use bytes::Bytes;
 use hermod_storage::{ObjectKind, registry::AuditAction};
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     error::{forbidden, invalid_at, not_found},
     request::{ApiRequest, ApiResponse},
     workflow::redact::{may_see_payloads, redact_for_caller},

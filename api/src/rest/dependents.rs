@@ -10,9 +10,8 @@ use hermod_storage::{
 use serde_json::{Map, Value};
 
 use super::{
-    ApiContext,
-    connection::errors_only,
-    error::{forbidden, invalid},
+    context::ApiContext,
+    error::{errors_only, forbidden, invalid},
     request::ApiRequest,
 };
 use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem};

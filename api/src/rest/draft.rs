@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{
-    ApiContext,
-    bundle::CONNECTION_LISTS,
+    connector_kind::CONNECTION_LISTS,
+    context::ApiContext,
     dto::UnpagedList,
     error::{invalid, not_found},
     request::{ApiRequest, ApiResponse},

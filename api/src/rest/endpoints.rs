@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{ApiContext, error::invalid};
+use super::{context::ApiContext, error::invalid};
 use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem, platform::EndpointClaim};
 
 /// Claims the endpoints of a bundle. Hold the claim until the bundle has been saved.

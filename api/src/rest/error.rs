@@ -5,7 +5,7 @@ use std::time::Duration;
 use hermod_storage::{StoreError, StoreErrorKind, registry};
 use hyper::StatusCode;
 
-use super::{request::etag, secret::PrepareSecretsError};
+use super::{etag::etag, secret::PrepareSecretsError};
 use crate::{
     ErrorCode,
     access::PasswordError,
@@ -205,4 +205,10 @@ pub(crate) fn password_problem(error: PasswordError, pointer: &str) -> HttpProbl
             HttpProblem::new(ErrorCode::StoreDamaged, status, error.to_string())
         }
     }
+}
+
+/// Filters out warnings.
+pub(crate) fn errors_only(mut diagnostics: Vec<DocumentDiagnostic>) -> Vec<DocumentDiagnostic> {
+    diagnostics.retain(|diagnostic| !diagnostic.warning);
+    diagnostics
 }

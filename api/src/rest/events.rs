@@ -8,8 +8,8 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::{
-    ApiContext,
     connectors::level,
+    context::ApiContext,
     request::{ApiRequest, ApiResponse},
     status_cache::{SentStatusTracker, StatusCacheEntry},
     stream::{self, EventProducer, StreamControl, event},
@@ -62,8 +62,13 @@ impl EventProducer for StatusEventProducer {
         events: &mut VecDeque<Bytes>,
     ) -> StreamControl {
         let statuses = match &self.workflow {
-            Some((id, cache)) => context.status_cache.for_workflow(context, id, cache).await,
-            None => context.status_cache.all(context).await,
+            Some((id, cache)) => {
+                context
+                    .status_cache
+                    .for_workflow(&context.platform, id, cache)
+                    .await
+            }
+            None => context.status_cache.all(&context.platform).await,
         };
         let delta = self.tracker.delta(&statuses, Instant::now());
         if delta.is_first || !delta.statuses.is_empty() {

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     dto::PagedList,
     page::paginate,
     request::ApiRequest,

@@ -9,12 +9,13 @@ use hermod_storage::{
 use serde_json::Value;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     dto::{
         BacklogListResponse, DeclareLostRequest, RegisterWorkerRequest, UnpagedList, WorkerView,
     },
     error::precondition_failed,
-    request::{ApiRequest, ApiResponse, etag},
+    etag::etag,
+    request::{ApiRequest, ApiResponse},
     workflow::WorkflowViewContext,
 };
 use crate::{clock::rfc3339_ms, http::problem::HttpProblem};

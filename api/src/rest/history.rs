@@ -14,7 +14,7 @@ use hermod_storage::{
 use serde_json::{Map, Value};
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     error::invalid_at,
     request::{ApiRequest, ApiResponse},
     workflow::redact::redact_for_caller,

@@ -7,10 +7,11 @@ use hyper::{
 };
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     error::unauthenticated,
+    permission::RouteAccess,
     request::{ApiCaller, ApiRequest, CallerCredential},
-    route::{ApiRoute, RouteAccess},
+    route::ApiRoute,
     scope::TokenScopes,
 };
 use crate::{

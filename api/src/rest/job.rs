@@ -8,7 +8,7 @@ use serde::Deserialize;
 use uuid::Uuid;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     dead_letter::{validate_selection, with_selection},
     dto::UnpagedList,
     error::{invalid_at, not_found},

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     error::not_found,
     filter::tags,
     request::{ApiRequest, ApiResponse},

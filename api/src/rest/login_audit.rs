@@ -16,7 +16,7 @@ use hermod_storage::{
 };
 use tokio::time::{sleep, timeout};
 
-use super::{ApiContext, request::ApiRequest};
+use super::request::ApiRequest;
 
 const ACTION: &str = "user.login_failed";
 
@@ -175,8 +175,13 @@ impl LoginAuditRateLimit {
 }
 
 /// Logs a failed login and, within the limits, writes its audit entry. Errors do not change the response.
-pub(super) async fn record(context: &ApiContext, request: &ApiRequest, failure: FailedLogin<'_>) {
-    let (started, limiter) = (Instant::now(), &context.login_audit);
+pub(super) async fn record(
+    limiter: &LoginAudit,
+    registry: &MetadataRegistry,
+    request: &ApiRequest,
+    failure: FailedLogin<'_>,
+) {
+    let started = Instant::now();
     let permit = limiter
         .lock()
         .admit(started, failure.account, failure.reason);
@@ -212,7 +217,7 @@ pub(super) async fn record(context: &ApiContext, request: &ApiRequest, failure: 
         ObjectKind::User.as_str(),
         failure.account.unwrap_or_default(),
     );
-    let result = timeout(WRITE_TIMEOUT, write(&context.registry, entry)).await;
+    let result = timeout(WRITE_TIMEOUT, write(registry, entry)).await;
     limiter.lock().last_write_duration = started.elapsed();
     match result {
         Ok(Ok(())) => {}

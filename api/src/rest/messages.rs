@@ -5,7 +5,7 @@ use std::sync::Arc;
 use hermod_storage::ObjectKind;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     error::{invalid_at, not_found},
     request::{ApiRequest, ApiResponse},
 };

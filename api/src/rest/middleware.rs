@@ -24,11 +24,13 @@ use hyper::{
 use serde_json::Value;
 
 use super::{
-    ApiContext, cors,
+    context::ApiContext,
+    cors,
     error::{forbidden, invalid, malformed, not_found, unauthenticated},
+    permission::RouteAccess,
     request::{ApiCaller, ApiRequest, CallerCredential},
-    route::{ApiRoute, ParameterKind, QueryParameter, RouteAccess},
-    scope,
+    route::{ApiRoute, ParameterKind, QueryParameter},
+    scoped_context::scoped_context,
 };
 use crate::{
     ErrorCode,
@@ -219,7 +221,7 @@ async fn process(
             .short_form_handler_for(&api_request.body)
             .unwrap_or(route.handler);
         handler(
-            scope::scoped_context(context, route, &api_request).await?,
+            scoped_context(context, route, &api_request).await?,
             api_request,
         )
         .await
@@ -264,7 +266,7 @@ fn authorize(route: &ApiRoute, caller: Option<&ApiCaller>) -> Result<(), HttpPro
         Some(caller)
             if caller.credential != CallerCredential::Registration && caller.role >= required =>
         {
-            caller.scopes.authorize_route(route)
+            caller.scopes.authorize_route(route.area())
         }
         _ => Err(forbidden(format!(
             "this operation requires the {required} role"

@@ -25,10 +25,10 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     login_audit::{self, FailedLogin, LoginFailure},
     request::{ApiRequest, ApiResponse},
-    session,
+    sign_in,
 };
 use crate::{
     ErrorCode,
@@ -171,7 +171,7 @@ pub(crate) async fn finish(
     let response = match settings(&context).await {
         Ok(Some(settings)) => match sign_in(&context, &request, &settings).await {
             Ok((user, redirect_to)) => {
-                let (cookie, _) = session::open(
+                let (cookie, _) = sign_in::open(
                     &context,
                     &request,
                     &user,
@@ -204,7 +204,7 @@ async fn reject(context: &ApiContext, request: &ApiRequest, error: &SignInError)
         account: error.account.as_deref(),
         identity: error.identity.as_deref(),
     };
-    login_audit::record(context, request, failure).await;
+    login_audit::record(&context.login_audit, &context.registry, request, failure).await;
     login_page(&error.message)
 }
 
@@ -278,7 +278,7 @@ fn pending_sign_in(context: &ApiContext, request: &ApiRequest) -> Option<Pending
 /// Builds the cookie. It uses `SameSite=Lax` because it must be sent when the provider redirects
 /// back.
 fn cookie(context: &ApiContext, request: &ApiRequest, value: &str, max_age_s: u64) -> String {
-    let secure = if session::needs_secure_cookie(context, request) {
+    let secure = if sign_in::needs_secure_cookie(context, request) {
         "; Secure"
     } else {
         ""

@@ -5,7 +5,8 @@ use serde_json::{Map, Value, json};
 
 use super::{
     dto::{ID_PATTERN, ProblemDetailsSchema},
-    route::{ApiRoute, MakeSchema, ParameterKind, QueryParameter, RouteAccess, SuccessResponse},
+    permission::RouteAccess,
+    route::{ApiRoute, MakeSchema, ParameterKind, QueryParameter, SuccessResponse},
 };
 use crate::ingress::sse;
 

@@ -9,7 +9,7 @@ use hermod_storage::ObjectKind;
 use serde::Deserialize;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     dto::{OverviewResponse, WorkflowOverviewEntry},
     request::{ApiRequest, ApiResponse},
     workflow::redact::redact_for_caller,

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     error::{conflict, invalid_at},
     request::{ApiRequest, ApiResponse},
 };
@@ -24,15 +24,6 @@ use crate::{
     http::problem::HttpProblem,
     ingress::push::{forward, path},
 };
-
-/// The dedicated ingress addresses, with the ports that were actually bound.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct IngressAddresses {
-    /// The address for webhooks and GraphQL.
-    pub(crate) http: Option<SocketAddr>,
-    /// The address for gRPC.
-    pub(crate) grpc: Option<SocketAddr>,
-}
 
 /// The address at which this node accepts messages for a push source.
 #[derive(Serialize, JsonSchema)]

@@ -14,7 +14,7 @@ use hyper::{
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 
-use super::{error::not_found, scope::TokenScopes};
+use super::{error::not_found, etag::etag, scope::TokenScopes};
 use crate::{
     ErrorCode,
     http::{
@@ -248,9 +248,4 @@ fn no_store(mut response: Response<Body>) -> Response<Body> {
     let value = HeaderValue::from_static("no-store");
     response.headers_mut().insert(CACHE_CONTROL, value);
     response
-}
-
-/// Formats a version as an entity tag.
-pub(crate) fn etag(version: Revision) -> String {
-    format!("\"{version}\"")
 }

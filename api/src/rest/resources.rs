@@ -8,9 +8,8 @@ use hermod_storage::{ObjectKey, ObjectKind, registry::AccessRole};
 use serde_json::{Map, Value};
 
 use super::{
-    ApiContext,
-    bundle::CONNECTION_LISTS,
-    connection::{config_schema, object_kind},
+    connector_kind::{CONNECTION_LISTS, config_schema, object_kind},
+    context::ApiContext,
     error::invalid,
     request::ApiRequest,
     secret::{self, SecretDestination},

@@ -2,32 +2,15 @@
 
 use std::{future::Future, pin::Pin, sync::Arc};
 
-use hermod_storage::registry::AccessRole;
 use hyper::Method;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::{
-    ApiContext,
+    context::ApiContext,
+    permission::{RouteAccess, RoutePermission},
     request::{ApiRequest, ApiResponse},
 };
 use crate::http::problem::HttpProblem;
-
-/// Who may use a route.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RouteAccess {
-    /// No authentication. Each public route is declared individually; no path prefix is public.
-    Public,
-    /// Any authenticated user, for their own resources.
-    Own,
-    /// Users with this role or a higher one.
-    Role(AccessRole),
-    /// Administrators, and workers that present the registration token.
-    Registration,
-}
-
-pub(crate) const VIEWER: RouteAccess = RouteAccess::Role(AccessRole::Viewer);
-pub(crate) const EDITOR: RouteAccess = RouteAccess::Role(AccessRole::Editor);
-pub(crate) const ADMINISTRATOR: RouteAccess = RouteAccess::Role(AccessRole::Administrator);
 
 /// The type of a query parameter.
 #[derive(Clone, Copy, Debug)]
@@ -153,6 +136,15 @@ impl ApiRoute {
     /// Returns the API area that the route belongs to, which is the path segment after `/api/`.
     pub(crate) fn area(&self) -> &'static str {
         self.path.split('/').nth(2).unwrap_or_default()
+    }
+
+    /// Returns what a caller needs to use the route.
+    pub(crate) fn permission(&self) -> RoutePermission {
+        RoutePermission {
+            id: self.id,
+            access: self.access,
+            area: self.area(),
+        }
     }
 
     /// Declares a request body of type `T`.

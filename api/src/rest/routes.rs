@@ -9,9 +9,10 @@ use hermod_verify::{Verification, VerificationOptions};
 use hyper::Method;
 
 use super::{
-    ApiContext,
     alert::{self, NotificationTestResponse, SilenceAlertRequest},
-    audit, bundle, connection, connectors, dead_letter,
+    audit, bundle, connection, connectors,
+    context::ApiContext,
+    dead_letter,
     draft::{self, DraftBody, DraftSummary, DraftView},
     dto::{
         AnyObject, AuditPage, BacklogListResponse, BundleDraft, BundleView, ConnectionDraft,
@@ -30,11 +31,12 @@ use super::{
     label::{self, FavoritesView, TagCounts},
     messages, oidc, overview,
     page::PAGE_PARAMETERS,
+    permission::{ADMINISTRATOR, EDITOR, RouteAccess, VIEWER},
     pushed::{self, PublishedMessage, SourceAddress, TestMessage},
     request::{ApiRequest, ApiResponse},
     route::{
-        ADMINISTRATOR, ApiRoute, EDITOR, HandlerFuture, MakeSchema, ParameterKind, QueryParameter,
-        RouteAccess, SuccessResponse, VIEWER, accepted, created, json, route, schema,
+        ApiRoute, HandlerFuture, MakeSchema, ParameterKind, QueryParameter, SuccessResponse,
+        accepted, created, json, route, schema,
     },
     schema::{self as schemas, SchemaDraft, SchemaSettings, SchemaVersionView, SchemaView},
     session, sessions, setting, short_form, sink_control,

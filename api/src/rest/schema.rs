@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{
-    ApiContext,
     connection::{add_metadata, ensure_same_id},
+    context::ApiContext,
     dto::{DependentWorkflows, SCHEMA_NAME_PATTERN, UnpagedList, ValidationResponse},
     error::{conflict, invalid_at, precondition_failed},
     filter::list_filtered,

@@ -4,28 +4,25 @@ use std::{sync::Arc, time::Duration};
 
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency,
-    registry::{self, AccessRole, User, UserSession},
+    registry::{self, AccessRole, User},
 };
 use hyper::{StatusCode, header::SET_COOKIE};
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     dto::{CurrentUserView, InitialSetupRequest, LoginRequest, PasswordChange, SetupState},
     error::{invalid_at, password_problem, precondition_failed, unauthenticated},
-    identity::{COOKIE_NAME, SESSION_LIFETIME_MS},
     login_audit::{self, FailedLogin, LoginFailure},
     oidc,
+    permission::RouteAccess,
     request::{ApiRequest, ApiResponse, CallerCredential},
-    route::RouteAccess,
-    routes,
     scope::TokenScopes,
+    sign_in::{cookie, count_attempt, needs_secure_cookie, open},
     two_factor,
 };
 use crate::{
     ErrorCode,
-    access::{
-        administrator, constant_time_eq, derive_csrf_token, generate_token, hash_token, is_username,
-    },
+    access::{administrator, constant_time_eq, derive_csrf_token, hash_token, is_username},
     http::problem::HttpProblem,
 };
 
@@ -116,7 +113,13 @@ pub(crate) async fn login(
             Some(_) => LoginFailure::WrongPassword,
         };
         let account = existing.as_ref().map(|user| user.username.as_str());
-        login_audit::record(&context, &call, FailedLogin::password(reason, account)).await;
+        login_audit::record(
+            &context.login_audit,
+            &context.registry,
+            &call,
+            FailedLogin::password(reason, account),
+        )
+        .await;
         let detail = "incorrect username or password";
         return Err(HttpProblem::new(
             ErrorCode::SignIn,
@@ -129,7 +132,7 @@ pub(crate) async fn login(
         // Prompting for the code is the normal first step of a login, not a failure.
         if code.is_some() && problem.status() == StatusCode::UNAUTHORIZED {
             let failure = FailedLogin::password(LoginFailure::WrongSecondFactor, Some(&name));
-            login_audit::record(&context, &call, failure).await;
+            login_audit::record(&context.login_audit, &context.registry, &call, failure).await;
         }
         return Err(problem);
     }
@@ -165,69 +168,8 @@ async fn retry_locked_out(
         }
     }
     let failure = FailedLogin::password(LoginFailure::LockedOut, user.map(|_| name));
-    login_audit::record(context, request, failure).await;
+    login_audit::record(&context.login_audit, &context.registry, request, failure).await;
     Err(lockout_error)
-}
-
-/// I9: counts a login attempt in a bounded table, and fails if the limit has been reached.
-pub(super) fn count_attempt(
-    context: &ApiContext,
-    request: &ApiRequest,
-    name: &str,
-) -> Result<(), HttpProblem> {
-    context
-        .login_limiter
-        .begin(request.address, name)
-        .map_err(|wait| {
-            let status = StatusCode::TOO_MANY_REQUESTS;
-            HttpProblem::new(
-                ErrorCode::TooManyAttempts,
-                status,
-                "too many failed attempts",
-            )
-            .retry_after(Some(wait))
-        })
-}
-
-/// Creates a session if the account is still at the expected version. Returns its cookie and token.
-pub(super) async fn open(
-    context: &ApiContext,
-    request: &ApiRequest,
-    user: &str,
-    precondition: ObjectPrecondition,
-) -> Result<(String, String), HttpProblem> {
-    let token = generate_token().map_err(|_| {
-        let detail = "the system random number generator is unavailable";
-        HttpProblem::new(
-            ErrorCode::NodeUnavailable,
-            StatusCode::SERVICE_UNAVAILABLE,
-            detail,
-        )
-        .retry_after(Some(Duration::from_secs(1)))
-    })?;
-    let now_ms = context.registry.store().now_ms();
-    let session = UserSession {
-        created_ms: now_ms,
-        seen_ms: now_ms,
-        address: request.address.to_string(),
-    };
-    let mut audit = request.audit("user.login");
-    audit.user = user.into();
-    let (registry, hash) = (&context.registry, hash_token(&token));
-    match registry
-        .open_session_if((user, precondition), &hash, &session, &audit)
-        .await
-    {
-        // I10: the password was changed while it was being verified.
-        Err(registry::RegistryError::Conflict { .. }) => return Err(unauthenticated()),
-        result => result?,
-    };
-    let cookie = cookie(
-        &format!("{user}:{token}"),
-        SESSION_LIFETIME_MS / 1000,
-        needs_secure_cookie(context, request),
-    );
-    Ok((cookie, token))
 }
 
 /// Creates a session and responds with its cookie.
@@ -243,6 +185,7 @@ async fn respond_with_session(
         return Err(unauthenticated());
     };
     let me = describe_caller(
+        context,
         &record.username,
         &record.full_name,
         record.role,
@@ -254,19 +197,6 @@ async fn respond_with_session(
         _ => ApiResponse::json(&me),
     };
     Ok(response.header(SET_COOKIE, &cookie))
-}
-
-pub(super) fn needs_secure_cookie(context: &ApiContext, request: &ApiRequest) -> bool {
-    request.https || context.options.hsts
-}
-
-/// Builds the session cookie. `SameSite=Strict` omits it from all cross-site requests. Links from
-/// other sites still work, because the UI pages are public and their API calls are same-site.
-fn cookie(value: &str, max_age_s: u64, secure: bool) -> String {
-    let secure = if secure { "; Secure" } else { "" };
-    format!(
-        "{COOKIE_NAME}={value}; Path=/api; Max-Age={max_age_s}; HttpOnly; SameSite=Strict{secure}"
-    )
 }
 
 pub(crate) async fn logout(
@@ -311,6 +241,7 @@ pub(crate) async fn me(
         CallerCredential::Token | CallerCredential::Registration => None,
     };
     Ok(ApiResponse::json(&describe_caller(
+        &context,
         &user.username,
         &user.full_name,
         caller.role,
@@ -320,6 +251,7 @@ pub(crate) async fn me(
 }
 
 fn describe_caller(
+    context: &ApiContext,
     username: &str,
     full_name: &str,
     role: AccessRole,
@@ -331,9 +263,9 @@ fn describe_caller(
         RouteAccess::Role(required) => role >= required,
         RouteAccess::Registration => role >= AccessRole::Administrator,
     };
-    let routes = routes::routes();
-    let permitted = routes.iter().filter(|route| {
-        role_allows(route.access) && (route.access == RouteAccess::Public || scopes.covers(route))
+    let permitted = context.permissions.iter().filter(|route| {
+        role_allows(route.access)
+            && (route.access == RouteAccess::Public || scopes.covers(route.area))
     });
     CurrentUserView {
         username: username.to_owned(),

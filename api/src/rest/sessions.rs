@@ -5,7 +5,7 @@ use std::sync::Arc;
 use hermod_storage::registry::{AccessRole, UserSession};
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     dto::{SessionView, UnpagedList},
     error::not_found,
     identity::{is_expired, token_id},

@@ -8,10 +8,12 @@ use hermod_storage::{ObjectKey, ObjectKind, ObjectPrecondition, registry::Regist
 use serde_json::Value;
 
 use super::{
-    ApiContext, alert,
+    alert,
+    context::ApiContext,
     dto::{SaveSettingRequest, SettingView, UnpagedList},
     error::{invalid_at, precondition_failed},
-    request::{ApiRequest, ApiResponse, etag},
+    etag::etag,
+    request::{ApiRequest, ApiResponse},
     secret::mask_sealed,
 };
 use crate::{AccessPolicy, clock::rfc3339_ms, http::problem::HttpProblem, mask::is_credential};

@@ -7,9 +7,9 @@ use hermod_engine::internal::{PointerMap, expand_short_form};
 use hermod_storage::ObjectKind;
 
 use super::{
-    ApiContext,
     bundle::{self, BundleOperation},
     connection::ensure_same_id,
+    context::ApiContext,
     error::invalid,
     request::{ApiRequest, ApiResponse},
     workflow,

@@ -9,7 +9,7 @@ use hermod_storage::{
 use serde_json::{Map, Value, json};
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     error::not_found,
     request::{ApiRequest, ApiResponse},
 };

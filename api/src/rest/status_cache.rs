@@ -10,8 +10,10 @@ use std::{
 
 use tokio::{sync::Mutex, time::Instant};
 
-use super::{ApiContext, stream::POLL_INTERVAL};
-use crate::platform::extended::ExtendedWorkflowStatus;
+use crate::platform::{PlatformServices, extended::ExtendedWorkflowStatus};
+
+/// Interval between polls. Faster changes are coalesced into the latest state.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long to wait for a workflow's owner before falling back to the locally known status.
 const OWNER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -94,25 +96,23 @@ pub(crate) struct WorkflowStatusCache {
 }
 
 impl WorkflowStatusCache {
-    pub(crate) async fn all(&self, context: &ApiContext) -> WorkflowStatusMap {
-        self.all
-            .get_or_fetch(context.platform.workflows.statuses())
-            .await
+    pub(crate) async fn all(&self, platform: &PlatformServices) -> WorkflowStatusMap {
+        self.all.get_or_fetch(platform.workflows.statuses()).await
     }
 
     /// Returns one workflow's status from its owner, the only node that has its per-step counts.
     pub(crate) async fn for_workflow(
         &self,
-        context: &ApiContext,
+        platform: &PlatformServices,
         workflow: &str,
         cache: &StatusCacheEntry,
     ) -> WorkflowStatusMap {
         let fetch = async {
-            let request = context.platform.workflows.status(workflow);
+            let request = platform.workflows.status(workflow);
             if let Ok(Ok(status)) = tokio::time::timeout(OWNER_TIMEOUT, request).await {
                 return status.into_iter().collect();
             }
-            let all_statuses = self.all(context).await;
+            let all_statuses = self.all(platform).await;
             let tracked = all_statuses
                 .get(workflow)
                 .map(|tracked| tracked.status.clone());

@@ -15,8 +15,9 @@ use tokio::{
 };
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     request::{ApiRequest, ApiResponse},
+    status_cache::POLL_INTERVAL,
 };
 use crate::{
     ErrorCode,
@@ -25,9 +26,6 @@ use crate::{
         problem::{HttpProblem, build_response},
     },
 };
-
-/// Interval between polls. Faster changes are coalesced into the latest state.
-pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Idle time after which a keep-alive comment is sent.
 const HEARTBEAT: Duration = Duration::from_secs(15);

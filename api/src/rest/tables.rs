@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     request::{ApiRequest, ApiResponse},
     workflow::redact::redact_for_caller,
 };

@@ -7,7 +7,7 @@ use hermod_storage::{ObjectKind, registry::AccessRole};
 use tokio::time::Instant;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     request::{ApiRequest, ApiResponse},
     stream::{self, EventProducer, StreamControl, event},
 };

@@ -6,7 +6,7 @@ use hermod_storage::registry::{AccessRole, ApiTokenRecord, ScopedToken};
 use hyper::StatusCode;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     dto::{CreatedTokenResponse, NewToken, TokenView, UnpagedList},
     error::{forbidden, not_found},
     identity::token_id,

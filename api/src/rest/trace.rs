@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     error::invalid,
     request::{ApiRequest, ApiResponse},
 };

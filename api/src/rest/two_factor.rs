@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use totp_rs::{Builder, Secret, Totp};
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     error::{forbidden, invalid_at, not_found, password_problem, unauthenticated},
     request::{ApiRequest, ApiResponse, CallerCredential},
 };
@@ -98,7 +98,7 @@ async fn confirm_password(
     user: &str,
 ) -> Result<(), HttpProblem> {
     let body: PasswordConfirmation = call.body()?;
-    super::session::count_attempt(context, call, user)?;
+    super::sign_in::count_attempt(context, call, user)?;
     let Some((_, stored)) = context.registry.user(user).await? else {
         return Err(unauthenticated());
     };
@@ -191,7 +191,7 @@ pub(crate) async fn confirm(
 ) -> Result<ApiResponse, HttpProblem> {
     let user = session_user(&call)?;
     let body: TwoFactorCodeRequest = call.body()?;
-    super::session::count_attempt(&context, &call, user)?;
+    super::sign_in::count_attempt(&context, &call, user)?;
     let Some((version, mut factor)) = context.registry.second_factor(user).await? else {
         return Err(not_found("two-factor enrollment has not been started"));
     };

@@ -8,11 +8,12 @@ use hermod_storage::{
 };
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     dto::{NewUser, PasswordReset, UserChange, UserView},
     error::{invalid_at, not_found, password_problem, precondition_failed},
+    etag::etag,
     page::paginate,
-    request::{ApiRequest, ApiResponse, etag},
+    request::{ApiRequest, ApiResponse},
 };
 use crate::{access::is_username, clock::rfc3339_ms, http::problem::HttpProblem};
 

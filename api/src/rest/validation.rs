@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 
 use jsonschema::Validator;
+use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{openapi, route::ApiRoute};
 use crate::diagnostic::DocumentDiagnostic;
 
 /// Maximum number of errors reported for one body.
@@ -18,8 +18,10 @@ pub(crate) struct RequestValidators {
 
 impl RequestValidators {
     /// Compiles the schemas. A failure indicates a bug in the route table.
-    pub(crate) fn new(routes: &[ApiRoute]) -> Result<Self, String> {
-        let (schemas, components) = openapi::request_schemas(routes);
+    pub(crate) fn new(
+        schemas: impl IntoIterator<Item = (&'static str, impl Serialize)>,
+        components: &impl Serialize,
+    ) -> Result<Self, String> {
         let mut by_operation = HashMap::new();
         for (id, schema) in schemas {
             let document = json!({"allOf": [schema], "components": {"schemas": components}});

@@ -7,7 +7,7 @@ use hermod_verify::{Verification, VerificationOptions, VerificationState};
 use uuid::Uuid;
 
 use super::{
-    ApiContext,
+    context::ApiContext,
     error::{conflict, not_found},
     request::{ApiRequest, ApiResponse},
     workflow::redact::may_see_payloads,
@@ -85,12 +85,4 @@ pub(crate) async fn cancel(
         return Ok(ApiResponse::json(&for_caller(&request, current)));
     }
     Err(conflict("the verification is being saved; try again"))
-}
-
-/// Removes the verification of a deleted workflow, which holds some of its rows.
-pub(super) async fn remove(context: &ApiContext, workflow: &str) {
-    let transaction = verification::remove(workflow);
-    if let Err(error) = context.registry.commit(transaction).await {
-        tracing::warn!(workflow, %error, "cannot remove the verification of a deleted workflow");
-    }
 }

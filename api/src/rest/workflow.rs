@@ -24,8 +24,8 @@ use serde_json::{Map, Value, json};
 
 use self::redact::redact_for_caller;
 use super::{
-    ApiContext,
     connection::{add_metadata, ensure_same_id, new_id},
+    context::ApiContext,
     dto::{UnpagedList, ValidationResponse, WorkflowStatusView, WorkflowVersionView},
     endpoints,
     error::{conflict, not_found, precondition_failed},
@@ -320,7 +320,7 @@ pub(crate) async fn delete(
     deleted.map_err(precondition_failed)?;
     // A new workflow with the same ID must not inherit the paused sinks.
     super::sink_control::clear_paused(&context, id, &audit).await;
-    super::verification::remove(&context, id).await;
+    remove_verification(&context, id).await;
     let (workflows, discard) = (&context.platform.workflows, request.query_flag("discard"));
     if let Err(error) = workflows.remove_data(id, discard).await {
         tracing::warn!(workflow = id, %error, "cannot remove the data of a deleted workflow; create it and delete it again");
@@ -588,4 +588,12 @@ pub(crate) async fn rollback(
         .map_err(precondition_failed)?;
     let (view, entity) = load_view(&context, &request, id).await?;
     Ok(ApiResponse::json(&view).etag(entity.version))
+}
+
+/// Removes the verification of a deleted workflow, which holds some of its rows.
+async fn remove_verification(context: &ApiContext, workflow: &str) {
+    let transaction = crate::platform::verification::remove(workflow);
+    if let Err(error) = context.registry.commit(transaction).await {
+        tracing::warn!(workflow, %error, "cannot remove the verification of a deleted workflow");
+    }
 }

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     access::generate_token,
-    rest::{ApiContext, request::ApiRequest},
+    rest::{context::ApiContext, request::ApiRequest},
 };
 
 /// Returns the username for the claims, creating the account or updating its role as needed.

@@ -10,7 +10,7 @@ use crate::{
     http::problem::HttpProblem,
     platform::{DatabaseChange, StoreConnectionSettings},
     rest::{
-        ApiContext,
+        context::ApiContext,
         request::{ApiRequest, ApiResponse},
     },
 };

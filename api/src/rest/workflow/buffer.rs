@@ -12,7 +12,7 @@ use crate::{
     http::problem::HttpProblem,
     platform::extended::ExtendedWorkflowStatus,
     rest::{
-        ApiContext,
+        context::ApiContext,
         dto::WorkflowBufferView,
         error::conflict,
         request::{ApiRequest, ApiResponse},

@@ -8,7 +8,10 @@ use crate::{
     http::problem::HttpProblem,
     platform::{EndpointClaim, secret_pointers::join_pointer},
     rest::{
-        ApiContext, connection::errors_only, endpoints, error::invalid, request::ApiRequest,
+        context::ApiContext,
+        endpoints,
+        error::{errors_only, invalid},
+        request::ApiRequest,
         resources,
     },
 };

@@ -249,3 +249,20 @@ async fn served_openapi_document_matches_generated_one() {
         assert!(served.pointer(pointer).is_some(), "{pointer}");
     }
 }
+
+#[test]
+fn every_area_with_role_protected_routes_is_a_scope() {
+    let areas: std::collections::BTreeSet<_> = operations()
+        .into_iter()
+        .filter(|(_, _, operation)| {
+            matches!(
+                operation["x-role"].as_str(),
+                Some("Viewer" | "Editor" | "Administrator")
+            )
+        })
+        .map(|(_, path, _)| path.split('/').nth(2).unwrap().to_owned())
+        .collect();
+
+    let token = &hermod_api::openapi()["components"]["schemas"]["NewToken"];
+    assert_eq!(token["properties"]["scopes"]["items"]["enum"], json!(areas));
+}

@@ -1,0 +1,34 @@
+//! Maps a source or sink to its object kind, its list in a bundle and its schema.
+
+use hermod_storage::ObjectKind;
+use serde_json::{Map, Value};
+
+use super::context::ApiContext;
+use crate::platform::ConnectorDirection;
+
+/// The source and sink lists of a bundle.
+pub(crate) const CONNECTION_LISTS: [(&str, ConnectorDirection); 2] = [
+    ("sources", ConnectorDirection::Source),
+    ("sinks", ConnectorDirection::Sink),
+];
+
+/// Returns the object kind for sources or sinks.
+pub(crate) fn object_kind(direction: ConnectorDirection) -> ObjectKind {
+    match direction {
+        ConnectorDirection::Source => ObjectKind::Source,
+        ConnectorDirection::Sink => ObjectKind::Sink,
+    }
+}
+
+/// Returns the configuration schema of a source or sink, if its connector type exists.
+pub(crate) fn config_schema<'a>(
+    context: &'a ApiContext,
+    direction: ConnectorDirection,
+    document: &Map<String, Value>,
+) -> Option<&'a Value> {
+    let kind = document.get("type")?.as_str()?;
+    let mut connectors = context.platform.connectors.connectors().iter();
+    let descriptor =
+        connectors.find(|connector| connector.direction == direction && connector.kind == kind);
+    descriptor.map(|connector| &connector.schema)
+}

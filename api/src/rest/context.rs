@@ -1,0 +1,67 @@
+//! The state that handlers share.
+
+use std::{
+    net::SocketAddr,
+    ops::Deref,
+    sync::{Arc, OnceLock},
+};
+
+use hermod_storage::registry::MetadataRegistry;
+use serde_json::Value;
+use tokio::sync::Semaphore;
+
+use super::{
+    cors::{AllowedOrigins, HstsOptions},
+    login_audit::LoginAudit,
+    options::ApiOptions,
+    permission::RoutePermission,
+    status_cache::WorkflowStatusCache,
+    validation::RequestValidators,
+};
+use crate::{
+    access::{LoginRateLimiter, PasswordService},
+    platform::PlatformServices,
+};
+
+/// The context passed to every handler.
+pub(crate) struct ApiContext {
+    /// For a scoped token, this registry can write only the objects in scope.
+    pub(super) registry: MetadataRegistry,
+    pub(super) services: Arc<ApiServices>,
+}
+
+impl Deref for ApiContext {
+    type Target = ApiServices;
+
+    fn deref(&self) -> &ApiServices {
+        &self.services
+    }
+}
+
+/// The part of [`ApiContext`] that is the same for every caller.
+pub(crate) struct ApiServices {
+    pub(super) options: Arc<ApiOptions>,
+    pub(super) hsts: HstsOptions,
+    pub(super) origins: AllowedOrigins,
+    pub(super) platform: PlatformServices,
+    pub(super) passwords: PasswordService,
+    pub(super) login_limiter: LoginRateLimiter,
+    pub(super) login_audit: LoginAudit,
+    pub(super) validators: RequestValidators,
+    pub(super) registration_token: Option<String>,
+    pub(super) stream_permits: Arc<Semaphore>,
+    pub(super) trace_permits: Arc<Semaphore>,
+    pub(super) status_cache: WorkflowStatusCache,
+    pub(super) ingress_address: Arc<OnceLock<IngressAddresses>>,
+    pub(super) permissions: Vec<RoutePermission>,
+    pub(super) openapi_document: Value,
+}
+
+/// The dedicated ingress addresses, with the ports that were actually bound.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct IngressAddresses {
+    /// The address for webhooks and GraphQL.
+    pub(crate) http: Option<SocketAddr>,
+    /// The address for gRPC.
+    pub(crate) grpc: Option<SocketAddr>,
+}
