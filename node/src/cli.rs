@@ -29,6 +29,7 @@ mod schema;
 mod setup;
 mod store;
 mod stored_metadata;
+mod tap;
 mod test;
 mod token;
 mod user;
@@ -115,6 +116,10 @@ enum CliCommand {
     Apply(apply::ApplyArgs),
     Workflow(workflow::WorkflowArgs),
     Verify(verify::VerifyArgs),
+    Tap(tap::TapArgs),
+    /// List, create, update and test the named connections that sources and sinks share
+    #[command(after_help = connection::CONNECTION_HELP)]
+    Connection(connection::ConnectionArgs),
     /// List, create, update and test sources on a server
     #[command(after_help = connection::SOURCE_HELP)]
     Source(connection::ConnectionArgs),
@@ -224,15 +229,16 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
         Some(CliCommand::Import(arguments)) => import::run(&arguments),
         Some(CliCommand::Connectors(arguments)) => connectors::run(&arguments),
         Some(CliCommand::Dlq(arguments)) => {
-            let config = load_config()?;
             let data_dir_given = key::flag_values(matches).contains_key("data_dir");
-            dlq::run(&config, data_dir_given, &arguments)
+            dlq::run(&load_config()?, data_dir_given, arguments)
         }
         Some(CliCommand::Login(arguments)) => login::run(&arguments),
         Some(CliCommand::Logout(arguments)) => login::logout(&arguments),
         Some(CliCommand::Apply(arguments)) => apply::run(&arguments),
         Some(CliCommand::Workflow(arguments)) => workflow::run(&arguments),
         Some(CliCommand::Verify(arguments)) => verify::run(&arguments, load_config),
+        Some(CliCommand::Tap(arguments)) => tap::run(&arguments),
+        Some(CliCommand::Connection(arguments)) => connection::run("connection", &arguments),
         Some(CliCommand::Source(arguments)) => connection::run("source", &arguments),
         Some(CliCommand::Sink(arguments)) => connection::run("sink", &arguments),
         Some(CliCommand::Schema(arguments)) => schema::run(&arguments),
@@ -416,7 +422,15 @@ struct ClientArgs {
 impl ClientArgs {
     /// Returns a client authenticated for the selected server.
     fn client(&self) -> Result<ApiClient, CommandError> {
-        ApiClient::signed_in(self.server.as_deref())
+        let client = ApiClient::signed_in(self.server.as_deref())?;
+        // A saved login or a forgotten variable may point somewhere that the person does not expect.
+        if self.server.is_none()
+            && self.output == output::CliOutputFormat::Table
+            && std::io::stderr().is_terminal()
+        {
+            output::error_line(format!("using server `{}`", client.server()));
+        }
+        Ok(client)
     }
 
     /// Prints a response as JSON or as a table.

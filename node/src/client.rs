@@ -160,6 +160,11 @@ impl ApiClient {
         })
     }
 
+    /// Returns the server's address.
+    pub(crate) fn server(&self) -> &ServerAddress {
+        &self.server
+    }
+
     /// Starts building a request. `path` holds the segments after `/api`.
     pub(crate) fn request<'a>(&'a self, method: Method, path: &[&str]) -> ApiRequestBuilder<'a> {
         ApiRequestBuilder {

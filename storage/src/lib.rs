@@ -78,6 +78,10 @@ pub mod internal {
         raft::{
             clock_skews, conflicting_members, dismiss_kept_copy, kept_copies, rebuilding_members,
         },
+        registry::named_connection::{
+            attach_connections, connection_key, connection_of, connection_users, list_connections,
+            object_name,
+        },
         rollback::{
             HistoryClaim, LogHistory, NOBODY, ReplicaHistory, has_confirmed, skip_terms, step_down,
         },

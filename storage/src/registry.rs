@@ -23,6 +23,7 @@ mod group;
 mod hold;
 mod job;
 mod lease;
+pub(crate) mod named_connection;
 mod schema;
 mod session;
 mod setting;

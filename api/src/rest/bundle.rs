@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition,
+    internal::{attach_connections, connection_key, object_name},
     registry::{ConnectorWrite, WorkflowWrite},
 };
 use serde_json::{Map, Value, json};
@@ -14,6 +15,7 @@ use super::{
     connector_kind::{CONNECTION_LISTS, config_schema, object_kind},
     context::ApiContext,
     error::{conflict, errors_only, invalid, invalid_at, precondition_failed},
+    named_connection::definition,
     request::{ApiRequest, ApiResponse},
     schema::ensure_cluster_support,
     secret,
@@ -42,6 +44,17 @@ pub(crate) async fn export(
                 // I10: secrets are never exported, not even to the user who set them.
                 *item = secret::masked(&*context.platform.connectors, direction, document).into();
             }
+        }
+    }
+    // A token without their scope exports only the references to the connections.
+    let scopes = &request.caller()?.scopes;
+    if let Some(Value::Array(connections)) = bundle.get_mut("connections") {
+        connections.retain(|connection| {
+            let key = connection_key(connection["id"].as_str().unwrap_or_default());
+            scopes.authorize_object("export", &key).is_ok()
+        });
+        for connection in connections.iter_mut().filter_map(Value::as_object_mut) {
+            *connection = definition::masked(&context, connection);
         }
     }
     if let Some(workflow) = bundle.get_mut("workflow") {
@@ -156,9 +169,10 @@ pub(super) async fn save(
         _ => Vec::new(),
     };
     super::resources::authorize_workflow(&context, &request, &workflow, "/workflow").await?;
-    let mut connections = prepare_connections(&context, &request, operation, bundle).await?;
-    let combined = json!({
+    let (mut connections, named) = prepare_parts(&context, &request, operation, bundle).await?;
+    let mut combined = json!({
         "workflow": workflow,
+        "connections": named,
         "sources": documents(&connections, ConnectorDirection::Source),
         "sinks": documents(&connections, ConnectorDirection::Sink),
         "schemas": if schemas.is_empty() {
@@ -167,6 +181,7 @@ pub(super) async fn save(
             schemas.clone()
         },
     });
+    attach_connections(&context.registry, &mut combined).await?;
     context.platform.cluster.wait_for_new_members().await;
     let errors = errors_only(context.platform.workflows.validate(&combined));
     if !errors.is_empty() {
@@ -220,7 +235,10 @@ async fn check_replaced(
             .registry
             .find(connection.key.kind, &connection.key.id)
             .await?;
-        if stored.is_some_and(|stored| stored.document != connection.document) {
+        // A changed source or sink may use a named connection that is not stored yet.
+        if connection.key.kind == ObjectKind::Setting
+            || stored.is_some_and(|stored| stored.document != connection.document)
+        {
             changed.push((&connection.key, &connection.document));
         }
     }
@@ -255,12 +273,35 @@ fn is_unchanged(
     imported.is_some() && imported.map(with_defaults) == stored.map(with_defaults)
 }
 
+/// Returns the writes of a bundle's sources, sinks and named connections, and the connections'
+/// documents.
+async fn prepare_parts(
+    context: &ApiContext,
+    request: &ApiRequest,
+    operation: BundleOperation,
+    bundle: Map<String, Value>,
+) -> Result<(Vec<ConnectorWrite>, Vec<Value>), HttpProblem> {
+    let named = definition::prepare_bundled(context, request, bundle.get("connections")).await?;
+    for write in &named.writes {
+        if !matches!(write.expect, ObjectPrecondition::Absent) {
+            let (kind, id) = object_name(&write.key);
+            operation.allow_replacing(request, kind, id)?;
+        }
+    }
+
+    let mut writes =
+        prepare_connections(context, request, operation, bundle, &named.documents).await?;
+    writes.extend(named.writes);
+    Ok((writes, named.documents))
+}
+
 /// Parses and validates a bundle's sources and sinks, reporting all errors at once.
 async fn prepare_connections(
     context: &ApiContext,
     request: &ApiRequest,
     operation: BundleOperation,
     mut bundle: Map<String, Value>,
+    named: &[Value],
 ) -> Result<Vec<ConnectorWrite>, HttpProblem> {
     let mut connections = Vec::new();
     let mut errors: Vec<DocumentDiagnostic> = Vec::new();
@@ -293,7 +334,8 @@ async fn prepare_connections(
                 });
             let previous = stored.as_ref().map(|entity| &entity.document);
             let key = ObjectKey::new(object_kind(direction), id.as_str());
-            let prepared = prepare(context, request, direction, &id, document, previous).await;
+            let prepared =
+                prepare(context, request, direction, &id, document, previous, named).await;
             // Checked here as well as at commit, because the bundle's schemas are registered before
             // the commit.
             if !is_unchanged(context, direction, prepared.as_ref().ok(), previous) {

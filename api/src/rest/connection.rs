@@ -9,6 +9,7 @@ use hermod_storage::{
 use serde_json::{Map, Value, json};
 
 use super::{
+    connection_use,
     connector_kind::{config_schema, object_kind},
     context::ApiContext,
     dependents,
@@ -27,7 +28,7 @@ use crate::{
 };
 
 /// Fields that the API adds to responses and ignores in requests.
-const READ_ONLY_FIELDS: [&str; 3] = ["etag", "created_at", "changed_at"];
+pub(super) const READ_ONLY_FIELDS: [&str; 3] = ["etag", "created_at", "changed_at"];
 
 /// IDs that would collide with API routes.
 pub(crate) const RESERVED_IDS: [&str; 3] = ["test", "import", "validate"];
@@ -73,7 +74,13 @@ pub(crate) async fn prepare(
     id: &str,
     mut document: Map<String, Value>,
     previous: Option<&Map<String, Value>>,
+    bundled_connections: &[Value],
 ) -> Result<Map<String, Value>, HttpProblem> {
+    connection_use::authorize(context, request, &document).await?;
+    let retained =
+        previous.map(|previous| connection_use::without_replaced_options(previous, &document));
+    let previous = retained.as_ref();
+
     for name in READ_ONLY_FIELDS {
         document.remove(name);
     }
@@ -102,7 +109,7 @@ pub(crate) async fn prepare(
         )?;
     }
     resources::authorize_connection(context, request, direction, &document, previous).await?;
-    let full_document = Value::Object(document.clone());
+    let full_document = connection_use::resolve(context, &document, bundled_connections).await?;
     context.platform.cluster.wait_for_new_members().await;
     let errors = errors_only(
         context
@@ -170,7 +177,7 @@ pub(crate) async fn create(
 ) -> Result<ApiResponse, HttpProblem> {
     let document = request.take_object();
     let id = new_id(&document)?;
-    let document = prepare(&context, &request, direction, &id, document, None).await?;
+    let document = prepare(&context, &request, direction, &id, document, None, &[]).await?;
     let audit = match direction {
         ConnectorDirection::Source => request.audit("source.create"),
         ConnectorDirection::Sink => request.audit("sink.create"),
@@ -201,6 +208,7 @@ pub(crate) async fn update(
         &id,
         document,
         Some(&stored.document),
+        &[],
     )
     .await?;
     let key = ObjectKey::new(kind, id.as_str());
@@ -346,7 +354,7 @@ async fn prepare_for_test(
     let owner = ObjectKey::new(object_kind(direction), id.as_str());
     let stored = context.registry.find(owner.kind, &id).await?;
     let stored = stored.as_ref().map(|entity| &entity.document);
-    let prepared = prepare(context, request, direction, &id, document, stored).await;
+    let prepared = prepare(context, request, direction, &id, document, stored, &[]).await;
     // Omit a rejected document, which may hold a secret under a misspelled key.
     let audit = match &prepared {
         Ok(document) => audit.with(

@@ -32,3 +32,10 @@ pub(crate) fn config_schema<'a>(
         connectors.find(|connector| connector.direction == direction && connector.kind == kind);
     descriptor.map(|connector| &connector.schema)
 }
+
+/// The lists of a bundle that can hold secrets. A named connection has the schema of a sink.
+pub(crate) const LISTS_WITH_SECRETS: [(&str, ConnectorDirection); 3] = [
+    ("connections", ConnectorDirection::Sink),
+    ("sources", ConnectorDirection::Source),
+    ("sinks", ConnectorDirection::Sink),
+];

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use hermod_storage::{
     ObjectKey, ObjectKind,
+    internal::{attach_connections, object_name},
     registry::{AUDIT_SINK, AccessRole, members_of},
 };
 use serde_json::{Map, Value};
@@ -83,8 +84,12 @@ async fn new_errors(
     };
     let before = context.registry.bundle_of(&entity.document).await?;
     let mut after = before.clone();
+    if after["connections"].is_null() {
+        after["connections"] = Value::Array(Vec::new());
+    }
     for (key, document) in changes {
-        replace(&mut after, key, document, false);
+        let is_named_connection = key.kind == ObjectKind::Setting;
+        replace(&mut after, key, document, is_named_connection);
     }
     // A group may reference members that the workflow did not use before.
     let sinks = after["sinks"].as_array().into_iter().flatten();
@@ -99,6 +104,7 @@ async fn new_errors(
             replace(&mut after, &member, &stored.document, true);
         }
     }
+    attach_connections(&context.registry, &mut after).await?;
     let mut errors = errors_only(context.platform.workflows.validate(&after));
     if !errors.is_empty() {
         let existing = errors_only(context.platform.workflows.validate(&before));
@@ -117,17 +123,13 @@ async fn new_errors(
 }
 
 fn replace(bundle: &mut Value, key: &ObjectKey, document: &Map<String, Value>, may_add: bool) {
-    let list = if key.kind == ObjectKind::Source {
-        "sources"
-    } else {
-        "sinks"
-    };
-    let Some(connections) = bundle[list].as_array_mut() else {
+    let (kind, id) = object_name(key);
+    let Some(connections) = bundle[format!("{kind}s")].as_array_mut() else {
         return;
     };
     match connections
         .iter_mut()
-        .find(|connection| connection["id"] == *key.id)
+        .find(|connection| connection["id"] == id)
     {
         Some(connection) => *connection = document.clone().into(),
         None if may_add => connections.push(document.clone().into()),

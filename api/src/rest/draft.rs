@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{
-    connector_kind::CONNECTION_LISTS,
+    connector_kind::LISTS_WITH_SECRETS,
     context::ApiContext,
     dto::UnpagedList,
     error::{invalid, not_found},
@@ -82,7 +82,7 @@ fn encrypt_secrets(
     previous: &Map<String, Value>,
 ) -> Result<(), HttpProblem> {
     let mut errors = Vec::new();
-    for (name, direction) in CONNECTION_LISTS {
+    for (name, direction) in LISTS_WITH_SECRETS {
         let Some(Value::Array(items)) = document.get_mut(name) else {
             continue;
         };
@@ -112,7 +112,7 @@ fn encrypt_secrets(
 
 /// Returns a draft's document with its secrets masked (I10).
 fn mask_secrets(context: &ApiContext, mut document: Map<String, Value>) -> Map<String, Value> {
-    for (name, direction) in CONNECTION_LISTS {
+    for (name, direction) in LISTS_WITH_SECRETS {
         let items = document.get_mut(name).and_then(Value::as_array_mut);
         for item in items.into_iter().flatten() {
             if let Value::Object(connection) = item {

@@ -1,5 +1,6 @@
 //! Request and response types of the API.
 
+mod connection;
 mod document;
 mod user;
 
@@ -15,6 +16,7 @@ use crate::{
     platform::{ConnectorDescriptor, StreamBacklog},
 };
 
+pub(crate) use connection::{ConnectionUsage, NamedConnectionDraft, NamedConnectionView};
 pub(crate) use document::{
     BundleDraft, BundleView, ConnectionDraft, ConnectionView, DependentWorkflows, OverviewResponse,
     ValidationResponse, WorkflowBufferView, WorkflowDraft, WorkflowOverviewEntry,

@@ -212,3 +212,13 @@ pub(crate) fn errors_only(mut diagnostics: Vec<DocumentDiagnostic>) -> Vec<Docum
     diagnostics.retain(|diagnostic| !diagnostic.warning);
     diagnostics
 }
+
+/// Responds with 422 and the problems of a configuration.
+pub(crate) fn invalid_config(problems: &hermod_sdk::ConfigProblems) -> HttpProblem {
+    let errors = problems.iter().map(|problem| DocumentDiagnostic {
+        pointer: problem.pointer.clone(),
+        message: problem.message.clone(),
+        warning: false,
+    });
+    invalid(errors.collect())
+}

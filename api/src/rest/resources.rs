@@ -4,7 +4,7 @@
 use hermod_sdk::access::{
     ExternalResource, FileAccess, ResourceUse, check_path, check_variable, embedded_resources,
 };
-use hermod_storage::{ObjectKey, ObjectKind, registry::AccessRole};
+use hermod_storage::{ObjectKey, ObjectKind, internal::connection_of, registry::AccessRole};
 use serde_json::{Map, Value};
 
 use super::{
@@ -129,7 +129,14 @@ fn connection_uses(
         .connectors
         .resources(direction, &document)
         .into_iter();
-    uses.map(|usage| {
+    // The address is the connection's, which an administrator chose, and not the connector's default.
+    let has_connection = document.as_object().and_then(connection_of).is_some();
+    uses.filter(|usage| {
+        !(has_connection
+            && usage.pointer.starts_with("/config")
+            && matches!(usage.resource, ExternalResource::Address { .. }))
+    })
+    .map(|usage| {
         let has_same_destination = match usage.pointer.strip_prefix("/config") {
             Some(pointer) => destination
                 .changed_key(&stored_destination, pointer)

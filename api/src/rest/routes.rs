@@ -16,20 +16,20 @@ use super::{
     draft::{self, DraftBody, DraftSummary, DraftView},
     dto::{
         AnyObject, AuditPage, BacklogListResponse, BundleDraft, BundleView, ConnectionDraft,
-        ConnectionView, ConnectorListResponse, CreatedTokenResponse, CurrentUserView,
-        DeclareLostRequest, DependentWorkflows, InitialSetupRequest, LogLinesResponse,
-        LoginRequest, NewToken, NewUser, OverviewResponse, PagedList, PasswordChange,
-        PasswordReset, RegisterWorkerRequest, SaveSettingRequest, SessionView, SettingView,
-        SetupState, TokenView, TrimAuditRequest, TrimAuditResponse, UnpagedList, UserChange,
-        UserView, ValidationResponse, WorkerView, WorkflowDraft, WorkflowStatusView,
-        WorkflowVersionView, WorkflowView,
+        ConnectionUsage, ConnectionView, ConnectorListResponse, CreatedTokenResponse,
+        CurrentUserView, DeclareLostRequest, DependentWorkflows, InitialSetupRequest,
+        LogLinesResponse, LoginRequest, NamedConnectionDraft, NamedConnectionView, NewToken,
+        NewUser, OverviewResponse, PagedList, PasswordChange, PasswordReset, RegisterWorkerRequest,
+        SaveSettingRequest, SessionView, SettingView, SetupState, TokenView, TrimAuditRequest,
+        TrimAuditResponse, UnpagedList, UserChange, UserView, ValidationResponse, WorkerView,
+        WorkflowDraft, WorkflowStatusView, WorkflowVersionView, WorkflowView,
     },
     events,
     filter::{CONNECTION_FILTERS, WORKFLOW_FILTERS},
     fleet, history,
     job::{self, JobRequest},
     label::{self, FavoritesView, TagCounts},
-    messages, oidc, overview,
+    messages, named_connection, oidc, overview,
     page::PAGE_PARAMETERS,
     permission::{ADMINISTRATOR, EDITOR, RouteAccess, VIEWER},
     pushed::{self, PublishedMessage, SourceAddress, TestMessage},
@@ -137,6 +137,7 @@ macro_rules! by {
 pub(crate) fn routes() -> Vec<ApiRoute> {
     let mut table = account();
     table.extend(users());
+    table.extend(connections());
     table.extend(sources());
     table.extend(sinks());
     table.extend(schemas());
@@ -201,6 +202,22 @@ fn users() -> Vec<ApiRoute> {
             .if_match().errors(&[409]),
         route(put("/api/users/{id}/password"), "resetPassword", ADMINISTRATOR, "Resets a user's password and ends their sessions", NO_CONTENT, by!(user::reset_password))
             .body::<PasswordReset>().errors(&[409]),
+    ]
+}
+
+#[rustfmt::skip]
+fn connections() -> Vec<ApiRoute> {
+    vec![
+        route(get("/api/connections"), "listConnections", VIEWER, "Lists named connections", json::<PagedList<NamedConnectionView>>(), by!(named_connection::list)).query(PAGE_PARAMETERS),
+        route(post("/api/connections"), "createConnection", ADMINISTRATOR, "Creates a named connection", created::<NamedConnectionView>(), by!(named_connection::create))
+            .body::<NamedConnectionDraft>().etag().errors(&[409]),
+        route(get("/api/connections/{id}"), "getConnection", VIEWER, "Returns a named connection", json::<NamedConnectionView>(), by!(named_connection::read)).etag(),
+        route(put("/api/connections/{id}"), "updateConnection", ADMINISTRATOR, "Updates a named connection, and restarts the workflows that use it", json::<NamedConnectionView>(), by!(named_connection::update))
+            .body::<NamedConnectionDraft>().if_match().etag().errors(&[409]),
+        route(delete("/api/connections/{id}"), "deleteConnection", ADMINISTRATOR, "Deletes a named connection that no source or sink uses", NO_CONTENT, by!(named_connection::delete))
+            .if_match().errors(&[409]),
+        route(post("/api/connections/{id}/test"), "testConnection", ADMINISTRATOR, "Tests a named connection through the first source or sink that uses it, or else as a sink", json::<ExtendedConnectionTestResult>(), by!(named_connection::test)),
+        route(get("/api/connections/{id}/usage"), "getConnectionUsage", VIEWER, "Lists the sources, sinks and workflows that use a named connection", json::<ConnectionUsage>(), by!(named_connection::usage)),
     ]
 }
 

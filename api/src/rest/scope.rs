@@ -1,7 +1,7 @@
 //! API token scopes. A request requires the scope of its route, and the scope of every object that
 //! it changes or exports.
 
-use hermod_storage::{ObjectKey, ObjectKind};
+use hermod_storage::{ObjectKey, ObjectKind, internal::object_name};
 use schemars::{Schema, SchemaGenerator, json_schema};
 
 use super::error::forbidden;
@@ -17,6 +17,7 @@ const SCOPES: &[&str] = &[
     "backlogs",
     "cluster",
     "config",
+    "connections",
     "connectors",
     "dead-letters",
     "drafts",
@@ -78,8 +79,8 @@ impl TokenScopes {
                 Err(format!(
                     "this token cannot {action} {} `{}`: that requires the scope `{required}`, but \
                  the token has `{}`",
-                    key.kind,
-                    key.id,
+                    object_name(key).0,
+                    object_name(key).1,
                     self.0.join("`, `")
                 ))
             }
@@ -116,6 +117,7 @@ fn scopes_of(key: &ObjectKey) -> &'static [&'static str] {
         ObjectKind::Draft => &["workflows", "users"],
         ObjectKind::Job => &["jobs", "workflows"],
         ObjectKind::Backlog | ObjectKind::Barred => &["backlogs"],
+        ObjectKind::Setting if object_name(key).0 == "connection" => &["connections"],
         // Internal records, such as favorites and paused sinks, which `/api/settings` does not
         // expose.
         ObjectKind::Setting if key.id.starts_with('.') => &[],

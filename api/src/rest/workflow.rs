@@ -30,6 +30,7 @@ use super::{
     endpoints,
     error::{conflict, not_found, precondition_failed},
     filter::list_filtered,
+    named_connection::definition,
     request::{ApiRequest, ApiResponse},
     resources,
     secret::mask_sealed,
@@ -456,7 +457,15 @@ pub(super) async fn diagnose(
         request.body.get("sources").is_none() && request.body.get("sinks").is_none();
     let Some(Value::Object(workflow)) = request.body.get("workflow").filter(|_| is_workflow_only)
     else {
+        let section = request.body.get("connections");
+        let named = match definition::prepare_bundled(context, &request, section).await {
+            Ok(named) => named,
+            Err(problem) => return problem.into_prefixed_errors(""),
+        };
         let mut bundle = request.body;
+        bundle["connections"] = named.documents.into();
+        hermod_storage::internal::attach_connections(&context.registry, &mut bundle).await?;
+
         if let Some(Value::Object(workflow)) = bundle.get("workflow")
             && bundle.get("schemas").is_none()
         {

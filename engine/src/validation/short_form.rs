@@ -11,6 +11,7 @@
 //! stored. Positions, cursors and operator state are stored under the IDs that the expansion
 //! derives, so the rules for those IDs must never change, and never depend on an entry's position.
 
+mod connection;
 mod connector;
 mod entry;
 mod expand;

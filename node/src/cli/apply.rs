@@ -31,7 +31,7 @@ const AFTER_HELP: &str = "FILE is a bundle `{workflow, sources, sinks}` (*.json,
  hermod apply -f workflows --dry-run\n  \
  hermod apply -f workflows --start --output json";
 
-/// Create or update workflows, sources and sinks on a server from files
+/// Create or update workflows, sources, sinks and connections on a server from files
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct ApplyArgs {

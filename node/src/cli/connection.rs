@@ -1,4 +1,4 @@
-//! `hermod source` and `hermod sink`: manage sources and sinks on a server.
+//! `hermod source`, `hermod sink` and `hermod connection`: manage those objects on a server.
 
 use std::path::PathBuf;
 
@@ -35,6 +35,16 @@ pub(super) const SINK_HELP: &str = "FILE is a document {id, type, config} (*.jso
  hermod sink show warehouse > sink.json; vi sink.json; hermod sink update -f sink.json\n  \
  hermod sink delete warehouse";
 
+pub(super) const CONNECTION_HELP: &str = "FILE is a document {id, type, config, allow_editors} (*.json, *.yaml, *.yml, `-` for standard input), such as\n  \
+ {id: shop, type: postgres, config: {host: db, user: app, password: s3cret, dbname: shop}, allow_editors: true}\n\
+ A source or sink uses it with `connection: shop`. Only administrators can change a connection; with `allow_editors`,\n\
+ Editors can use it. Updating it restarts the workflows that use it.\n\n\
+ Examples:\n  \
+ hermod connection create -f shop.yaml\n  \
+ hermod connection test shop\n  \
+ hermod connection show shop > shop.json; vi shop.json; hermod connection update -f shop.json\n  \
+ hermod connection delete shop";
+
 #[derive(Args)]
 pub(super) struct ConnectionArgs {
     #[command(flatten)]
@@ -53,7 +63,7 @@ enum ConnectionCommand {
     },
     /// Show a definition, with secrets redacted
     Show {
-        /// Source or sink ID
+        /// ID of the definition
         #[arg(value_name = "ID")]
         id: String,
     },
@@ -73,9 +83,9 @@ enum ConnectionCommand {
         #[arg(long, value_name = "ETAG")]
         if_match: Option<String>,
     },
-    /// Delete a definition that no workflow references
+    /// Delete a definition that is not in use
     Delete {
-        /// Source or sink ID
+        /// ID of the definition
         #[arg(value_name = "ID")]
         id: String,
     },
@@ -86,7 +96,7 @@ enum ConnectionCommand {
 #[derive(Args)]
 #[group(required = true, multiple = false)]
 struct ConnectionTestArgs {
-    /// ID of a saved source or sink
+    /// ID of a saved definition
     #[arg(value_name = "ID")]
     id: Option<String>,
     /// File with an unsaved definition; omitted secrets are taken from the saved one with the same
@@ -95,7 +105,7 @@ struct ConnectionTestArgs {
     file: Option<PathBuf>,
 }
 
-/// Runs the subcommand. `kind` is `source` or `sink`.
+/// Runs the subcommand. `kind` is `source`, `sink` or `connection`.
 pub(super) fn run(kind: &str, arguments: &ConnectionArgs) -> Result<ProcessExit, CommandError> {
     let (client_args, client) = (&arguments.client, arguments.client.client()?);
     let collection = format!("{kind}s");
@@ -103,7 +113,9 @@ pub(super) fn run(kind: &str, arguments: &ConnectionArgs) -> Result<ProcessExit,
     match &arguments.action {
         ConnectionCommand::List { search } => {
             let definitions = client.list_all(collection, search.as_deref())?;
-            client_args.print(&json!({"data": definitions}), print_list);
+            client_args.print(&json!({"data": definitions}), |response| {
+                print_list(kind, response);
+            });
         }
         ConnectionCommand::Show { id } => output::json(&client.get(&[collection, id])?.body),
         ConnectionCommand::Create { file } => {
@@ -158,6 +170,13 @@ fn test(
 ) -> Result<ProcessExit, CommandError> {
     let response = match (&target.id, &target.file) {
         (Some(id), _) => client.post(&[collection, id, "test"])?,
+        (None, _) if kind == "connection" => {
+            return Err(CommandError::new(
+                hermod_api::ErrorCode::Configuration,
+                "only a saved connection can be tested",
+            )
+            .with_hint("save it with `hermod connection create`, then test it by its ID"));
+        }
         (None, file) => {
             let document = document::read(file.as_deref().unwrap_or("-".as_ref()))?;
             client
@@ -216,10 +235,14 @@ fn sanitize(text: &Value) -> String {
     text.replace(char::is_control, " ")
 }
 
-fn print_list(response: &Value) {
+fn print_list(kind: &str, response: &Value) {
+    let (heading, field) = match kind {
+        "connection" => ("EDITORS", "allow_editors"),
+        _ => ("WORKER", "worker_id"),
+    };
     let definitions = response["data"].as_array().into_iter().flatten();
     let rows: Vec<_> = definitions
-        .map(|item| ["id", "type", "name", "worker_id", "changed_at"].map(|name| cell(&item[name])))
+        .map(|item| ["id", "type", "name", field, "changed_at"].map(|name| cell(&item[name])))
         .collect();
-    output::table(["ID", "TYPE", "NAME", "WORKER", "CHANGED"], &rows);
+    output::table(["ID", "TYPE", "NAME", heading, "CHANGED"], &rows);
 }

@@ -28,16 +28,16 @@ const AFTER_HELP: &str = "The target is the first of: `--server`, `--data-dir`, 
  node.\n\n\
  Examples:\n  \
  hermod dlq list\n  \
- hermod dlq list --workflow orders --output json\n  \
+ hermod dlq list orders --output json\n  \
  hermod dlq show 17\n  \
- hermod dlq replay 17 20-35\n  \
- hermod dlq discard --all --workflow orders\n  \
- hermod dlq groups --workflow orders\n  \
- hermod dlq list --server https://hermod.example.org --workflow orders\n  \
- hermod dlq replay --server https://hermod.example.org --workflow orders --node node-1 20-35\n  \
- hermod dlq replay --server https://hermod.example.org --workflow orders --all --sink warehouse \
+ hermod dlq replay orders 17 20-35\n  \
+ hermod dlq discard orders --all\n  \
+ hermod dlq groups orders\n  \
+ hermod dlq list orders --server https://hermod.example.org\n  \
+ hermod dlq replay orders --server https://hermod.example.org --node node-1 20-35\n  \
+ hermod dlq replay orders --server https://hermod.example.org --all --sink warehouse \
  --rate 100\n  \
- hermod dlq replay --server https://hermod.example.org --workflow orders --all --reason 'row # \
+ hermod dlq replay orders --server https://hermod.example.org --all --reason 'row # \
  was rejected' --dry-run\n  \
  hermod dlq jobs --server https://hermod.example.org";
 
@@ -76,6 +76,7 @@ enum DlqCommand {
         common: DlqScopeArgs,
     },
     /// Show one dead letter with its message
+    #[command(allow_missing_positional = true)]
     Show {
         #[command(flatten)]
         common: DlqScopeArgs,
@@ -120,10 +121,53 @@ enum DlqCommand {
     },
 }
 
+impl DlqCommand {
+    /// Moves the first argument to where it belongs. The workflow's ID is optional, so it can also
+    /// be the first sequence number.
+    fn resolve_positionals(&mut self) -> Result<(), CommandError> {
+        let invalid =
+            |message: &str| CommandError::new(ErrorCode::Configuration, message.to_owned());
+        let common = match self {
+            Self::Cancel { .. } => return Ok(()),
+            Self::List { common, .. }
+            | Self::Groups { common }
+            | Self::Show { common, .. }
+            | Self::Jobs { common } => common,
+            Self::Replay { common, chosen, .. } | Self::Discard { common, chosen, .. } => {
+                if let Some(range) = common
+                    .id
+                    .take_if(|word| word.chars().all(|c| c.is_ascii_digit() || c == '-'))
+                {
+                    let parsed = range
+                        .parse::<DlqSeqRange>()
+                        .map_err(|error| invalid(&format!("invalid value `{range}`: {error}")))?;
+                    chosen.seqs.insert(0, parsed);
+                }
+                if chosen.all != chosen.seqs.is_empty() {
+                    return Err(invalid("specify either sequence numbers or `--all`"));
+                }
+                common
+            }
+        };
+
+        if let Some(id) = common.id.take()
+            && common.workflow.replace(id).is_some()
+        {
+            return Err(invalid(
+                "specify the workflow either as an argument or with `--workflow`",
+            ));
+        }
+        Ok(())
+    }
+}
+
 #[derive(Args)]
 struct DlqScopeArgs {
     /// Workflow ID; optional if only one workflow has dead letters, or to list those of all
     /// workflows
+    #[arg(value_name = "ID")]
+    id: Option<String>,
+    /// The same as the ID argument; required for an ID that looks like a sequence number
     #[arg(long, value_name = "ID")]
     workflow: Option<String>,
     /// Only dead letters on this node (server only)
@@ -187,7 +231,6 @@ impl DlqJobArgs {
 }
 
 #[derive(Args)]
-#[group(required = true, multiple = false)]
 struct DlqSelectionArgs {
     /// Sequence numbers and ranges, such as `17 20-35`
     #[arg(value_name = "SEQ")]
@@ -201,9 +244,17 @@ struct DlqSelectionArgs {
 pub(super) fn run(
     config: &NodeConfig,
     data_dir_given: bool,
-    arguments: &DlqArgs,
+    mut arguments: DlqArgs,
 ) -> Result<ProcessExit, CommandError> {
-    let client = client(config, data_dir_given, arguments)?;
+    arguments.action.resolve_positionals()?;
+    let client = client(config, data_dir_given, &arguments)?;
+    if !data_dir_given && arguments.server.is_none() && !super::failure::is_json_requested() {
+        output::error_line(match &client {
+            Some(client) => format!("using server `{}`", client.server()),
+            None => format!("using data directory `{}`", config.data_dir.display()),
+        });
+    }
+
     let request = match (&arguments.action, &client) {
         (DlqCommand::Jobs { common }, Some(client)) => {
             job::list(client, common.workflow.as_deref(), common.output.output)?;

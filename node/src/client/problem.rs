@@ -90,6 +90,9 @@ impl ServerErrorResponse<'_> {
                 .with_details(details)
                 .with_hint("use a `hermod` binary that matches the server's version");
         };
+        if known_code == ErrorCode::NoSuchObject {
+            message += &format!(" (server `{}`)", self.server);
+        }
         let failure = CommandError::new(known_code, message).with_details(details);
         match hint(known_code) {
             Some(hint) => failure.with_hint(hint),

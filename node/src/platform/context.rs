@@ -8,9 +8,11 @@ use std::{
 };
 
 use hermod_api::platform::{ConnectorDirection, DocumentDiagnostic};
+use hermod_engine::internal::apply_connection;
 use hermod_engine::{Engine, TaskGroup};
 use hermod_storage::{
     Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Store, StoreKey,
+    internal::{connection_key, connection_of, object_name},
     registry::MetadataRegistry,
 };
 use hermod_wal::Log;
@@ -180,6 +182,52 @@ impl PlatformContext {
         Ok(document)
     }
 
+    /// Returns a source or sink with the decrypted options of its named connection, if it has one.
+    pub(super) async fn with_connection(&self, mut document: Value) -> Result<Value, String> {
+        if let Value::Object(connector) = &mut document
+            && let Some(key) = connection_of(connector)
+        {
+            let stored = self
+                .registry()
+                .get(key.kind, &key.id)
+                .await
+                .map_err(|error| error.to_string())?;
+            let connection = self.decrypt_document(&key, Value::Object(stored.document))?;
+            apply_connection(connector, &connection).map_err(|problems| problems.to_string())?;
+        }
+        Ok(document)
+    }
+
+    /// Returns a source of an encrypted bundle in a form that outlives its named connection: with
+    /// the connection's options, encrypted as the source's own.
+    pub(super) fn self_contained_source(
+        &self,
+        bundle: &Value,
+        mut source: Value,
+    ) -> Result<Value, String> {
+        let owner = ObjectKey::new(
+            ObjectKind::Source,
+            source["id"].as_str().unwrap_or_default(),
+        );
+        if let Value::Object(connector) = &mut source
+            && let Some(key) = connection_of(connector)
+            && let Some(store_key) = self.key.get()
+        {
+            let stored = bundle["connections"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .find(|connection| connection["id"] == object_name(&key).1);
+            let mut connection =
+                self.decrypt_document(&key, stored.cloned().unwrap_or_default())?;
+            store_key
+                .encrypt_at(&mut connection, ["/config/*"], &owner.to_string())
+                .map_err(|error| format!("a secret of {owner} {error}"))?;
+            apply_connection(connector, &connection).map_err(|problems| problems.to_string())?;
+        }
+        Ok(source)
+    }
+
     /// Returns the member sinks that a sink writes through, with secrets decrypted.
     pub(super) async fn member_documents(
         &self,
@@ -190,7 +238,8 @@ impl PlatformContext {
         for key in catalog::member_keys(direction, document) {
             let member = self.registry().get(key.kind, &key.id).await;
             let member = member.map_err(|error| error.to_string())?;
-            members.push(self.decrypt_document(&key, Value::Object(member.document))?);
+            let decrypted = self.decrypt_document(&key, Value::Object(member.document))?;
+            members.push(self.with_connection(decrypted).await?);
         }
         Ok(members)
     }
@@ -219,6 +268,12 @@ impl PlatformContext {
                 let owner = ObjectKey::new(kind, id);
                 *connector = self.decrypt_document(&owner, connector.take())?;
             }
+        }
+
+        let connections = bundle.get_mut("connections").and_then(Value::as_array_mut);
+        for connection in connections.into_iter().flatten() {
+            let owner = connection_key(connection["id"].as_str().unwrap_or_default());
+            *connection = self.decrypt_document(&owner, connection.take())?;
         }
         Ok(bundle)
     }

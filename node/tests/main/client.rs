@@ -1,11 +1,13 @@
 //! Tests the `hermod` CLI as an API client, against a real node with real users and files.
 
 mod apply;
+mod connection;
 mod dead_letter;
 mod document;
 mod login;
 mod role;
 mod server;
+mod tap;
 
 use std::{
     fs,

@@ -1,6 +1,7 @@
 //! Tests the threat model in `docs/security.md`: no role can use a workflow to gain a higher role's
 //! permissions or the node's keys (I10).
 
+mod connections;
 mod dependents;
 mod endpoints;
 mod own_files;

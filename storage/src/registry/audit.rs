@@ -49,7 +49,8 @@ impl AuditAction {
 
     /// Returns the audit log entry for this action on an object.
     pub fn draft(&self, key: &ObjectKey) -> AuditEntryDraft {
-        self.draft_of(key.kind.as_str(), &key.id)
+        let (kind, id) = super::named_connection::object_name(key);
+        self.draft_of(kind, id)
     }
 
     /// Returns the audit log entry for this action on an entity that is not in the store, such as a

@@ -4,6 +4,7 @@ use serde_json::{Map, Value};
 
 use super::{
     AuditAction, MetadataRegistry, RegistryEntity, RegistryError, encode, group,
+    named_connection::{connection_of, connection_users, object_name},
     workflow::ConnectorReferences,
 };
 use crate::{
@@ -22,7 +23,7 @@ pub(super) fn usage_marker(key: &ObjectKey) -> ObjectKey {
 }
 
 impl MetadataRegistry {
-    /// Creates or updates a source or sink.
+    /// Creates or updates a source, sink or named connection.
     pub async fn save_connection(
         &self,
         kind: ObjectKind,
@@ -32,11 +33,13 @@ impl MetadataRegistry {
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(kind, id);
-        document.insert("id".to_owned(), id.into());
+        document.insert("id".to_owned(), object_name(&key).1.into());
         let transaction = StoreTransaction::new()
             .put(key.clone(), precondition, encode(&document))
             .record(audit.draft(&key));
-        let transaction = group::with_members(transaction, group::members_of(&document));
+        let mut referenced = group::members_of(&document);
+        referenced.extend(connection_of(&document));
+        let transaction = group::with_members(transaction, referenced);
         match self.commit(transaction).await {
             Err(RegistryError::Conflict {
                 key: conflicting, ..
@@ -83,8 +86,13 @@ impl MetadataRegistry {
     }
 
     /// Returns the workflows that reference a source or sink or, if there are none, the sinks that
-    /// do.
+    /// do. For a named connection, returns its sources and sinks.
     async fn referrers(&self, key: &ObjectKey) -> Result<Vec<String>, RegistryError> {
+        let connectors = connection_users(self, key).await?;
+        if !connectors.is_empty() {
+            return Ok(connectors.iter().map(ToString::to_string).collect());
+        }
+
         let workflows = self.users_of(key).await?;
         if !workflows.is_empty() {
             return Ok(workflows);
@@ -95,11 +103,18 @@ impl MetadataRegistry {
     /// Returns the IDs of the workflows that reference a source or sink, directly or through a sink
     /// group.
     pub async fn users_of(&self, key: &ObjectKey) -> Result<Vec<String>, RegistryError> {
-        let groups = group::groups_referencing(self, key).await?;
-        let groups = groups
-            .iter()
-            .map(|id| ObjectKey::new(ObjectKind::Sink, id.as_str()));
-        let keys: Vec<ObjectKey> = groups.chain([key.clone()]).collect();
+        let mut keys = connection_users(self, key).await?;
+        keys.push(key.clone());
+        let mut groups = Vec::new();
+        for member in &keys {
+            groups.extend(group::groups_referencing(self, member).await?);
+        }
+        keys.extend(
+            groups
+                .into_iter()
+                .map(|id| ObjectKey::new(ObjectKind::Sink, id)),
+        );
+
         let mut users = Vec::new();
         for object in self
             .list_by_prefix(ObjectKind::Workflow, "", ReadConsistency::Latest)

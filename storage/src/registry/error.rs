@@ -2,6 +2,7 @@
 
 use bytestring::ByteString;
 
+use super::named_connection::object_name;
 use crate::{ObjectKey, ObjectKind, Revision, StoreError};
 
 /// Error returned by registry operations. No variant contains a document (I10).
@@ -12,7 +13,7 @@ pub enum RegistryError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The object does not exist.
-    #[error("there is no {} `{}`", .0.kind, .0.id)]
+    #[error("there is no {}", describe(.0))]
     Missing(ObjectKey),
     /// An object's precondition does not hold.
     #[error("precondition failed for `{key}`")]
@@ -26,10 +27,10 @@ pub enum RegistryError {
     #[error("too many concurrent changes to `{0}`")]
     Contended(ObjectKey),
     /// A workflow references a source or sink that does not exist.
-    #[error("the workflow references {} `{}`, which does not exist", .0.kind, .0.id)]
+    #[error("the workflow references {}, which does not exist", describe(.0))]
     Dangling(ObjectKey),
     /// The object is referenced by workflows.
-    #[error("{} `{}` is used by {}", .key.kind, .key.id, format_ids(.workflows))]
+    #[error("{} is used by {}", describe(.key), format_ids(.workflows))]
     InUse {
         /// The object's key.
         key: ObjectKey,
@@ -96,6 +97,11 @@ pub enum RegistryError {
         /// The column of the error.
         column: usize,
     },
+}
+
+fn describe(key: &ObjectKey) -> String {
+    let (kind, id) = object_name(key);
+    format!("{kind} `{id}`")
 }
 
 fn format_ids(ids: &[String]) -> String {

@@ -7,7 +7,12 @@ use serde_json::{Map, Value, json};
 
 use super::{
     AuditAction, MetadataRegistry, REFERENCES_MAX, RegistryEntity, RegistryError, VERSIONS_MAX,
-    connection::usage_marker, decode, draft::draft_key, encode, group, schema::schema_key,
+    connection::usage_marker,
+    decode,
+    draft::draft_key,
+    encode, group,
+    named_connection::{attach_connections, connection_of, object_name},
+    schema::schema_key,
 };
 use crate::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction,
@@ -416,6 +421,7 @@ impl MetadataRegistry {
         if !schemas.is_empty() {
             bundle["schemas"] = schemas.into();
         }
+        attach_connections(self, &mut bundle).await?;
         Ok(bundle)
     }
 
@@ -471,7 +477,7 @@ fn with_connectors(
 ) -> StoreTransaction {
     for connector in connectors {
         let mut document = connector.document.clone();
-        document.insert("id".to_owned(), connector.key.id.to_string().into());
+        document.insert("id".to_owned(), object_name(&connector.key).1.into());
         transaction = transaction
             .put(connector.key.clone(), connector.expect, encode(&document))
             .record(connector.audit.draft(&connector.key));
@@ -511,6 +517,11 @@ fn with_references(
         .iter()
         .flat_map(|connector| group::members_of(&connector.document))
         .collect();
+    members.extend(
+        connectors
+            .iter()
+            .filter_map(|connector| connection_of(&connector.document)),
+    );
     members.retain(|key| {
         !referenced.names(key) && connectors.iter().all(|connector| connector.key != *key)
     });

@@ -347,6 +347,77 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/connections": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists named connections */
+        get: operations["listConnections"];
+        put?: never;
+        /** Creates a named connection */
+        post: operations["createConnection"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/connections/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a named connection */
+        get: operations["getConnection"];
+        /** Updates a named connection, and restarts the workflows that use it */
+        put: operations["updateConnection"];
+        post?: never;
+        /** Deletes a named connection that no source or sink uses */
+        delete: operations["deleteConnection"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/connections/{id}/test": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Tests a named connection through the first source or sink that uses it, or else as a sink */
+        post: operations["testConnection"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/connections/{id}/usage": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the sources, sinks and workflows that use a named connection */
+        get: operations["getConnectionUsage"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/sources": {
         parameters: {
             query?: never;
@@ -1135,6 +1206,23 @@ export interface paths {
         put?: never;
         /** Clears the divergence of tables that were repaired by other means */
         post: operations["markTablesRepaired"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/workflows/{id}/wait": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Waits until the sinks have everything that the source has committed, then advances the targets' sequences. Repeat the request with its `wait_id` while the state is `waiting` */
+        post: operations["waitForWorkflow"];
         delete?: never;
         options?: never;
         head?: never;
@@ -2135,23 +2223,30 @@ export interface components {
         /** @description One page of a list. */
         Page2: {
             /** @description The objects on this page. */
-            data: components["schemas"]["ConnectionView"][];
+            data: components["schemas"]["NamedConnectionView"][];
             /**
              * Format: uint
              * @description Total number of objects across all pages.
              */
             total: number;
         };
-        /** @description A source or sink. */
-        ConnectionView: {
-            /** @description Source or sink ID. */
-            id: string;
-            /** @description Connector type. */
+        /** @description A saved named connection. */
+        NamedConnectionView: {
+            /** @description Connection ID. Generated if omitted. */
+            id?: string | null;
+            /** @description Display name. */
+            name?: string | null;
+            /** @description The kind of system, such as `postgres` or `kafka`. */
             type: string;
-            /** @description Connector configuration. Secrets appear as `{"$secret": "set"}`. */
+            /**
+             * @description The connection options of the sink of the same type. Secrets appear as `{"$secret": "set"}`;
+             *     sending that back keeps the stored value.
+             */
             config: {
                 [key: string]: unknown;
             };
+            /** @description Whether Editors can use the connection in sources and sinks. Defaults to `false`. */
+            allow_editors?: boolean | null;
             /** @description Object version, for use in `If-Match`. */
             etag: string;
             /** @description Creation time. */
@@ -2187,6 +2282,44 @@ export interface components {
             /** @description The statement or setting that fixes it, ready to copy. */
             mend?: string | null;
         };
+        /** @description What uses a named connection. */
+        ConnectionUsage: {
+            /** @description Source IDs. */
+            sources: string[];
+            /** @description Sink IDs. */
+            sinks: string[];
+            /** @description Workflow IDs. */
+            workflows: string[];
+        };
+        /** @description One page of a list. */
+        Page3: {
+            /** @description The objects on this page. */
+            data: components["schemas"]["ConnectionView"][];
+            /**
+             * Format: uint
+             * @description Total number of objects across all pages.
+             */
+            total: number;
+        };
+        /** @description A source or sink. */
+        ConnectionView: {
+            /** @description Source or sink ID. */
+            id: string;
+            /** @description Connector type. */
+            type: string;
+            /** @description The named connection that supplies the address, credentials and TLS settings. */
+            connection?: string | null;
+            /** @description Connector configuration. Secrets appear as `{"$secret": "set"}`. */
+            config: {
+                [key: string]: unknown;
+            };
+            /** @description Object version, for use in `If-Match`. */
+            etag: string;
+            /** @description Creation time. */
+            created_at: string;
+            /** @description Last modification time. */
+            changed_at: string;
+        };
         /** @description The address at which this node accepts messages for a push source. */
         SourceAddress: {
             /**
@@ -2209,7 +2342,7 @@ export interface components {
             workflows: string[];
         };
         /** @description One page of a list. */
-        Page3: {
+        Page4: {
             /** @description The objects on this page. */
             data: components["schemas"]["SchemaView"][];
             /**
@@ -2588,7 +2721,7 @@ export interface components {
             passed: number;
         };
         /** @description One page of a list. */
-        Page4: {
+        Page5: {
             /** @description The objects on this page. */
             data: components["schemas"]["WorkflowView"][];
             /**
@@ -2829,6 +2962,10 @@ export interface components {
             sinks: {
                 [key: string]: unknown;
             }[];
+            /** @description The named connections that the sources and sinks use. */
+            connections?: {
+                [key: string]: unknown;
+            }[];
             /** @description The schemas that the workflow uses. */
             schemas?: {
                 [key: string]: unknown;
@@ -2956,7 +3093,10 @@ export interface components {
              */
             next?: number | null;
         };
-        /** @description A page of a workflow's tables: the diverged ones first, and otherwise ordered by name. */
+        /**
+         * @description A page of a workflow's tables: first the diverged ones, then those that are not captured, each
+         *     ordered by name.
+         */
         TablePage: {
             /** @description The tables on this page. */
             data: components["schemas"]["TableStatus"][];
@@ -2972,7 +3112,7 @@ export interface components {
             diverged: number;
             /**
              * @description Whether the running workflow answered. Otherwise this is what it last stored, which has no
-             *     phases, counts or lag.
+             *     changes or lag.
              */
             live: boolean;
         };
@@ -2980,11 +3120,11 @@ export interface components {
         TableStatus: {
             /** @description The table's qualified name at the source. */
             name: string;
-            /** @description What the source is doing with it. Absent if the source does not report that. */
+            /** @description How far the slowest sink has come with it. Absent if the source does not report its tables. */
             phase?: components["schemas"]["TablePhase"] | null;
             /**
              * Format: uint64
-             * @description Number of rows that its latest snapshot has read.
+             * @description Number of rows of its latest snapshot that the slowest sink has written.
              */
             rows_copied: number;
             /**
@@ -2992,6 +3132,20 @@ export interface components {
              * @description The database's estimate of its number of rows.
              */
             rows_estimated?: number | null;
+            /**
+             * Format: uint8
+             * @description During a snapshot, the estimated share of its rows that the slowest sink has, from 0 to 99.
+             */
+            percent?: number | null;
+            /**
+             * Format: uint64
+             * @description During a snapshot, the estimated time until the sinks have all its rows, in milliseconds.
+             */
+            time_left_ms?: number | null;
+            /** @description Why a sink rejects all of its rows for now. */
+            paused?: string | null;
+            /** @description Why the source leaves it out although it is selected. */
+            not_captured?: string | null;
             /**
              * Format: uint64
              * @description Number of inserts, updates and deletes read in the current run.
@@ -3016,7 +3170,7 @@ export interface components {
             divergences: components["schemas"]["TableDivergence"][];
         };
         /** @description What a source is doing with a table. */
-        TablePhase: "pending" | "snapshotting" | "streaming";
+        TablePhase: "pending" | "snapshotting" | "streaming" | "copied";
         /** @description A schema change of a table. */
         TableSchemaChange: {
             /**
@@ -3078,7 +3232,23 @@ export interface components {
             repairing: boolean;
         };
         /** @description What detected a divergence. */
-        DivergenceCause: "source" | "sink" | "step" | "skipped" | "replay" | "dead_letters" | "verification";
+        DivergenceCause: "source" | "sink" | "step" | "skipped" | "replay" | "dead_letters" | "verification" | "unverified";
+        /** @description How far a wait for a workflow's sinks has come. */
+        WaitProgress: {
+            /** @description Whether the wait has ended, and how. */
+            state: components["schemas"]["WaitState"];
+            /** @description Continues this wait in the next request. */
+            wait_id?: string | null;
+            /** @description What is being waited for, or what blocks the wait. */
+            reasons: string[];
+            /**
+             * Format: uint64
+             * @description Number of the targets' sequences that are now at or ahead of the source's.
+             */
+            sequences: number;
+        };
+        /** @description The state of a wait. */
+        WaitState: "waiting" | "caught_up" | "blocked";
         /** @description Dead letters from all nodes, ordered by sequence number within each node. */
         DeadLetterPage: {
             /** @description The dead letters. */
@@ -4285,7 +4455,7 @@ export interface components {
              *     omitted, it can access all of them.
              * @default null
              */
-            scopes?: ("alerts" | "audit" | "backlogs" | "cluster" | "config" | "connectors" | "dead-letters" | "drafts" | "events" | "history" | "jobs" | "logs" | "notices" | "overview" | "schemas" | "settings" | "sinks" | "sources" | "tags" | "timeline" | "users" | "workers" | "workflows")[] | null;
+            scopes?: ("alerts" | "audit" | "backlogs" | "cluster" | "config" | "connections" | "connectors" | "dead-letters" | "drafts" | "events" | "history" | "jobs" | "logs" | "notices" | "overview" | "schemas" | "settings" | "sinks" | "sources" | "tags" | "timeline" | "users" | "workers" | "workflows")[] | null;
         };
         /** @description A request to create a user. */
         NewUser: {
@@ -4331,6 +4501,24 @@ export interface components {
             /** @description The new password, at least 12 characters long. */
             new: string;
         };
+        /** @description A named connection: an address, credentials and TLS settings that sources and sinks share. */
+        NamedConnectionDraft: {
+            /** @description Connection ID. Generated if omitted. */
+            id?: string | null;
+            /** @description Display name. */
+            name?: string | null;
+            /** @description The kind of system, such as `postgres` or `kafka`. */
+            type: string;
+            /**
+             * @description The connection options of the sink of the same type. Secrets appear as `{"$secret": "set"}`;
+             *     sending that back keeps the stored value.
+             */
+            config: {
+                [key: string]: unknown;
+            };
+            /** @description Whether Editors can use the connection in sources and sinks. Defaults to `false`. */
+            allow_editors?: boolean | null;
+        };
         /** @description A source or sink to save. Fields that are not listed here are stored too. */
         ConnectionDraft: {
             /** @description Source or sink ID. Generated if omitted. */
@@ -4339,6 +4527,8 @@ export interface components {
             name?: string | null;
             /** @description Connector type, as listed by `GET /api/connectors`. */
             type: string;
+            /** @description The named connection that supplies the address, credentials and TLS settings. */
+            connection?: string | null;
             /**
              * @description Connector configuration. A secret that is omitted or set to `{"$secret": "set"}` keeps its
              *     stored value; `null` removes it.
@@ -4469,6 +4659,8 @@ export interface components {
         BundleDraft: {
             /** @description The workflow. */
             workflow: components["schemas"]["WorkflowDraft"];
+            /** @description Named connections to save with the workflow. Saved ones need not be listed. */
+            connections?: components["schemas"]["NamedConnectionDraft"][];
             /** @description The workflow's sources, each with its ID. */
             sources?: components["schemas"]["ConnectionDraft"][];
             /** @description The workflow's sinks, each with its ID. */
@@ -4527,6 +4719,14 @@ export interface components {
         MarkRepairedRequest: {
             /** @description The tables, as `schema.table`. */
             tables: string[];
+        };
+        /** @description A request to wait until the sinks have caught up with the source. */
+        WaitRequest: {
+            /**
+             * @description The `wait_id` of the previous response. Without it, a new wait begins.
+             * @default null
+             */
+            wait_id?: string | null;
         };
         /** @description A request to replay one dead letter. */
         Replay: {
@@ -7574,6 +7774,782 @@ export interface operations {
             };
         };
     };
+    listConnections: {
+        parameters: {
+            query?: {
+                /** @description Page number, starting at 1 */
+                page?: number;
+                /** @description Page size. Defaults to 50 */
+                limit?: number;
+                /** @description Only objects whose ID or name contains this string */
+                search?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Page2"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    createConnection: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NamedConnectionDraft"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            201: {
+                headers: {
+                    ETag?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["NamedConnectionView"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    getConnection: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    ETag?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["NamedConnectionView"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    updateConnection: {
+        parameters: {
+            query?: never;
+            header: {
+                /** @description The `ETag` of the version that the change is based on */
+                "If-Match": string;
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NamedConnectionDraft"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    ETag?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["NamedConnectionView"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            428: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    deleteConnection: {
+        parameters: {
+            query?: never;
+            header: {
+                /** @description The `ETag` of the version that the change is based on */
+                "If-Match": string;
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            428: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    testConnection: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Probe"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    getConnectionUsage: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConnectionUsage"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
     listSources: {
         parameters: {
             query?: {
@@ -7602,7 +8578,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Page2"];
+                    "application/json": components["schemas"]["Page3"];
                 };
             };
             /** @description A problem document */
@@ -8750,7 +9726,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Page2"];
+                    "application/json": components["schemas"]["Page3"];
                 };
             };
             /** @description A problem document */
@@ -9652,7 +10628,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Page3"];
+                    "application/json": components["schemas"]["Page4"];
                 };
             };
             /** @description A problem document */
@@ -10888,7 +11864,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["Page4"];
+                    "application/json": components["schemas"]["Page5"];
                 };
             };
             /** @description A problem document */
@@ -10960,6 +11936,7 @@ export interface operations {
             path?: never;
             cookie?: never;
         };
+        /** @description A workflow in the short form, `{id, source, steps, sink}`, is also accepted. `hermod validate --print-schema` prints its schema. */
         requestBody: {
             content: {
                 "application/json": components["schemas"]["WorkflowDraft"];
@@ -11105,6 +12082,7 @@ export interface operations {
             path?: never;
             cookie?: never;
         };
+        /** @description A workflow in the short form, `{id, source, steps, sink}`, is also accepted. `hermod validate --print-schema` prints its schema. */
         requestBody: {
             content: {
                 "application/json": components["schemas"]["AnyObject"];
@@ -11360,6 +12338,7 @@ export interface operations {
             path?: never;
             cookie?: never;
         };
+        /** @description A workflow in the short form, `{id, source, steps, sink}`, is also accepted. `hermod validate --print-schema` prints its schema. */
         requestBody: {
             content: {
                 "application/json": components["schemas"]["BundleDraft"];
@@ -11598,6 +12577,7 @@ export interface operations {
             };
             cookie?: never;
         };
+        /** @description A workflow in the short form, `{id, source, steps, sink}`, is also accepted. `hermod validate --print-schema` prints its schema. */
         requestBody: {
             content: {
                 "application/json": components["schemas"]["WorkflowDraft"];
@@ -14038,6 +15018,152 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    waitForWorkflow: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["WaitRequest"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["WaitProgress"];
+                };
             };
             /** @description A problem document */
             400: {

@@ -13,8 +13,9 @@ const DATA_KEYS = ["tables", "table", "columns", "mapping"];
 /** A table list that every source type accepts. Nothing is read from it. */
 const PLACEHOLDER_TABLES = ["any.*"];
 
-/** Whether a connection has a server address. A stored secret counts. */
+/** Whether a connection has a server address. A stored secret or a named connection counts. */
 export function hasAddress(document: Json): boolean {
+  if (scalar(member(document, "connection")) !== "") return true;
   const config = member(document, "config");
   return ADDRESS_KEYS.some((name) => scalar(member(config, name)).trim() !== "");
 }

@@ -47,6 +47,8 @@ export const connectionText = {
     sources: "How to handle messages that cannot be ingested.",
     sinks: "Batching, and how to handle rejected messages and outages.",
   },
+  usesConnection: (id: string) =>
+    `The connection “${id}” supplies the address, credentials and TLS settings. Leave those fields empty.`,
   unknownConnector: (type: string) =>
     `The ${type} connector is not available on this node, so there is no form for it. Its configuration is preserved.`,
   unknownKeys: (keys: string) => `These keys have no form field and are preserved: ${keys}.`,

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use super::ID_PATTERN;
+use super::{ID_PATTERN, connection::NamedConnectionDraft};
 use crate::{diagnostic::DocumentDiagnostic, platform::extended::ExtendedWorkflowStatus};
 
 /// A source or sink.
@@ -20,6 +20,9 @@ pub(crate) struct ConnectionView {
     id: String,
     /// Connector type.
     r#type: String,
+    /// The named connection that supplies the address, credentials and TLS settings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    connection: Option<String>,
     /// Connector configuration. Secrets appear as `{"$secret": "set"}`.
     config: Map<String, Value>,
     /// Object version, for use in `If-Match`.
@@ -48,6 +51,10 @@ pub(crate) struct ConnectionDraft {
     /// Connector type, as listed by `GET /api/connectors`.
     #[schemars(length(min = 1, max = 100))]
     r#type: String,
+    /// The named connection that supplies the address, credentials and TLS settings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(regex(pattern = ID_PATTERN))]
+    connection: Option<String>,
     /// Connector configuration. A secret that is omitted or set to `{"$secret": "set"}` keeps its
     /// stored value; `null` removes it.
     #[serde(default)]
@@ -217,6 +224,10 @@ pub(crate) struct WorkflowDraft {
 pub(crate) struct BundleDraft {
     /// The workflow.
     workflow: WorkflowDraft,
+    /// Named connections to save with the workflow. Saved ones need not be listed.
+    #[serde(default)]
+    #[schemars(length(max = 20))]
+    connections: Vec<NamedConnectionDraft>,
     /// The workflow's sources, each with its ID.
     #[serde(default)]
     #[schemars(length(max = 80))]
@@ -242,6 +253,9 @@ pub(crate) struct BundleView {
     sources: Vec<Map<String, Value>>,
     /// The workflow's sinks.
     sinks: Vec<Map<String, Value>>,
+    /// The named connections that the sources and sinks use.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    connections: Vec<Map<String, Value>>,
     /// The schemas that the workflow uses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     schemas: Vec<Map<String, Value>>,

@@ -6,7 +6,7 @@ use hermod_sdk::ConfigProblems;
 use serde_json::{Map, Value, json};
 
 use super::{
-    PointerMap, connector,
+    PointerMap, connection, connector,
     entry::{LocatedField, ShortEntry, find, reject_repeated_keys, take, to_object},
     keys, step,
 };
@@ -59,7 +59,10 @@ pub fn expand_short_form(
         chain.append_step(step);
     }
     chain.append_connectors("sink", &mut sinks, &auxiliary_sinks);
-    Ok(chain.finish(options, &sources, &sinks))
+
+    let mut expanded = chain.finish(options, &sources, &sinks);
+    connection::expand(&mut expanded.bundle, &mut expanded.origins);
+    Ok(expanded)
 }
 
 /// Returns the top-level keys, including those that are nested in `workflow` as in the long form.

@@ -38,7 +38,7 @@ impl PointerMap {
     }
 
     /// Records the origin of a value and of everything in it.
-    pub(super) fn insert(&mut self, expanded: impl Into<String>, original: &str) {
+    pub(in crate::validation) fn insert(&mut self, expanded: impl Into<String>, original: &str) {
         self.0.insert(expanded.into(), original.to_owned());
     }
 }

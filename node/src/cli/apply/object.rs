@@ -36,6 +36,7 @@ const SHOWN_CHARS: usize = 60;
 /// The kind of an object, in the order in which objects are saved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ApplyObjectKind {
+    Connection,
     Source,
     Sink,
     Workflow,
@@ -45,6 +46,7 @@ impl ApplyObjectKind {
     /// Returns the name of the API collection.
     pub(super) fn collection(self) -> &'static str {
         match self {
+            Self::Connection => "connections",
             Self::Source => "sources",
             Self::Sink => "sinks",
             Self::Workflow => "workflows",
@@ -212,7 +214,7 @@ impl ApplyObject<'_> {
             ApplyObjectKind::Sink => {
                 hermod_connectors::sink(kind).map(hermod_sdk::SinkEntry::schema)
             }
-            ApplyObjectKind::Workflow => None,
+            ApplyObjectKind::Connection | ApplyObjectKind::Workflow => None,
         }
     }
 
@@ -291,8 +293,13 @@ impl RedactedChange {
             .get("type")
             .and_then(Value::as_str)
             .unwrap_or_default();
-        let direction = object.kind.to_string();
-        let connector = client.find(&["connectors", &direction, kind])?;
+        // A connection has the schema of a sink.
+        let direction = if object.kind == ApplyObjectKind::Source {
+            "source"
+        } else {
+            "sink"
+        };
+        let connector = client.find(&["connectors", direction, kind])?;
         let secrets = connector.map(|connector| {
             let config = desired.get("config").unwrap_or(&Value::Null);
             hermod_api::secret_pointers(&connector.body["schema"], config)

@@ -1,7 +1,7 @@
 //! Reads and validates all files before any change is applied.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     path::{Path, PathBuf},
 };
 
@@ -182,6 +182,29 @@ impl<'a> ApplyPlan<'a> {
             }
             bundle.insert(kind.collection().to_owned(), parts.into());
         }
+
+        // The server adds the connections that no file defines.
+        let used: BTreeSet<&str> = bundle
+            .values()
+            .filter_map(Value::as_array)
+            .flatten()
+            .filter_map(|part| part["connection"].as_str())
+            .collect();
+        let mut connections = Vec::new();
+        for part in used
+            .into_iter()
+            .filter_map(|id| self.find(ApplyObjectKind::Connection, id))
+        {
+            let pointer = format!("/connections/{}", connections.len());
+            assembled
+                .origins
+                .push((pointer, part.document, part.pointer.clone()));
+            connections.push(Value::Object(part.members.clone()));
+        }
+        if !connections.is_empty() {
+            bundle.insert("connections".to_owned(), connections.into());
+        }
+
         assembled.bundle = bundle.into();
         Ok(assembled)
     }
@@ -223,11 +246,11 @@ fn split_bundle(document: &ParsedDocument) -> Result<Vec<ApplyObject<'_>>, Comma
                 locations.push((ApplyObjectKind::Workflow, "/workflow".to_owned()));
                 continue;
             }
+            "connections" => ApplyObjectKind::Connection,
             "sources" => ApplyObjectKind::Source,
             "sinks" => ApplyObjectKind::Sink,
             _ => {
-                let message =
-                    "unknown key; a bundle contains only `workflow`, `sources` and `sinks`";
+                let message = "unknown key; a bundle contains only `workflow`, `connections`, `sources` and `sinks`";
                 details
                     .extend(document::invalid_at(document, &format!("/{name}"), message).details);
                 continue;

@@ -69,8 +69,11 @@ pub(crate) const INTEGRITY_ALERTS: u32 = 8;
 /// First level that supports the connector and format keys for managed services.
 const MANAGED_SERVICES: u32 = 8;
 
-/// First level that aligns windows to a time zone.
-const WINDOW_TIME_ZONES: u32 = 8;
+/// The level that added named connections.
+const NAMED_CONNECTIONS: u32 = 8;
+
+/// First level that has window time zones and offsets, Excel dates, and `unnest` that splits messages.
+const STEP_SETTINGS: u32 = 8;
 
 /// The level of a member that publishes none.
 pub(crate) const FIRST: u32 = 1;

@@ -90,7 +90,8 @@ pub(crate) async fn record(
             source: source.to_string(),
             description: description.to_string(),
             generation,
-            document: document.cloned().unwrap_or_default(),
+            document: context
+                .self_contained_source(bundle, document.cloned().unwrap_or_default())?,
         };
         record_one(context, &resource).await?;
     }

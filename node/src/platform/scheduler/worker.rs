@@ -593,10 +593,12 @@ impl WorkflowWorker {
 /// Waits for a change that affects workflow assignment. Status reports from other workers do not.
 async fn changed(watch: &mut StoreWatch) {
     let affects_assignment = |event: &StoreEvent| match event {
-        StoreEvent::Object { key, .. } => matches!(
-            key.kind,
-            ObjectKind::Workflow | ObjectKind::Source | ObjectKind::Sink | ObjectKind::Worker
-        ),
+        StoreEvent::Object { key, .. } => {
+            matches!(
+                key.kind,
+                ObjectKind::Workflow | ObjectKind::Source | ObjectKind::Sink | ObjectKind::Worker
+            ) || hermod_storage::internal::object_name(key).0 == "connection"
+        }
         StoreEvent::Lease { .. } | StoreEvent::Lagged => true,
     };
     while !watch.changed().await.iter().any(affects_assignment) {}

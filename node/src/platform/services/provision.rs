@@ -20,6 +20,7 @@ use std::{
 use hermod_api::{ErrorCode, SchemaError, import_schemas, platform::EndpointClaim};
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, StoreErrorKind, StoreKey,
+    internal::object_name,
     registry::{
         self, AuditAction, ConnectorReferences, ConnectorWrite, MANAGED_FIELDS, WorkflowWrite,
         members_of,
@@ -57,6 +58,10 @@ enum ProvisionError {
     UnsupportedByMember(String),
     #[error("{0}")]
     EndpointTaken(String),
+    #[error(
+        "connection `{0}` already exists with other settings; use the same ones, or another ID"
+    )]
+    ConnectionTaken(String),
 }
 
 impl From<SchemaError> for ProvisionError {
@@ -128,7 +133,9 @@ async fn provision_once(
         };
         match provisioner.apply().await {
             Ok(()) => {}
-            Err(ProvisionError::EndpointTaken(_)) if may_retry => {
+            Err(ProvisionError::EndpointTaken(_) | ProvisionError::ConnectionTaken(_))
+                if may_retry =>
+            {
                 queue.push_back((document, false));
                 continue;
             }
@@ -403,7 +410,9 @@ impl DocumentProvisioner<'_> {
         let members: Vec<_> = members
             .flat_map(|item| members_of(&item.document))
             .collect();
-        let is_used = |key: &ObjectKey| referenced.names(key) || members.contains(key);
+        let is_used = |key: &ObjectKey| {
+            referenced.names(key) || members.contains(key) || key.kind == ObjectKind::Setting
+        };
         for connection in connections.iter().filter(|item| is_used(&item.key)) {
             self.add_connection_change(connection, record, baseline, &mut changes)
                 .await?;
@@ -425,6 +434,7 @@ impl DocumentProvisioner<'_> {
         changes: &mut ProvisionChanges,
     ) -> Result<(), ProvisionError> {
         let key = &connection.key;
+        let (kind, id) = object_name(key);
         let document = Value::Object(connection.document.clone());
         let fingerprints = PartFingerprints {
             declared: fingerprint_document(self.key, &connection.declared),
@@ -438,6 +448,10 @@ impl DocumentProvisioner<'_> {
         let (is_changed, is_edited) = match baseline {
             _ if current_fingerprint.is_none() => (true, false),
             _ if current_fingerprint.as_ref() == Some(&fingerprints.stored) => (false, false),
+            // A file that happens to reuse an ID must not redirect other workflows.
+            _ if key.kind == ObjectKind::Setting && recorded.is_none() => {
+                return Err(ProvisionError::ConnectionTaken(id.to_owned()));
+            }
             ProvisionBaseline::Record => (
                 fingerprints.is_changed(recorded),
                 fingerprints.is_edited(recorded, current_fingerprint.as_ref()),
@@ -456,7 +470,7 @@ impl DocumentProvisioner<'_> {
         }
         changes.changed_parts += 1;
         if is_edited {
-            changes.replaced.push(format!("{} `{}`", key.kind, key.id));
+            changes.replaced.push(format!("{kind} `{id}`"));
         }
         let after = connection.redacted(&document);
         let mut audit = AuditAction::of_node("connection.provision").with("after", after);

@@ -42,3 +42,13 @@ test("delivery settings are expanded if any is set", () => {
   expect(screen.getByRole("button", { name: "Delivery" }).getAttribute("aria-expanded")).toBe("true");
   expect(screen.getByLabelText<HTMLSelectElement>("on_table_event").value).toBe("ignore");
 });
+
+test("an edit keeps the named connection", async () => {
+  const source = { ...orders, connection: "shop" };
+  const onChange = renderForm("sources", { push: false }, source);
+  expect(screen.queryByText(/“shop” supplies the address/)).not.toBeNull();
+
+  await userEvent.click(screen.getByRole("button", { name: "Delivery" }));
+  await userEvent.selectOptions(screen.getByLabelText("on_oversized"), "stop");
+  expect(onChange).toHaveBeenCalledExactlyOnceWith({ ...source, on_oversized: "stop" });
+});

@@ -46,6 +46,7 @@ export function ConnectionForm({
       ? undefined
       : { pointer: probedPointer, content: <DetectedSettings value={value} /> };
   const customFields = databaseFields(side, connector, value);
+  const namedConnection = scalar(member(value, "connection"));
   const delivery = deliverySchema(side, connector);
   const form = { root: schema ?? {}, problems, readOnly, note, customFields };
   const errorAt = (pointer: string) => {
@@ -85,6 +86,7 @@ export function ConnectionForm({
           onChange={(event) => onChange(withMember(value, "name", event.currentTarget.value || undefined))}
         />
         <Title order={2}>{text.config}</Title>
+        {namedConnection !== "" && <Text size="sm">{text.usesConnection(namedConnection)}</Text>}
         {schema ? (
           <ObjectField {...config} schema={schema} />
         ) : (

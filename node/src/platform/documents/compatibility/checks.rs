@@ -7,19 +7,21 @@ mod tests;
 mod workflow;
 
 use hermod_api::platform::{ConnectorDirection, DocumentDiagnostic};
+use hermod_storage::internal::connection_key;
 use serde_json::Value;
 
 use super::{
     CLUSTER_BUFFER, CONNECTORS, ClusterCompatibility, FILE_BUFFER_ALIAS, INTEGRITY_ALERTS,
-    MANAGED_SERVICES, OIDC_EMAIL_RULES, OutdatedMember, RETENTION, SCHEMAS, STEPS,
-    WINDOW_TIME_ZONES,
+    MANAGED_SERVICES, NAMED_CONNECTIONS, OIDC_EMAIL_RULES, OutdatedMember, RETENTION, SCHEMAS,
+    STEP_SETTINGS, STEPS,
 };
 use connectors::{
     config_unsupported_at_level_6, config_unsupported_at_level_7, unsupported_at_level_1,
     unsupported_format_keys,
 };
 use workflow::{
-    check_conditions, unsupported_at_level_3, window_time_zones, workflow_unsupported_at_level_6,
+    check_conditions, steps_unsupported_at_level_7, unsupported_at_level_3,
+    workflow_unsupported_at_level_6,
 };
 
 /// JSON pointer to a bundle's buffer type.
@@ -48,6 +50,11 @@ impl ClusterCompatibility {
             let used =
                 used.filter(|name| document.get(**name).is_some_and(|value| !value.is_null()));
             problems.extend(used.map(|name| problem(&member, &format!("/{name}"), name)));
+        }
+        if let Some(member) = self.member_below(NAMED_CONNECTIONS)
+            && document.get("connection").is_some()
+        {
+            problems.push(problem(&member, "/connection", "connection"));
         }
         if let Some(member) = self.member_below(RETENTION)
             && document.get("tags").is_some_and(|tags| !tags.is_null())
@@ -95,8 +102,8 @@ impl ClusterCompatibility {
                 &bundle["workflow"],
             ));
         }
-        if let Some(member) = self.member_below(WINDOW_TIME_ZONES) {
-            found.extend(window_time_zones(&member, &bundle["workflow"]));
+        if let Some(member) = self.member_below(STEP_SETTINGS) {
+            found.extend(steps_unsupported_at_level_7(&member, &bundle["workflow"]));
         }
         let buffer = bundle.pointer(BUFFER_TYPE).and_then(Value::as_str);
         for (name, level) in [
@@ -144,6 +151,10 @@ impl ClusterCompatibility {
 
     /// Returns an error message if a member would reject a setting's value.
     pub(crate) fn check_setting(&self, name: &str, value: &Value) -> Option<String> {
+        if name.starts_with(&*connection_key("").id) {
+            let member = self.member_below(NAMED_CONNECTIONS)?;
+            return Some(problem(&member, "", "connections").message);
+        }
         if name == hermod_alerts::RULES_SETTING {
             let levels = [
                 ("buffer_unavailable", CLUSTER_BUFFER),

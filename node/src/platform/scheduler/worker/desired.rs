@@ -8,6 +8,7 @@ use std::{
 use hermod_api::platform::WorkflowState;
 use hermod_storage::{
     Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Revision, StoreObject,
+    internal::{connection_of, list_connections},
     registry::{self, ConnectorReferences, RegistryEntity, WorkerRecord},
 };
 use serde_json::{Map, Value};
@@ -311,6 +312,11 @@ impl DesiredStateReader {
             .flat_map(|sink| registry::members_of(&sink.document))
             .collect();
         keys.extend(members);
+        let connections: BTreeSet<_> = keys
+            .iter()
+            .filter_map(|key| connection_of(&self.dependencies.get(key)?.document))
+            .collect();
+        keys.extend(connections);
         for key in keys {
             let dependency = self.dependencies.get(&key);
             dependencies.insert(
@@ -444,22 +450,25 @@ impl DesiredStateReader {
 
     async fn read_dependencies(&mut self) -> Result<(), registry::RegistryError> {
         let mut seen = HashSet::new();
+        let mut objects = list_connections(self.context.registry()).await?;
         for kind in [ObjectKind::Source, ObjectKind::Sink, ObjectKind::Schema] {
-            for object in self.context.registry().all(kind).await? {
-                let cached = self.dependencies.get(&object.key);
-                if cached.is_none_or(|dependency| dependency.revision != object.version) {
-                    let document = strip_presentation(read_document(&object));
-                    let unchanged = cached.filter(|dependency| *dependency.document == document);
-                    let dependency = CachedDependency {
-                        revision: object.version,
-                        last_changed: unchanged
-                            .map_or(object.version, |dependency| dependency.last_changed),
-                        document: Arc::new(document),
-                    };
-                    self.dependencies.insert(object.key.clone(), dependency);
-                }
-                seen.insert(object.key);
+            objects.extend(self.context.registry().all(kind).await?);
+        }
+
+        for object in objects {
+            let cached = self.dependencies.get(&object.key);
+            if cached.is_none_or(|dependency| dependency.revision != object.version) {
+                let document = strip_presentation(read_document(&object));
+                let unchanged = cached.filter(|dependency| *dependency.document == document);
+                let dependency = CachedDependency {
+                    revision: object.version,
+                    last_changed: unchanged
+                        .map_or(object.version, |dependency| dependency.last_changed),
+                    document: Arc::new(document),
+                };
+                self.dependencies.insert(object.key.clone(), dependency);
             }
+            seen.insert(object.key);
         }
         self.dependencies.retain(|key, _| seen.contains(key));
         Ok(())

@@ -3,8 +3,8 @@
 
 use serde_json::{Map, Value};
 
-/// Descriptive fields of workflows, sources and sinks.
-const DESCRIPTIVE_FIELDS: [&str; 2] = ["tags", "notes"];
+/// Fields of workflows, sources, sinks and connections that do not affect a run.
+const DESCRIPTIVE_FIELDS: [&str; 3] = ["tags", "notes", "allow_editors"];
 
 /// A step's position on the canvas.
 const LAYOUT_FIELDS: [&str; 2] = ["x", "y"];

@@ -56,6 +56,10 @@ impl ConnectorService for ApiBackend {
         direction: ConnectorDirection,
         document: Value,
     ) -> extended::ExtendedConnectionTestResult {
+        let document = match self.context.with_connection(document).await {
+            Ok(document) => document,
+            Err(problem) => return probe::invalid_config(problem),
+        };
         match self.context.member_documents(direction, &document).await {
             Ok(members) => probe::probe(direction, &document, &members).await,
             Err(problem) => probe::invalid_config(problem),
@@ -68,6 +72,7 @@ impl ConnectorService for ApiBackend {
         document: Value,
         sample: Option<DatasetSampleRequest>,
     ) -> Result<DiscoveryResponse, String> {
+        let document = self.context.with_connection(document).await?;
         let members = self.context.member_documents(direction, &document).await?;
         let target = match catalog::configure(direction, &document, &members)? {
             ProbeTarget::Source(source) => DiscoveryTarget::Source(source),

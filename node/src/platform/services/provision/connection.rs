@@ -3,6 +3,7 @@
 use hermod_api::{platform::ConnectorDirection, secret_pointers};
 use hermod_storage::{
     ObjectKey, ObjectKind, Revision,
+    internal::connection_key,
     registry::{ConnectorReferences, auxiliary_sinks, lookup_sources, rename_member},
 };
 use serde_json::{Map, Value, json};
@@ -72,7 +73,26 @@ pub(super) async fn read(
             rename_member(&mut connection.document, from, to);
         }
     }
+    connections.extend(
+        bundle["connections"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(named),
+    );
     Ok(connections)
+}
+
+/// Reads a named connection. Its ID is never scoped, because workflows share it on purpose.
+fn named(declared: &Value) -> ProvisionedConnection {
+    let id = declared["id"].as_str().unwrap_or_default();
+    ProvisionedConnection {
+        part: format!("connections/{id}"),
+        declared: declared.clone(),
+        key: connection_key(id),
+        document: object(Some(declared)),
+        direction: ConnectorDirection::Sink,
+    }
 }
 
 /// Resolves ID collisions. Source and sink IDs are local to a document but global in the store. If

@@ -9,7 +9,8 @@ use hermod_sdk::{
     SinkWriteResult, Text,
 };
 use hermod_storage::{
-    AuditEntry, AuditQuery, ObjectKey, ObjectKind, ObjectPrecondition, StoreTransaction,
+    AuditEntry, AuditQuery, ObjectKey, ObjectKind, ObjectPrecondition, Revision, StoreTransaction,
+    internal::connection_of,
     registry::{AUDIT_SINK, AuditExportCursor},
 };
 use serde_json::{Value, json};
@@ -66,6 +67,8 @@ async fn follow(singleton: &SingletonLease) -> Result<(), String> {
     let entity = entity
         .ok_or_else(|| format!("`{AUDIT_SINK}` refers to sink `{id}`, which does not exist"))?;
     let version = entity.version;
+    let connection = connection_of(&entity.document);
+    let connection_version = version_of(singleton, connection.as_ref()).await?;
     let mut sink = open(singleton, &id, Value::Object(entity.document)).await?;
     let cursor = registry.copied().await.map_err(|error| error.to_string())?;
     let cursor = cursor.filter(|cursor| cursor.sink == id);
@@ -73,7 +76,8 @@ async fn follow(singleton: &SingletonLease) -> Result<(), String> {
     loop {
         let current = registry.find(ObjectKind::Sink, &id).await;
         let current = current.map_err(|error| error.to_string())?;
-        let is_same = current.is_some_and(|current| current.version == version);
+        let is_same = current.is_some_and(|current| current.version == version)
+            && version_of(singleton, connection.as_ref()).await? == connection_version;
         if !is_same || configured_sink(singleton).await?.as_ref() != Some(&id) {
             return sink.close().await.map_err(|error| error.report());
         }
@@ -97,6 +101,20 @@ async fn follow(singleton: &SingletonLease) -> Result<(), String> {
     }
 }
 
+async fn version_of(
+    singleton: &SingletonLease,
+    key: Option<&ObjectKey>,
+) -> Result<Option<Revision>, String> {
+    let Some(key) = key else { return Ok(None) };
+    let object = singleton
+        .context
+        .registry()
+        .object(key)
+        .await
+        .map_err(|error| error.to_string())?;
+    Ok(object.map(|object| object.version))
+}
+
 async fn open(
     singleton: &SingletonLease,
     id: &str,
@@ -104,6 +122,7 @@ async fn open(
 ) -> Result<Box<dyn Sink>, String> {
     let context = &singleton.context;
     let document = context.decrypt_document(&ObjectKey::new(ObjectKind::Sink, id), document)?;
+    let document = context.with_connection(document).await?;
     let members = context
         .member_documents(ConnectorDirection::Sink, &document)
         .await?;

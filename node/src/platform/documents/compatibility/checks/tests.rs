@@ -32,6 +32,18 @@ fn window_time_zone_requires_level_8() {
 }
 
 #[test]
+fn steps_with_different_results_require_level_8() {
+    let bundle = json!({"workflow": {"nodes": [
+        {"type": "mapping", "config": {"vrl": ". = unnest!(.items)"}},
+        {"type": "aggregate", "config": {"offset": "4d"}},
+        {"type": "convert", "config": {"format": "excel"}},
+        {"type": "mapping", "config": {"vrl": ".unnested = true"}},
+    ]}});
+    assert_eq!(with_member_at_level(7).check_bundle(&bundle).len(), 3);
+    assert!(with_member_at_level(8).check_bundle(&bundle).is_empty());
+}
+
+#[test]
 fn rejects_unsupported_keys_and_names_the_member() {
     let bundle = json!({
         "workflow": {"nodes": [

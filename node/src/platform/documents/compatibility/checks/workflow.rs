@@ -126,20 +126,46 @@ pub(super) fn workflow_unsupported_at_level_6(
     keys.chain(steps).collect()
 }
 
-/// Finds the `aggregate` steps with a time zone, which an older member would run in UTC.
-pub(super) fn window_time_zones(
+/// Finds the step settings that an older member would accept, but run with a different result.
+pub(super) fn steps_unsupported_at_level_7(
     member: &OutdatedMember,
     workflow: &Value,
 ) -> Vec<DocumentDiagnostic> {
+    let mut problems = Vec::new();
     let steps = workflow["nodes"].as_array().into_iter().flatten();
-    steps
-        .enumerate()
-        .filter(|(_, step)| step["type"] == "aggregate" && !step["config"]["time_zone"].is_null())
-        .map(|(index, _)| {
-            let pointer = format!("/workflow/nodes/{index}/config/time_zone");
-            problem(member, &pointer, "time_zone")
-        })
-        .collect()
+    for (index, step) in steps.enumerate() {
+        let config = &step["config"];
+        let is_aggregate = step["type"] == "aggregate";
+        let program = config["vrl"].as_str().unwrap_or_default();
+        for (key, feature, is_used) in [
+            (
+                "time_zone",
+                "time_zone",
+                is_aggregate && !config["time_zone"].is_null(),
+            ),
+            (
+                "offset",
+                "offset",
+                is_aggregate && !config["offset"].is_null(),
+            ),
+            (
+                "format",
+                "excel",
+                step["type"] == "convert" && config["format"] == "excel",
+            ),
+            (
+                "vrl",
+                "unnest",
+                program.contains("unnest(") || program.contains("unnest!"),
+            ),
+        ] {
+            if is_used {
+                let pointer = format!("/workflow/nodes/{index}/config/{key}");
+                problems.push(problem(member, &pointer, feature));
+            }
+        }
+    }
+    problems
 }
 
 /// Finds unsupported condition keys anywhere in the steps.
