@@ -21,7 +21,7 @@ use crate::{
 const HANG_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Connectors that make no outgoing connections.
-const LOCAL: [&str; 10] = [
+const LOCAL: [&str; 11] = [
     "cron",
     "failover",
     "file",
@@ -30,6 +30,7 @@ const LOCAL: [&str; 10] = [
     "grpc",
     "round_robin",
     "sqlite",
+    "stdin",
     "stdout",
     "webhook",
 ];

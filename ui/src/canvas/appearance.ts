@@ -84,6 +84,7 @@ const ICONS: Readonly<Record<string, Icon>> = {
   websocket: IconPlugConnected,
   failover: IconLifebuoy,
   round_robin: IconRotateClockwise2,
+  stdin: IconTerminal2,
   stdout: IconTerminal2,
   filter: IconFilter,
   condition: IconArrowsSplit2,
