@@ -6,8 +6,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_engine::{EngineMetrics, TableStatus, Workflow, WorkflowOutcome, WorkflowRunState};
-use hermod_sdk::TablePhase;
+use hermod_engine::{
+    AcknowledgmentLevel, EngineMetrics, TableStatus, Workflow, WorkflowOutcome, WorkflowRunState,
+};
+use hermod_sdk::{SourceOpener, TablePhase};
 use indicatif::HumanCount;
 use serde::Serialize;
 
@@ -128,6 +130,10 @@ impl RunMonitor {
         let plan = workflow.plan();
         let shares_terminal =
             plan.source.kind == "stdin" || plan.sinks.iter().any(|sink| sink.kind == "stdout");
+        // Such a workflow accepts messages whether or not its sinks are reachable.
+        let has_started = matches!(plan.source.opener, SourceOpener::Push { .. })
+            && plan.acknowledge == AcknowledgmentLevel::Durable;
+
         let now = Instant::now();
         Self {
             display: ProgressDisplay::new(shares_terminal),
@@ -137,7 +143,7 @@ impl RunMonitor {
             totals: RunTotals::default(),
             moved_at: now,
             blocked_at: now,
-            has_started: false,
+            has_started,
         }
     }
 

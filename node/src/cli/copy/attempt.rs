@@ -15,6 +15,7 @@ use super::{
     state::{self, CopyRecord, CopyState},
     target::{self, OccupiedTable},
     transfer,
+    url::ServerKind,
 };
 use crate::{
     config::NodeConfig,
@@ -42,7 +43,11 @@ impl CopyAttempt {
         preflight::log_in(&mut request, CopySide::From).await?;
         preflight::log_in(&mut request, CopySide::To).await?;
 
-        let workflow = format!("copy-{:016x}", rand::random::<u64>());
+        let workflow = match request.to.server_kind() {
+            // MongoDB stores no offsets, and lets only the workflow that filled a collection empty it.
+            Some(ServerKind::Mongodb) => request.name(),
+            _ => format!("copy-{:016x}", rand::random::<u64>()),
+        };
         let listing = document::plan(&request, &workflow, false)?;
         preflight::ensure_distinct(&request, &source_of(&listing).1).await?;
         let tables = preflight::source_tables(&request, &listing).await?;

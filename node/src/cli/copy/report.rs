@@ -26,6 +26,9 @@ use crate::{
     single_workflow::RunSummary,
 };
 
+/// Maximum number of differing rows that are listed as text for each table.
+const DIFFERENCES_SHOWN_MAX: usize = 10;
+
 /// The result of comparing the target with the source.
 pub(super) struct CopyVerdict {
     exit: ProcessExit,
@@ -49,8 +52,11 @@ impl CopyCheck<'_> {
         }
 
         let options = VerificationOptions::default();
-        let verification = verify::compare(self.directory, self.plan.clone(), options).await;
+        let mut verification = verify::compare(self.directory, self.plan.clone(), options).await;
         if prints_text(self.request) {
+            for table in &mut verification.tables {
+                table.differences.truncate(DIFFERENCES_SHOWN_MAX);
+            }
             verify::print_report(&verification);
         }
         Ok(CopyVerdict {

@@ -36,7 +36,7 @@ pub(in crate::cli) fn default_data_dir() -> PathBuf {
 /// One attempt at a copy, which may take several runs.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct CopyRecord {
-    /// Each attempt is a new workflow, or the target would skip what an earlier one committed.
+    /// Each attempt is a new workflow, or a SQL target would skip what an earlier one committed.
     pub(super) workflow: String,
     pub(super) input_version: u64,
     pub(super) follows: bool,

@@ -1,10 +1,11 @@
 //! Finds, counts and deletes the rows in a target database.
 
+use hermod_connectors::internal::COPY_SINK_ID;
 use hermod_engine::WorkflowPlan;
 use hermod_sdk::{
     Batch, BatchToken, Column, ColumnKind, ConnectorError, ErrorKind, Message, RecordOutcome,
     SinkContext, SinkOwnership, SinkRecord, SinkWriteResult, TableEvent,
-    scan::{ScannedRow, TableScan, TargetRequest, TargetTable},
+    scan::{KeyRange, ScannedRow, TableScan, TargetRequest, TargetTable},
 };
 
 use super::{
@@ -13,8 +14,8 @@ use super::{
 };
 use crate::error::CommandError;
 
-/// Number of rows that one statement skips while they are counted.
-const COUNT_STEP: usize = 1 << 16;
+/// Number of keys that one statement reads while rows are counted.
+const COUNT_STEP: usize = 20_000;
 
 /// A target table that has rows.
 pub(super) struct OccupiedTable {
@@ -72,18 +73,30 @@ pub(super) async fn count_up_to(
         }
     }
 
-    // Skips ahead in the key's index, in ever smaller steps toward its end.
-    let mut step = COUNT_STEP.min(enough);
-    let mut last = None;
-    while step > 0 && rows < enough {
-        if let Some(key) = scan.key_after(last.as_ref(), step).await? {
-            last = Some(key);
-            rows += step;
-        } else {
-            step /= 2;
+    let key = scan.description().key.clone();
+    let limit = COUNT_STEP.min(enough);
+    let mut after = None;
+    loop {
+        let end = rows + limit;
+        let mut last = None;
+        let range = KeyRange {
+            after: after.as_ref(),
+            until: None,
+            limit,
+        };
+        scan.read_range(range, &key, &mut |row: &ScannedRow| {
+            rows += 1;
+            if rows == end {
+                last = Some(row.key(0..key.len()));
+            }
+        })
+        .await?;
+
+        if last.is_none() || rows >= enough {
+            return Ok(rows as u64);
         }
+        after = last;
     }
-    Ok(rows as u64)
 }
 
 /// Reads the whole source file if its table already exists, so that a file that cannot be loaded
@@ -152,8 +165,14 @@ pub(super) fn names(tables: &[OccupiedTable]) -> String {
 
 /// Sends the sink a truncate for each table, and returns why it rejected any.
 async fn truncate(plan: &WorkflowPlan, tables: &[Message]) -> Result<Vec<String>, ConnectorError> {
+    // A SQL sink stores an offset and an epoch, which must not be taken for the workflow's own.
+    let is_sql = plan.sinks[0].id == COPY_SINK_ID;
     let cx = SinkContext {
-        workflow: format!("{}-replace-{}", plan.id, tables.len()).into(),
+        workflow: if is_sql {
+            format!("{}-replace-{}", plan.id, tables.len()).into()
+        } else {
+            plan.id.clone()
+        },
         sink: plan.sinks[0].id.clone(),
         stream: "replace".into(),
         epoch: 1,
@@ -165,7 +184,7 @@ async fn truncate(plan: &WorkflowPlan, tables: &[Message]) -> Result<Vec<String>
             .with_table_event(TableEvent::truncate_before_snapshot());
         // Sinks suspend foreign keys only for a table that comes from a database. Otherwise, a
         // cascade would also empty tables that the user was not told about.
-        if message.database.is_empty() && message.schema.is_empty() {
+        if is_sql && message.database.is_empty() && message.schema.is_empty() {
             message.database = "hermod".into();
         }
         SinkRecord { seq, message }
