@@ -4,7 +4,8 @@
 //!
 //! A unique index of the target rejects a row while a wrong row has its value. Extra rows are
 //! therefore deleted first, and rejected rows are sent again once the rest of the table is repaired.
-//! If they still hold each other's values, no order helps, and the table is snapshotted again.
+//! No order helps rows that hold each other's values. Sinks can usually write those together, and
+//! otherwise the table is snapshotted again.
 
 use std::{collections::HashSet, time::Duration};
 

@@ -226,11 +226,6 @@ impl<'a> TableRun<'a> {
             self.report
                 .add_note("values that `on_unsupported_value` may replace are not compared");
         }
-        if !pair.is_keyed() {
-            self.report.add_note(
-                "no key links the two tables, so a changed row counts as one missing and one extra row",
-            );
-        }
         self.show_progress(self.report.rows);
     }
 
@@ -318,6 +313,11 @@ impl<'a> TableRun<'a> {
             self.show_progress(self.report.rows);
 
             self.judge(access, unmatched.suspects).await?;
+            if self.report.difference_count() > 0 {
+                self.report.add_note(
+                    "no key links the two tables, so a changed row counts as one missing and one extra row",
+                );
+            }
             if unmatched.has_more {
                 let reason = "more rows did not match than can be tracked without a key";
                 return Err(Interruption::Inconclusive(reason.to_owned()));

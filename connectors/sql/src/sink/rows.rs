@@ -8,4 +8,5 @@ pub(crate) mod key_change;
 mod key_normalization;
 pub(crate) mod mapping;
 mod payload;
+pub(crate) mod rewrite;
 pub(crate) mod unmatched;

@@ -1,8 +1,13 @@
 //! A verification says "equal" only if it has compared everything (I12).
 
+use hermod_testkit::PostgresTestServer;
 use serde_json::{Value, json};
 
 use super::{same_server, start_copy, start_items, verify, verify_under_load, workflow};
+use crate::{
+    documents::directory_with,
+    process::{run, text},
+};
 
 /// Returns a field of each table's comparison.
 fn each_table(report: &Value, field: &str) -> Value {
@@ -71,29 +76,75 @@ fn i12_wrong_column_of_a_busy_row_is_found_while_other_tables_wait_too() {
     assert!(tables[1]["started_ms"].as_u64() < tables[0]["ended_ms"].as_u64());
 }
 
-#[test]
-#[ignore = "long: waits for several repairs and a snapshot"]
-fn i12_repair_succeeds_whatever_unique_indexes_the_target_has() {
+/// Damages a copy that has a unique index: an extra row has the value of a missing one, and two rows
+/// have each other's. Returns the report of the repair.
+fn repair_unique_values(own_columns: &str) -> Value {
     let server = start_items(9);
+    server.psql(&format!(
+        "CREATE TABLE copy.items (LIKE items INCLUDING ALL, {own_columns} UNIQUE (note))"
+    ));
     let directory = tempfile::tempdir().unwrap();
     let platform = start_copy(
         directory.path(),
         &workflow(&server, same_server(&server), None),
         9,
     );
-    server.psql("CREATE UNIQUE INDEX ON copy.items (note)");
+    server.psql(
+        "UPDATE copy.items SET id = 100 WHERE id = 1; UPDATE copy.items SET note = NULL WHERE id = 2; \
+         UPDATE copy.items SET note = 'note 2' WHERE id = 3; \
+         UPDATE copy.items SET note = 'note 3' WHERE id = 2",
+    );
 
-    let taken = "UPDATE copy.items SET id = 100 WHERE id = 1";
-    let chain = "UPDATE copy.items SET note = 'x' WHERE id = 2; \
-                 UPDATE copy.items SET note = 'note 2' WHERE id = 3";
-    let cycle = format!("{chain}; UPDATE copy.items SET note = 'note 3' WHERE id = 2");
-    for damage in [taken, chain, &cycle] {
-        server.psql(damage);
-        let (code, report) = verify(&platform, directory.path(), &["--repair"]);
-        assert_eq!(code, 0, "{damage}: {report}");
-        assert_eq!(
-            server.psql("TABLE copy.items ORDER BY id"),
-            server.psql("TABLE items ORDER BY id")
+    let (code, report) = verify(&platform, directory.path(), &["--repair"]);
+    assert_eq!(code, 0, "{report}");
+    let rows = |table| server.psql(&format!("SELECT id, note FROM {table} ORDER BY id"));
+    assert_eq!(rows("copy.items"), rows("items"));
+    report
+}
+
+#[test]
+fn i12_repair_moves_unique_values_between_rows() {
+    repair_unique_values("");
+}
+
+#[test]
+#[ignore = "long: waits for several repairs and a snapshot"]
+fn i12_repair_takes_a_snapshot_if_the_sink_cannot_swap_unique_values() {
+    let report = repair_unique_values("own int,");
+    assert!(
+        each_table(&report, "notes")
+            .to_string()
+            .contains("snapshot"),
+        "{report}"
+    );
+}
+
+#[test]
+fn i12_finished_snapshot_is_verified_with_only_select_and_without_keys() {
+    let server = PostgresTestServer::start();
+    server.psql(
+        "CREATE SCHEMA copy; CREATE TABLE lines (line text); INSERT INTO lines VALUES ('x'), ('x'); \
+         CREATE ROLE reader LOGIN PASSWORD 'secret'; GRANT SELECT ON lines TO reader",
+    );
+    let mut bundle = workflow(&server, same_server(&server), None);
+    let source = &mut bundle["sources"][0]["config"];
+    source["snapshot"] = json!("only");
+    let port = server.port();
+    source["connection_string"] = json!(format!(
+        "postgres://reader:secret@127.0.0.1:{port}/postgres"
+    ));
+    let directory = directory_with(&bundle);
+    let check = |arguments: &[&str], code, expected: &str| {
+        let output = run(directory.path(), arguments);
+        let printed = text(&output.stdout) + &text(&output.stderr);
+        assert!(
+            output.status.code() == Some(code) && printed.contains(expected),
+            "{printed}"
         );
-    }
+    };
+
+    check(&["run", "w.json", "--port", "0"], 0, "");
+    check(&["verify", "w.json"], 0, "equal: 2 rows compared");
+    server.psql("ALTER TABLE lines ENABLE ROW LEVEL SECURITY");
+    check(&["verify", "w.json"], 4, "BYPASSRLS");
 }

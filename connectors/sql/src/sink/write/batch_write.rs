@@ -37,6 +37,7 @@ use crate::sink::{
         apply::apply_changes,
         change::{RowOperation, SqlRowChange},
         coalesce::plain_insert,
+        rewrite::rewrite,
         unmatched::DroppedFieldLog,
     },
     tables::{
@@ -78,6 +79,8 @@ enum SqlWriteStrategy {
     Direct,
     /// One statement per table and operation.
     Coalesced,
+    /// Like `Coalesced`, but snapshot rows are deleted first, which frees their unique values.
+    Rewrite,
     /// Bisect the batch to find the rejected message.
     Bisect,
     /// Bisect, then also search for the message that violates a deferred constraint.
@@ -269,15 +272,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         batch: &Batch,
         mappings: &[ResolvedTableMapping],
     ) -> Result<Option<SinkWriteResult>, ConnectorError> {
-        let mut strategy = if self.state.search.is_dense() {
-            SqlWriteStrategy::Bisect
-        } else if !self.state.fast_path.should_try() {
-            SqlWriteStrategy::Coalesced
-        } else if self.can_stream(batch, mappings) {
-            SqlWriteStrategy::Streamed
-        } else {
-            SqlWriteStrategy::Direct
-        };
+        let mut strategy = self.first_strategy(batch, mappings);
         let (version, mut deadlocks) = (self.catalog.version, 0);
         loop {
             let attempt = match strategy {
@@ -294,6 +289,13 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                     }
                     return Ok(Some(result));
                 }
+                // The user may not be allowed to delete.
+                Err(SqlTransactionError::Other(error))
+                    if strategy == SqlWriteStrategy::Rewrite
+                        && error.kind() == ErrorKind::ACTION_REQUIRED =>
+                {
+                    None
+                }
                 Err(SqlTransactionError::Other(error)) => return Err(error),
                 Err(SqlTransactionError::NeedsFallback) => None,
                 Err(SqlTransactionError::Rejected(rejection)) => Some(rejection),
@@ -304,6 +306,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             }
             strategy = match (strategy, rejection) {
                 (SqlWriteStrategy::Streamed, None) => SqlWriteStrategy::Direct,
+                (SqlWriteStrategy::Rewrite, None) => SqlWriteStrategy::Bisect,
                 (_, None) if deadlocks == DEADLOCK_RETRIES_MAX => {
                     return Err(unavailable("the transaction deadlocked repeatedly"));
                 }
@@ -316,6 +319,9 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 {
                     self.state.fast_path.record_failure();
                     SqlWriteStrategy::Coalesced
+                }
+                (SqlWriteStrategy::Coalesced, Some(rejection)) if rejection.is_unique_violation => {
+                    SqlWriteStrategy::Rewrite
                 }
                 (SqlWriteStrategy::Bisect, Some(rejection)) => {
                     self.rejection_reason = rejection.reason;
@@ -330,6 +336,22 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 }
                 (_, Some(_)) => SqlWriteStrategy::Bisect,
             };
+        }
+    }
+
+    fn first_strategy(
+        &mut self,
+        batch: &Batch,
+        mappings: &[ResolvedTableMapping],
+    ) -> SqlWriteStrategy {
+        if self.state.search.is_dense() {
+            SqlWriteStrategy::Bisect
+        } else if !self.state.fast_path.should_try() {
+            SqlWriteStrategy::Coalesced
+        } else if self.can_stream(batch, mappings) {
+            SqlWriteStrategy::Streamed
+        } else {
+            SqlWriteStrategy::Direct
         }
     }
 
@@ -355,7 +377,10 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             rejected,
         };
         let is_direct = strategy == SqlWriteStrategy::Direct;
-        let progress = if is_direct || strategy == SqlWriteStrategy::Coalesced {
+        let progress = if strategy == SqlWriteStrategy::Rewrite {
+            rewrite(&mut *store, &unwritten, &changes).await?;
+            progress
+        } else if is_direct || strategy == SqlWriteStrategy::Coalesced {
             // A snapshot has each key only once, so there is nothing to coalesce.
             let insert = (is_direct && is_snapshot(batch)).then(|| plain_insert(&changes));
             if let Some(insert) = insert.flatten() {
