@@ -2,7 +2,7 @@
 
 pub(super) mod definition;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Instant};
 
 use hermod_storage::{
     ObjectKind,
@@ -21,7 +21,10 @@ use super::{
     request::{ApiRequest, ApiResponse},
     secret,
 };
-use crate::{http::problem::HttpProblem, platform::ConnectorDirection};
+use crate::{
+    http::problem::HttpProblem,
+    platform::{ConnectionTestResult, ConnectorDirection},
+};
 
 fn view(context: &ApiContext, entity: &RegistryEntity) -> Map<String, Value> {
     let mut document = definition::masked(context, &entity.document);
@@ -180,7 +183,11 @@ pub(crate) async fn test(
         secret::decrypt_all(secrets, user, &Value::Object(stored.document))?
     } else {
         let decrypted = secret::decrypt_all(secrets, &key, &Value::Object(connection.document))?;
-        definition::example_sink(&context, &decrypted)
+        let sink = definition::example_sink(&context, &decrypted);
+        if matches!(sink["type"].as_str(), Some("postgres" | "mysql")) {
+            return Ok(ApiResponse::json(&test_database(&context, sink).await));
+        }
+        sink
     };
 
     let result = context
@@ -189,4 +196,22 @@ pub(crate) async fn test(
         .test_connection(direction, connector)
         .await;
     Ok(ApiResponse::json(&result))
+}
+
+/// Tests a database by listing its tables. A sink's test would judge the example's table, and
+/// require privileges that a connection for reading does not need.
+async fn test_database(context: &ApiContext, sink: Value) -> ConnectionTestResult {
+    let started = Instant::now();
+    let listed = context
+        .platform
+        .connectors
+        .discover(ConnectorDirection::Sink, sink, None)
+        .await;
+
+    ConnectionTestResult {
+        ok: listed.is_ok(),
+        step: "connection".to_owned(),
+        message: listed.err(),
+        took_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
+    }
 }

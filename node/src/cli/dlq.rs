@@ -125,8 +125,10 @@ impl DlqCommand {
     /// Moves the first argument to where it belongs. The workflow's ID is optional, so it can also
     /// be the first sequence number.
     fn resolve_positionals(&mut self) -> Result<(), CommandError> {
-        let invalid =
-            |message: &str| CommandError::new(ErrorCode::Configuration, message.to_owned());
+        let invalid = |message: &str| {
+            CommandError::new(ErrorCode::Configuration, message.to_owned())
+                .with_hint("see `hermod dlq --help` for examples")
+        };
         let common = match self {
             Self::Cancel { .. } => return Ok(()),
             Self::List { common, .. }
