@@ -10,7 +10,8 @@ use hermod_sdk::{
 use tokio::sync::Mutex;
 
 use super::{
-    InputTracker, OperatorRunner, OperatorRunnerInner, OperatorRuntimeState, read_progress,
+    InputTracker, OperatorRunner, OperatorRunnerInner, OperatorRuntimeState,
+    persistence::read_progress,
 };
 use crate::{
     primitives::{clock, tasks::TaskGroup},

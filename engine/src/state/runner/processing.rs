@@ -1,0 +1,145 @@
+//! Passes a batch of messages to an operator.
+
+use hermod_sdk::{Batch, ConnectorError, ErrorKind, SinkRecord, Text, TransformError};
+
+use super::{OperatorRunnerInner, OperatorRuntimeState, WRITE_BYTES};
+use crate::{
+    dead_letter::{self, DeadLetterOrigin},
+    graph::operator::OperatorTiming,
+    primitives::panics,
+};
+
+/// Maximum state size (I9). Above it, the operator accepts no input until some state expires.
+const STATE_BYTES_MAX: usize = 1 << 30;
+
+impl OperatorRunnerInner {
+    pub(super) async fn process_batch(
+        &self,
+        state: &mut OperatorRuntimeState,
+        batch: &Batch,
+    ) -> Result<(), ConnectorError> {
+        // Flush anything left over from an earlier call.
+        self.write(state).await?;
+        self.refresh_inputs(state);
+        if state.store.bytes() > STATE_BYTES_MAX {
+            self.reclaim_state(state, batch).await?;
+        }
+        let stream = &batch.token.stream;
+        let progress = state.progress.clone();
+        let next = if progress.0 == *stream { progress.1 } else { 0 };
+        let timing = self.timing(state);
+        // Flush early enough that every message gets the same budget as the first.
+        let bytes_max = self.write_bytes_max();
+        let flush_threshold = WRITE_BYTES.min(bytes_max / 2);
+        let mut budget = state.write_bytes() + bytes_max;
+        let mut records = batch.records.iter().peekable();
+        while let Some(record) = records.next() {
+            // Already processed: the cursor was not checkpointed before the last shutdown.
+            if record.seq < next {
+                continue;
+            }
+            self.process_record(state, record, timing, budget);
+            state.ingested_ms = state.ingested_ms.max(record.message.ingest_time_ms);
+            // Messages with the same sequence number are committed together.
+            let is_last = records.peek().is_none_or(|next| next.seq != record.seq);
+            if !is_last {
+                continue;
+            }
+            self.with_context(state, timing, |cx| {
+                self.setup.operator.logic.end_input_message(cx);
+            });
+            if state.write_bytes() > flush_threshold {
+                state.progress = (stream.clone(), record.seq + 1);
+                self.write(state).await?;
+            }
+            budget = state.write_bytes() + bytes_max;
+        }
+        state.last_input_ms = timing.now_ms;
+        state.progress = (stream.clone(), next.max(batch.token.last + 1));
+        self.write(state).await?;
+        self.advance_time(state).await
+    }
+
+    /// Advances the watermark to the next message, so that expiring state frees capacity.
+    async fn reclaim_state(
+        &self,
+        state: &mut OperatorRuntimeState,
+        batch: &Batch,
+    ) -> Result<(), ConnectorError> {
+        let (logic, timing) = (self.setup.operator.logic.clone(), self.timing(state));
+        if let Some(record) = batch.records.first() {
+            self.with_context(state, timing, |cx| logic.observe(&record.message, cx));
+        }
+        self.advance_time(state).await?;
+        if state.store.bytes() <= STATE_BYTES_MAX {
+            return Ok(());
+        }
+        let message = format!(
+            "the operator's state has {} entries and exceeds {} MiB; processing resumes once \
+             some expire. Use shorter time spans or fewer groups",
+            state.store.len(),
+            STATE_BYTES_MAX >> 20
+        );
+        Err(ConnectorError::new(ErrorKind::Unavailable, message))
+    }
+
+    /// Processes one message, failing it if the pending write would exceed the budget.
+    fn process_record(
+        &self,
+        state: &mut OperatorRuntimeState,
+        record: &SinkRecord,
+        timing: OperatorTiming,
+        budget: usize,
+    ) {
+        let (output_len, pending_before) = (state.output.len(), state.pending_bytes);
+        let message = record.message.clone();
+        if message.table_event().is_some() {
+            if self.setup.operator.logic.emits_table_rows() {
+                self.with_context(state, timing, |cx| cx.emit("", message));
+            }
+            return;
+        }
+        state.store.begin_transaction();
+        let result = self.with_context(state, timing, |cx| {
+            let result = panics::catch(|| self.setup.operator.logic.process(message, cx));
+            result.unwrap_or_else(|panic| Err(TransformError::new(format!("the step {panic}"))))
+        });
+        // A message's output must fit into one write, together with the rest of its sequence
+        // number.
+        let result = result.and_then(|()| {
+            if state.write_bytes() <= budget {
+                return Ok(());
+            }
+            let bytes_max = self.write_bytes_max() >> 20;
+            let reason = format!(
+                "processing this message would write more than {bytes_max} MiB, the limit for one message"
+            );
+            Err(TransformError::new(reason))
+        });
+        if result.is_ok() {
+            state.store.commit();
+        }
+        if let Err(error) = result {
+            state.store.rollback();
+            self.setup.progress.exclude(record.seq..record.seq + 1);
+            state.output.truncate(output_len);
+            state.pending_bytes = pending_before + record.message.size() + 64;
+            let node = &self.setup.operator.step_id;
+            tracing::warn!(
+                workflow = %self.setup.workflow, %node, message_id = %record.message.id,
+                reason = %error.reason, "message sent to the dead-letter queue"
+            );
+            state.dead_letters.push(dead_letter::DeadLetterEntry {
+                replay_of: self.setup.buffer.replay_of(record.seq),
+                message: record.message.clone(),
+                origin: DeadLetterOrigin::Sink(node.clone()),
+                sinks: vec![node.clone()],
+                kind: Text::from_static("transform"),
+                reason: error.reason,
+                attempts: 1,
+                time_ms: timing.now_ms,
+                buffer_seq: None,
+            });
+        }
+    }
+}
