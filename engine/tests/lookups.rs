@@ -20,6 +20,9 @@ use crate::kit::{
     sink_plan, wait_until,
 };
 
+/// The key whose result has a number with a thousands separator.
+const GROUPED_KEY: i64 = -1000;
+
 /// A lookup source that doubles numbers and records each request.
 #[derive(Clone, Default)]
 struct DoublingLookup(Arc<DoublingLookupState>);
@@ -45,11 +48,16 @@ impl Lookup for DoublingLookup {
             return Err(error.with_remedy("correct `table`"));
         }
         let resolve = |key: &Vec<Value>| match key[0].as_i64() {
+            Some(GROUPED_KEY) => LookupResult::Found(json!({"n": 0, "price": "1.000"})),
             Some(number) if number < 1_000_000 => LookupResult::Found(json!({"n": 2 * number})),
             Some(_) => LookupResult::Nothing,
             None => LookupResult::Refused("it is no number".to_owned()),
         };
         Ok(keys.iter().map(resolve).collect())
+    }
+
+    fn decimal_comma(&self) -> Option<bool> {
+        Some(true)
     }
 }
 
@@ -192,4 +200,20 @@ async fn rejected_key_fails_only_its_message() {
         reason,
         "cannot look up this key in `doubles`: it is no number"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_result_keeps_its_decimal_comma() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let sink = MemorySink::new();
+    let plan = chained_lookup_plan(&DoublingLookup::default(), &sink);
+    let workflow = start_running(&engine(Some(&log)), plan).await;
+
+    submit(&workflow, std::iter::once(json!(GROUPED_KEY))).await;
+    wait_until("it is delivered", || sink.count() == 1).await;
+
+    let enriched = sink.state.written.lock().unwrap()[0].clone();
+    assert_eq!(&**enriched.metadata.get("decimal_comma").unwrap(), "true");
+    workflow.drain(std::time::Duration::from_mins(1)).await;
 }

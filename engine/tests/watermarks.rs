@@ -221,13 +221,15 @@ async fn sources_and_partitions_hold_the_watermark_through_relays() {
         &MemorySink::new(),
     );
     append_step(&mut plan, "count", json!({"to": "n"}));
+    append_step(&mut plan, "wait", json!({"for": "50ms"}));
+    append_step(&mut plan, "collect", json!({"merge": true}));
     append_step(&mut plan, "aggregate", count_by_minute());
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
 
     first.send(("a", (20..30).map(event).collect())).unwrap();
     first.send(("b", (10..20).map(event).collect())).unwrap();
     wait_until("the aggregate has the messages", || {
-        workflow.delivered()[3] == 20
+        workflow.delivered()[5] == 20
     })
     .await;
     assert_eq!(status(&workflow).watermark_ms, None);

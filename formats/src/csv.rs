@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{
-    ConfigProblems, ConnectorConfig, Message, MessageMetadata, Payload, TransformError, get_path,
-};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, Message, Payload, TransformError, get_path};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -166,20 +164,16 @@ impl Decoder for CsvDecoding {
     fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
         let bytes = message.payload.bytes();
         let rows = BufferedRecordReader::open(&bytes, self.reader_options(), self.sheet.as_deref());
-        let rows = rows.map_err(|error| TransformError::new(error.brief()))?;
-        let decimal_comma = rows.decimal_comma();
+        let mut rows = rows.map_err(|error| TransformError::new(error.brief()))?;
         let mut is_empty = true;
-        for row in rows {
+        while let Some(row) = rows.next() {
             is_empty = false;
             let mut decoded = Message {
                 payload: row.made.payload.into(),
                 ..message.clone()
             };
             set_content_type(&mut decoded, "application/json");
-            if let Some(is_comma) = decimal_comma {
-                let metadata = &mut decoded.metadata;
-                metadata.set(MessageMetadata::DECIMAL_COMMA, is_comma.to_string());
-            }
+            rows.parser().annotate(&mut decoded.metadata);
             let line = row.line;
             if row.is_open {
                 let reason = format!("line {line}: unclosed quote");

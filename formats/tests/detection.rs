@@ -116,3 +116,20 @@ fn i12_lines_of_an_oversized_cell_are_not_rows() {
         20_001
     );
 }
+
+#[test]
+fn code_fences_are_not_records() {
+    for (format, content) in [
+        (RecordFormat::Csv, "a;b\n1;2"),
+        (RecordFormat::Ndjson, r#"{"a":"1","b":"2"}"#),
+        (RecordFormat::Ndjson, "[\n{\"a\":\"1\",\"b\":\"2\"}\n]"),
+    ] {
+        for end in ["", "\r\n"] {
+            let file = format!("\n```text\n{content}\n```{end}");
+            assert_eq!(
+                read_in_chunks(file.as_bytes(), format).unwrap(),
+                [r#"{"a":"1","b":"2"}"#]
+            );
+        }
+    }
+}

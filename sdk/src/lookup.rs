@@ -68,6 +68,11 @@ pub trait Lookup: Send + Sync {
     /// # Cancel safety
     /// Dropping the future leaves no state behind that could affect a later call.
     async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError>;
+
+    /// Returns whether numbers in the text of the results so far use a decimal comma, if known.
+    fn decimal_comma(&self) -> Option<bool> {
+        None
+    }
 }
 
 /// Returns the validation error for a connector type that does not support lookups.

@@ -63,8 +63,14 @@ impl MessageMetadata {
     pub const CONTENT_TYPE: &'static str = "content_type";
 
     /// Key for whether numbers in the payload's text use a decimal comma: `true` or `false`. Set
-    /// only if the source knows.
+    /// only if the source knows. A step that combines sources which differ sets `mixed`.
     pub const DECIMAL_COMMA: &'static str = "decimal_comma";
+    /// Present on a CSV row with an unquoted empty field. Its empty strings are missing values for
+    /// keys and aggregations.
+    pub const CSV_EMPTY_FIELDS: &'static str = "csv_empty_fields";
+    /// Present on a replayed row change if a sink that keeps history has received a later change of
+    /// the same row.
+    pub const OVERTAKEN: &'static str = "overtaken";
 
     /// Key under which a source records why it could not read a message; see
     /// [`Message::with_unreadable`].

@@ -92,3 +92,18 @@ async fn file_lookup_rejects_query_path_and_pattern() {
         .collect();
     assert_eq!(pointers, ["/query", "/path", "/source"]);
 }
+
+#[tokio::test]
+async fn i13_overlong_row_fails_only_its_own_key() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("prices.csv");
+    fs::write(&path, "name;id;price\na;1;1,5\nb;c;2;3\nd;;4\n").unwrap();
+    let config = json!({"local_path": path, "format": "csv", "delimiter": ";"});
+    let lookup = lookup("file", &config, &LookupQuery::by(["id"]));
+
+    let rows = find_rendered(&lookup, &[json!(1), json!(2), json!("")]).await;
+    assert_eq!(rows[0], r#"{"name":"a","id":"1","price":"1,5"}"#);
+    assert!(rows[1].contains("line 3: the row has 4 fields"), "{rows:?}");
+    assert_eq!(rows[2], "-");
+    assert_eq!(lookup.decimal_comma(), Some(true));
+}

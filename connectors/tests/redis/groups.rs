@@ -176,3 +176,18 @@ async fn new_group_starts_at_stored_position() {
     let report = without_group.err().unwrap().report();
     assert!(report.contains("set `group` again"), "{report}");
 }
+
+#[tokio::test]
+async fn announces_every_stream_before_the_first_entry() {
+    let server = RedisTestServer::shared();
+    let busy = unique_key("busy");
+    let silent = unique_key("silent");
+    xadd(server, &busy, "1-0", "1");
+
+    for settings in [json!({}), json!({"group": "g"})] {
+        let config = config(server, &format!("{busy},{silent}"), &settings);
+        let mut reader = RedisTestReader::open(&config, None).await;
+        assert_eq!(reader.payloads(1).await, ["1"]);
+        assert_eq!(reader.position.unwrap().parts().count(), 2);
+    }
+}

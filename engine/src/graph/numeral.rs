@@ -10,6 +10,8 @@ use hermod_sdk::{Message, MessageMetadata};
 pub(super) enum DecimalMark {
     Comma,
     Point,
+    /// The message combines text from inputs with different separators, so `1.000` is ambiguous too.
+    Mixed,
 }
 
 impl DecimalMark {
@@ -22,19 +24,50 @@ impl DecimalMark {
         match &**message.metadata.get(MessageMetadata::DECIMAL_COMMA)? {
             "true" => Some(Self::Comma),
             "false" => Some(Self::Point),
+            "mixed" => Some(Self::Mixed),
             _ => None,
         }
     }
 
     /// Records the decimal separator of a message's numbers, or that it is unknown.
     pub(super) fn record(mark: Option<Self>, message: &mut Message) {
-        if let Some(mark) = mark {
-            message.metadata.set(
-                MessageMetadata::DECIMAL_COMMA,
-                (mark == Self::Comma).to_string(),
-            );
-        } else {
-            message.metadata.remove(MessageMetadata::DECIMAL_COMMA);
+        let value = match mark {
+            Some(Self::Comma) => "true",
+            Some(Self::Point) => "false",
+            Some(Self::Mixed) => "mixed",
+            None => {
+                message.metadata.remove(MessageMetadata::DECIMAL_COMMA);
+                return;
+            }
+        };
+        message.metadata.set(MessageMetadata::DECIMAL_COMMA, value);
+    }
+
+    /// Returns the separator under which no text of either input is misread (I12).
+    pub(super) fn combine(one: Option<Self>, other: Option<Self>) -> Option<Self> {
+        match (one, other) {
+            _ if one == other => one,
+            (None | Some(Self::Point), None | Some(Self::Point)) => None,
+            _ => Some(Self::Mixed),
+        }
+    }
+
+    /// Returns the byte that stands for a separator in operator state.
+    pub(super) fn to_byte(mark: Option<Self>) -> u8 {
+        match mark {
+            None => 1,
+            Some(Self::Comma) => 2,
+            Some(Self::Point) => 3,
+            Some(Self::Mixed) => 4,
+        }
+    }
+
+    pub(super) fn from_byte(byte: u8) -> Option<Self> {
+        match byte {
+            2 => Some(Self::Comma),
+            3 => Some(Self::Point),
+            4 => Some(Self::Mixed),
+            _ => None,
         }
     }
 
@@ -43,6 +76,7 @@ impl DecimalMark {
         match self {
             Self::Comma => "comma",
             Self::Point => "point",
+            Self::Mixed => "mixed",
         }
     }
 }
@@ -89,10 +123,12 @@ impl<'a> NumericText<'a> {
             && before.bytes().all(is_digit);
         match mark {
             _ if !may_group => to_json(before, after).map(unambiguous),
-            None if is_comma => Some(Self::Ambiguous([
-                to_json(number, "")?,
-                to_json(before, after)?,
-            ])),
+            _ if mark.map_or(is_comma, |mark| mark == DecimalMark::Mixed) => {
+                Some(Self::Ambiguous([
+                    to_json(number, "")?,
+                    to_json(before, after)?,
+                ]))
+            }
             Some(mark) if is_comma != (mark == DecimalMark::Comma) => {
                 to_json(number, "").map(unambiguous)
             }
@@ -117,7 +153,7 @@ fn is_digit(byte: u8) -> bool {
 /// Returns whether a string, if it is a number, already uses JSON syntax.
 fn is_plain(text: &str, mark: Option<DecimalMark>) -> bool {
     let is_valid = |byte: u8| is_digit(byte) || matches!(byte, b'.' | b'-' | b'+' | b'e' | b'E');
-    let points_max = usize::from(mark != Some(DecimalMark::Comma));
+    let points_max = usize::from(matches!(mark, None | Some(DecimalMark::Point)));
     text.bytes().all(is_valid) && !text.ends_with('-') && text.matches('.').count() <= points_max
 }
 

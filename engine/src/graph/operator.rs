@@ -56,10 +56,15 @@ pub(crate) trait StatefulOperator: Send + Sync {
         None
     }
 
-    /// Returns whether the operator is a *relay*: it emits each message at once or never, so that
-    /// every input keeps its order.
+    /// Returns whether the operator is a *relay*: each message that it emits stems from one input
+    /// message, so that later watermarks can keep its inputs apart.
     fn is_relay(&self) -> bool {
         false
+    }
+
+    /// Returns by how long a relay delays every message.
+    fn delay_ms(&self) -> i64 {
+        0
     }
 
     /// Advances the watermark to just before an upcoming message, which may close windows.

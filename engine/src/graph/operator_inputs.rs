@@ -59,6 +59,9 @@ impl CompiledGraph {
                 side: side.map(id),
                 origin: id(origin),
                 upstream: self.operator_logic(sender).map(|_| id(sender)),
+                upstream_delay_ms: self
+                    .operator_logic(sender)
+                    .map_or(0, StatefulOperator::delay_ms),
                 upstream_progress: None,
                 is_relayed_onward,
                 is_default_origin: origin == self.sources[0],

@@ -180,7 +180,7 @@ impl FieldCondition {
     fn ambiguous_number_error(&self) -> TransformError {
         let name = &self.name;
         TransformError::new(format!(
-            "the number in `{name}` is ambiguous because it has a comma before three digits; \
+            "the number in `{name}` is ambiguous because it has a separator before three digits; \
              set `decimal: comma` or `decimal: point` in the condition"
         ))
     }

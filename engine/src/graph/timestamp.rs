@@ -2,12 +2,14 @@
 //!
 //! A spelling is accepted only if it has one meaning, which rules out `01/02/2026`.
 
+use std::ops::Range;
+
 use hermod_sdk::{Decimal, Message, TransformError, get_path};
 use jiff::{
     Timestamp, ZonedDateTime,
     civil::DateTime,
     fmt::{rfc2822, strtime},
-    tz::TimeZone,
+    tz::{Offset, TimeZone},
 };
 use serde_json::Value;
 
@@ -19,6 +21,12 @@ const UNIX_UNITS: [(u128, usize); 4] = [
     (253_402_300_800_000_000, 3),
     (u128::MAX, 0),
 ];
+
+/// Excel's serial dates of the years 1954 to 2064. As Unix time, they are all on January 1, 1970.
+const EXCEL_SERIALS: Range<u32> = 20_000..60_000;
+
+/// Excel's serial date of January 1, 1970.
+const EXCEL_UNIX_EPOCH: f64 = 25_569.0;
 
 /// Spellings besides ISO 8601 and RFC 2822.
 const FORMATS: [&str; 9] = [
@@ -64,8 +72,67 @@ pub(crate) fn timestamp_at(
     })
 }
 
+/// Reads a field as Unix time, even if it looks like a date.
+pub(super) fn unix_time_at(message: &mut Message, path: &str) -> Option<Timestamp> {
+    parse_unix(scalar_text(get_path(message.payload.value().ok()?, path)?)?)
+}
+
+/// Parses a number of days in Excel's 1900 date system, to the millisecond.
+pub(super) fn parse_excel_serial(text: &str) -> Option<DateTime> {
+    // Excel counts a February 29, 1900, so earlier serials differ between programs.
+    let days = text
+        .replace(',', ".")
+        .parse::<f64>()
+        .ok()
+        .filter(|days| *days >= 61.0)?;
+    let local_ms = ((days - EXCEL_UNIX_EPOCH) * 86_400_000.0).round() as i64;
+    Some(Offset::UTC.to_datetime(Timestamp::from_millisecond(local_ms).ok()?))
+}
+
+fn scalar_text(value: &Value) -> Option<&str> {
+    match value {
+        Value::Number(number) => Some(number.as_str()),
+        Value::String(text) => Some(text.trim()),
+        _ => None,
+    }
+}
+
+/// Explains why a number that is no valid compact date is not read as Unix time either (I12).
+fn unix_ambiguity(value: &Value) -> Option<&'static str> {
+    let text = scalar_text(value)?;
+    let whole = text.split('.').next()?;
+    if whole.len() == 5 && EXCEL_SERIALS.contains(&whole.parse::<u32>().ok()?) {
+        return Some(
+            "it may be an Excel date, so `convert` needs the `format` `excel`, or `%s` for Unix time",
+        );
+    }
+    if !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+
+    let resembles_date = match text.len() {
+        8 => {
+            let ends_in_year = has_century(&text[4..]) && &text[..2] <= "31" && &text[2..4] <= "31";
+            has_century(text) || ends_in_year || text.starts_with('0') || text.starts_with("9999")
+        }
+        12 => has_century(text) && value.is_string(),
+        14 | 17 => has_century(text),
+        _ => false,
+    };
+    (resembles_date && parse_compact(text, &TimeZone::UTC).is_none())
+        .then_some("it is not a valid date such as 20260105, so `convert` needs a `format`")
+}
+
+fn has_century(text: &str) -> bool {
+    text.starts_with("19") || text.starts_with("20")
+}
+
 /// Explains why a value was not read as a timestamp, if it has several meanings.
 pub(super) fn timestamp_ambiguity(value: &Value) -> Option<&'static str> {
+    if let Some(cause) = unix_ambiguity(value) {
+        return Some(cause);
+    }
+
     match value {
         Value::Number(number) => parse_compact(number.as_str(), &TimeZone::UTC)
             .map(|_| "it may be a date or Unix milliseconds, so `convert` needs a `format`"),
@@ -82,6 +149,10 @@ pub(super) fn timestamp_ambiguity(value: &Value) -> Option<&'static str> {
 
 /// Reads a timestamp. One without an offset is a local time in `zone`.
 pub(crate) fn read_timestamp(value: &Value, zone: &TimeZone) -> Option<Timestamp> {
+    if unix_ambiguity(value).is_some() {
+        return None;
+    }
+
     match value {
         Value::Number(number) => match parse_compact(number.as_str(), zone) {
             // Twelve digits are also the Unix milliseconds of 1976, as in a date of birth.
@@ -150,8 +221,7 @@ fn parse_rfc_2822(text: &str) -> Option<Timestamp> {
 /// Parses `20260105`, optionally followed by the time in minutes, seconds or milliseconds. As Unix
 /// timestamps, these would be in 1970, 1976 or 2612.
 fn parse_compact(text: &str, zone: &TimeZone) -> Option<Timestamp> {
-    let has_century = text.starts_with("19") || text.starts_with("20");
-    if !has_century || !text.bytes().all(|byte| byte.is_ascii_digit()) {
+    if !has_century(text) || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
     match text.len() {
@@ -279,6 +349,12 @@ mod tests {
             (json!("Mon, 06 Jul 2026 10:00:00 CEST"), "abbreviation"),
             (json!("2026-07-06 10:00 IST"), "abbreviation"),
             (json!(199_411_200_000_u64), "Unix milliseconds"),
+            (json!(46_027), "Excel"),
+            (json!("46027.5"), "Excel"),
+            (json!(20_260_230), "valid date"),
+            (json!("31122026"), "valid date"),
+            (json!("00000000"), "valid date"),
+            (json!("20260105250000"), "valid date"),
         ] {
             assert_eq!(read(&value), None, "{value}");
             assert!(timestamp_ambiguity(&value).unwrap().contains(cause));

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use hermod_sdk::{Decimal, TransformError};
+use hermod_sdk::{Decimal, Message, MessageMetadata, TransformError};
 use serde_json::Value;
 
 use super::{
@@ -16,7 +16,8 @@ pub(super) enum NumberError {
     #[error("is not a number")]
     NotNumeric,
     #[error(
-        "has a comma that may separate decimals or thousands; set `decimal_comma` on the source"
+        "has a mark that may separate decimals or thousands; set `decimal_comma` on the source, or \
+         `convert` the field before combining sources that differ in it"
     )]
     Ambiguous,
     #[error("has more than {} digits", Decimal::DIGITS_MAX)]
@@ -56,13 +57,79 @@ pub(super) fn canonical_key(value: &Value) -> Option<String> {
     }
 }
 
+/// Finds the decimal separator of a message that is assembled from several inputs. Only those with
+/// text such as `1.000` count.
+#[derive(Default)]
+pub(super) struct CombinedDecimalMark {
+    is_needed: bool,
+    mark: Option<DecimalMark>,
+}
+
+impl CombinedDecimalMark {
+    /// Prepares for adding a value to a payload. Each comes with its own separator.
+    pub(super) fn of_pair(
+        payload: (&Value, Option<DecimalMark>),
+        added: (&Value, Option<DecimalMark>),
+    ) -> Self {
+        let mut combined = Self::default();
+        if payload.1 != added.1 {
+            combined.add(payload.0, payload.1);
+            combined.add(added.0, added.1);
+        }
+        combined
+    }
+
+    pub(super) fn add(&mut self, value: &Value, mark: Option<DecimalMark>) {
+        if !depends_on_decimal_mark(value) {
+            return;
+        }
+        self.mark = if self.is_needed {
+            DecimalMark::combine(self.mark, mark)
+        } else {
+            mark
+        };
+        self.is_needed = true;
+    }
+
+    pub(super) fn record(&self, message: &mut Message) {
+        if self.is_needed {
+            DecimalMark::record(self.mark, message);
+        }
+    }
+}
+
+/// Which values of a message are SQL's `NULL`.
+#[derive(Clone, Copy)]
+pub(super) struct NullRule {
+    /// As in PostgreSQL's `COPY`, an unquoted empty CSV field is null. In JSON, `""` is a value.
+    includes_empty_text: bool,
+}
+
+impl NullRule {
+    pub(super) fn from_message(message: &Message) -> Self {
+        Self {
+            includes_empty_text: message
+                .metadata
+                .get(MessageMetadata::CSV_EMPTY_FIELDS)
+                .is_some(),
+        }
+    }
+
+    pub(super) fn is_null(self, value: &Value) -> bool {
+        value.is_null() || (self.includes_empty_text && value.as_str().is_some_and(str::is_empty))
+    }
+}
+
 /// Returns whether a value contains text such as `1.000`, whose number depends on the decimal separator.
-pub(super) fn depends_on_decimal_mark(value: &Value) -> bool {
+fn depends_on_decimal_mark(value: &Value) -> bool {
     match value {
-        Value::String(text) => matches!(
-            NumericText::parse(&text.replace('.', ","), None),
-            Some(NumericText::Ambiguous(_))
-        ),
+        Value::String(text) => {
+            text.contains(['.', ','])
+                && matches!(
+                    NumericText::parse(text, Some(DecimalMark::Mixed)),
+                    Some(NumericText::Ambiguous(_))
+                )
+        }
         Value::Array(items) => items.iter().any(depends_on_decimal_mark),
         Value::Object(fields) => fields.values().any(depends_on_decimal_mark),
         _ => false,
@@ -148,6 +215,20 @@ mod tests {
                 read_number(&text.into(), None),
                 Err(NumberError::NotNumeric)
             );
+        }
+    }
+
+    #[test]
+    fn i12_mixed_marks_reject_only_ambiguous_text() {
+        let mixed = Some(DecimalMark::Mixed);
+        for text in ["1.000", "1,000"] {
+            assert_eq!(
+                read_number(&text.into(), mixed),
+                Err(NumberError::Ambiguous)
+            );
+        }
+        for text in ["1.5", "1,5"] {
+            assert_eq!(read_number(&text.into(), mixed).unwrap(), "1.5");
         }
     }
 }

@@ -149,7 +149,7 @@ impl OperatorQuery {
         config["time"] = json!("at");
         config["wait"] = json!(format!("{wait}h"));
         config["idle"] = json!("0s");
-        config["compute"] = ["count", "sum", "min", "max"]
+        config["compute"] = ["count", "sum", "min", "max", "first", "last"]
             .into_iter()
             .map(|function| json!({"function": function, "field": "v", "to": function}))
             .chain([json!({"function": "count", "to": "rows"})])
@@ -161,14 +161,17 @@ impl OperatorQuery {
             tables: 2,
             disorder_hours: 16,
             on_time,
-            expected: "SELECT k, opens, closes, count(*) total, count(v), sum(v), min(v), max(v)
+            expected: "SELECT k, opens, closes, count(*) total, count(v), sum(v), min(v), max(v),
+                           (array_agg(v ORDER BY t, id) FILTER (WHERE v IS NOT NULL))[1] earliest,
+                           (array_agg(v ORDER BY t DESC, id DESC) FILTER (WHERE v IS NOT NULL))[1] latest
                        FROM on_time GROUP BY 1, 2, 3"
                 .to_owned(),
             columns: format!(
                 "{KEY}, extract(epoch FROM (d->>'window_start')::timestamptz) / 3600,
                  extract(epoch FROM (d->>'window_end')::timestamptz) / 3600,
                  (d->'rows')::int, (d->'count')::int, (d->>'sum')::numeric,
-                 replace(d->>'min', ',', '.')::numeric, replace(d->>'max', ',', '.')::numeric"
+                 replace(d->>'min', ',', '.')::numeric, replace(d->>'max', ',', '.')::numeric,
+                 replace(d->>'first', ',', '.')::numeric, replace(d->>'last', ',', '.')::numeric"
             ),
         }
     }

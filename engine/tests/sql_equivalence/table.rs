@@ -92,7 +92,8 @@ impl RandomTable {
     pub(super) fn decoding(&self) -> Option<Value> {
         (self.format != TableFormat::Json).then(|| {
             json!({
-                "format": "csv", "delimiter": ";", "header_line": 1, "null_if_empty": true,
+                "format": "csv", "delimiter": ";", "header_line": 1,
+                "null_if_empty": self.rows.len().is_multiple_of(2),
                 "decimal_comma": self.format == TableFormat::CsvWithDecimalComma
             })
         })

@@ -2,14 +2,17 @@
 
 use std::io;
 
-use super::csv;
+use hermod_sdk::{MessageMetadata, Text};
+
 use super::{
     RecordFormat,
     columns::{CsvColumns, FieldCountMismatch},
-    detected::DetectedFormat,
+    decimal_mark::DecimalMarkEvidence,
+    detected::{Compression, DetectedFormat},
     options::RecordOptions,
     record::{QuoteLookahead, RecordSplitter, TextRecordKind, UTF8_BOM, line_end},
 };
+use super::{csv, fence};
 #[doc(hidden)]
 pub use crate::compat::records_reading::*;
 
@@ -38,6 +41,9 @@ pub struct RecordParser {
     pub is_utf8: bool,
     /// Whether invalid UTF-8 has already been reported.
     pub said: bool,
+    pub(crate) decimal_evidence: DecimalMarkEvidence,
+    /// Whether the last row has an unquoted empty field that became an empty string.
+    has_empty_field: bool,
 }
 
 /// The payload of a record.
@@ -65,6 +71,8 @@ impl RecordParser {
             kind,
             is_utf8: false,
             said: false,
+            decimal_evidence: DecimalMarkEvidence::default(),
+            has_empty_field: false,
         }
     }
 
@@ -124,6 +132,11 @@ impl RecordParser {
 
     /// Converts a record to a payload. Returns `None` for a blank record or the header.
     pub fn payload(&mut self, record: &[u8], open_quote: Option<usize>) -> Option<RecordPayload> {
+        // An opening fence is among the lines above the first record.
+        if self.manner.above > 0 && fence::is_closing(record) {
+            return None;
+        }
+
         let text = self.manner.text(record);
         // Converting to UTF-8 can shift the quote's offset.
         let open_quote = open_quote.map(|open| self.manner.text(&record[..open]).len());
@@ -149,18 +162,57 @@ impl RecordParser {
         if text.is_empty() {
             return None;
         }
+
+        let mut has_empty_field = false;
         let object = if open_quote.is_some() {
             let fields = csv::fields_with_open_quote(&text, dialect, open_quote).into_iter();
             columns.object(fields, text.len(), self.options.null_if_empty)
         } else {
-            let fields = csv::CsvFields::of(&text, dialect);
+            let fields = csv::CsvFields::of(&text, dialect)
+                .inspect(|field| has_empty_field |= !field.quoted && field.text.is_empty());
             columns.object(fields, text.len(), self.options.null_if_empty)
         };
+        self.has_empty_field = has_empty_field && !self.options.null_if_empty;
+        self.observe_decimal_mark(&text);
+
         let is_skipped = object.is_blank && !self.options.is_all;
         (!is_skipped).then_some(RecordPayload {
             payload: object.json,
             mismatch: object.mismatch,
             is_damaged: object.is_damaged,
         })
+    }
+
+    /// Records how steps must read the text of the last record.
+    pub(crate) fn annotate(&self, metadata: &mut MessageMetadata) {
+        if let Some(is_comma) = self.manner.decimal_comma {
+            metadata.set(MessageMetadata::DECIMAL_COMMA, is_comma.to_string());
+        }
+        if self.has_empty_field {
+            metadata.set(
+                Text::from_static(MessageMetadata::CSV_EMPTY_FIELDS),
+                Text::from_static("true"),
+            );
+        }
+    }
+
+    /// Looks for a decimal comma in all lines of a table.
+    pub(super) fn find_decimal_mark(&mut self, text: &[u8]) {
+        let end_byte = self.manner.line_end.byte();
+        for line in text
+            .split(|byte| *byte == end_byte)
+            .skip(self.above as usize + 1)
+        {
+            self.observe_decimal_mark(line);
+        }
+    }
+
+    fn observe_decimal_mark(&mut self, row: &[u8]) {
+        // A workbook's numbers are written with a point, whatever its text cells contain.
+        if self.manner.decimal_comma.is_some() || self.manner.compression == Compression::Workbook {
+            return;
+        }
+        self.decimal_evidence.observe(row, self.manner.dialect());
+        self.manner.decimal_comma = self.decimal_evidence.shows_comma().then_some(true);
     }
 }

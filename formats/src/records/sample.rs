@@ -8,7 +8,7 @@ use super::{
     RecordFormat,
     detected::{Compression, DetectedFormat, JsonLayout, LineEnd},
     encoding::{self, EncodingVerdict},
-    json,
+    fence, json,
     options::RecordOptions,
     record::UTF8_BOM,
     table,
@@ -107,7 +107,8 @@ pub fn first_invalid_json_line(
     }
     let text = encoding::to_utf8(&sample.bytes, detected.encoding.unwrap_or(UTF_8));
     let text = text.strip_prefix(UTF8_BOM).unwrap_or(&text);
-    json::first_invalid_line(text, detected.line_end.byte())
+    let (above, text) = fence::open(text).unwrap_or((0, text));
+    Some(above + json::first_invalid_line(text, detected.line_end.byte())?)
 }
 
 /// Detects a file's compression from its magic bytes.
@@ -159,6 +160,9 @@ pub fn detect_format(
     };
     let text = encoding::to_utf8(&sample.bytes, encoding);
     let text = text.strip_prefix(UTF8_BOM).unwrap_or(&text);
+    let (fence_lines, text) = fence::open(text)
+        .filter(|_| options.format != RecordFormat::Raw && options.header_line.is_none())
+        .unwrap_or((0, text));
     let is_closed_array =
         || options.format == RecordFormat::Ndjson && json::is_array_of_objects(text);
     let Some(line_end) = options
@@ -172,6 +176,7 @@ pub fn detect_format(
         compression: sample.compression,
         encoding: (encoding != UTF_8).then_some(encoding),
         line_end,
+        above: fence_lines,
         ..DetectedFormat::default()
     };
     let end_byte = line_end.byte();
@@ -194,7 +199,7 @@ pub fn detect_format(
         spaced: table.spaced,
         quote: table.quote,
         decimal_comma: table.decimal_comma,
-        above: table.above,
+        above: fence_lines + table.above,
         unnamed: table.unnamed,
         ..detected
     }))
@@ -387,7 +392,9 @@ impl DetectedFormat {
             .strip_prefix(UTF8_BOM)
             .unwrap_or(&text)
             .trim_ascii_start();
-        let first = text.split(|&byte| byte == self.line_end.byte()).next();
+        let first = fence::strip(text)
+            .split(|&byte| byte == self.line_end.byte())
+            .next();
         let parsed = serde_json::from_slice::<IgnoredAny>(first.unwrap_or_default());
         parsed.map_or_else(|error| error.classify() == Category::Eof, |_| true)
     }

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use super::csv::{self, CsvDialect, without_line_break};
 use super::{
+    decimal_mark::{DecimalSeparatorKind, decimal_mark},
     detected::Quote,
     options::RecordOptions,
     record::{QuoteLookahead, RecordSplitter, TextRecordKind, line_end},
@@ -18,7 +19,7 @@ const SEPARATORS: [u8; 4] = *b",;\t|";
 /// explicitly.
 const RARE_SEPARATORS: [u8; 6] = *b"~^#:!\x01";
 /// Number of rows to examine.
-const SAMPLE_ROWS: usize = 200;
+pub(super) const SAMPLE_ROWS: usize = 200;
 /// Maximum number of rows before the header.
 const PREAMBLE_ROWS_MAX: usize = 20;
 /// Prefixes of metadata rows: comments, `PowerShell` type lines and the first row of a DATEV
@@ -344,7 +345,7 @@ impl DelimiterCandidate {
                 Some(DecimalSeparatorKind::Comma) => commas += 1,
                 Some(DecimalSeparatorKind::Point) => points += 1,
                 Some(DecimalSeparatorKind::CommaOrThousands) => ambiguous += 1,
-                None => {}
+                Some(DecimalSeparatorKind::PointOrThousands) | None => {}
             }
         }
         let is_clear = commas > 0 || self.dialect.separator == b';';
@@ -581,36 +582,4 @@ fn is_clearer(this: &DelimiterCandidate, other: &DelimiterCandidate, has_header:
         cells.all(|cell| !cell.contains(',') || decimal_mark(cell).is_some())
     };
     !has_header && other.dialect.separator == b',' && commas_are_decimal(this)
-}
-
-/// The decimal separator of a number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum DecimalSeparatorKind {
-    Comma,
-    Point,
-    CommaOrThousands,
-}
-
-fn decimal_mark(cell: &str) -> Option<DecimalSeparatorKind> {
-    let number = cell.strip_prefix(['-', '+']).unwrap_or(cell);
-    let offset = number.rfind([',', '.'])?;
-    let (integer, fraction) = (&number[..offset], &number[offset + 1..]);
-    let is_comma = number[offset..].starts_with(',');
-    let group_separator = if is_comma { '.' } else { ',' };
-    let is_integer_char = |ch: char| {
-        ch.is_ascii_digit()
-            || ch == group_separator
-            || matches!(ch, ' ' | '\'' | '\u{a0}' | '\u{202f}')
-    };
-    let is_number = integer.starts_with(|ch: char| ch.is_ascii_digit())
-        && integer.chars().all(is_integer_char)
-        && !fraction.is_empty()
-        && fraction.bytes().all(|byte| byte.is_ascii_digit());
-    let is_ambiguous = fraction.len() == 3 && integer.len() < 4 && integer != "0";
-    match (is_number, is_comma, is_ambiguous) {
-        (false, _, _) | (true, false, true) => None,
-        (true, true, true) => Some(DecimalSeparatorKind::CommaOrThousands),
-        (true, true, false) => Some(DecimalSeparatorKind::Comma),
-        (true, false, false) => Some(DecimalSeparatorKind::Point),
-    }
 }

@@ -9,7 +9,7 @@ use super::{
     csv::{CsvDialect, CsvFields, CsvScanner, ScanEvent as RowEnd},
     cursor::{ParsedRecord, RecordCursor},
     detected::Compression,
-    encoding,
+    encoding, fence,
     options::RecordOptions,
     reading::RecordParser,
     record::{QuoteLookahead, UTF8_BOM, line_end},
@@ -57,7 +57,7 @@ impl BufferedRecordReader {
         }
         // The input is complete, so detection never needs more data.
         let detected = detect_format(&sample, &options)?.unwrap_or_default();
-        let parser = RecordParser::begin(detected, options);
+        let mut parser = RecordParser::begin(detected, options);
         let utf16 = [UTF_16LE, UTF_16BE];
         let text = match parser
             .manner
@@ -69,8 +69,13 @@ impl BufferedRecordReader {
         };
         if is_table {
             check_rows(&text, parser.manner.dialect())?;
+            parser.find_decimal_mark(&text);
         }
         Ok(Self(RecordCursor::new(text, line, parser)))
+    }
+
+    pub(crate) fn parser(&self) -> &RecordParser {
+        &self.0.parser
     }
 
     /// Returns whether numbers use a decimal comma, if known.
@@ -186,15 +191,9 @@ pub fn text(bytes: &[u8], options: &RecordOptions) -> Result<Vec<u8>, RecordForm
 /// Returns the contents of a Markdown code block if it makes up the whole input, as is common in
 /// chat and LLM output.
 fn strip_code_fence(text: &[u8]) -> Option<&[u8]> {
-    const FENCE: &[u8] = b"```";
-    let inner = text.trim_ascii().strip_prefix(FENCE)?;
-    let body_start = line_end(inner, b'\n')?;
-    let language = inner[..body_start].trim_ascii();
-    let is_language = language
-        .iter()
-        .all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(byte));
-    let inner = inner[body_start..].strip_suffix(FENCE)?;
-    (is_language && (inner.is_empty() || inner.ends_with(b"\n"))).then_some(inner)
+    let (_, content) = fence::open(text)?;
+    let last_line = text.trim_ascii_end().rsplit(|byte| *byte == b'\n').next()?;
+    fence::is_closing(last_line).then_some(content)
 }
 
 fn read_error(error: &io::Error) -> RecordFormatError {

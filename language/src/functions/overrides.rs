@@ -6,7 +6,7 @@ use bytes::Bytes;
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use uuid::{Builder, Uuid};
 use vrl::{
-    compiler::Resolved,
+    compiler::{Resolved, conversion::Conversion},
     prelude::VrlValueConvert as _,
     value::{Kind, Value},
 };
@@ -38,6 +38,7 @@ pub(super) const FUNCTIONS: &[(&str, OverrideFn)] = &[
     ("parse_syslog", dated_logs::parse_syslog),
     ("replace", replace),
     ("split", split),
+    ("to_int", to_int),
     ("to_string", to_string),
     ("uuid_v4", |_| {
         Ok(Builder::from_random_bytes(deterministic_bytes())
@@ -159,6 +160,24 @@ fn to_string(args: &[Option<Value>]) -> Resolved {
             let text = json::scalar_to_string(other).map(Value::String);
             text.ok_or_else(|| format!("cannot convert {} to a string", other.kind()).into())
         }
+    }
+}
+
+/// Unlike the standard function, returns a number beyond 64 bits unchanged instead of clamping it (I12).
+fn to_int(args: &[Option<Value>]) -> Resolved {
+    let value = argument(args, 0);
+    match value {
+        Value::Float(number) if number.into_inner().abs() < 2_f64.powi(63) => {
+            Ok(Value::Integer(number.into_inner() as i64))
+        }
+        Value::Integer(_) | Value::Float(_) => Ok(value.clone()),
+        Value::Boolean(flag) => Ok(Value::Integer(i64::from(*flag))),
+        Value::Null => Ok(Value::Integer(0)),
+        Value::Timestamp(time) => Ok(Value::Integer(time.timestamp())),
+        Value::Bytes(_) | Value::String(_) => Conversion::Integer
+            .convert(value.clone().try_bytes()?)
+            .map_err(|error| error.to_string().into()),
+        _ => Err(format!("unable to coerce {} into integer", value.kind()).into()),
     }
 }
 

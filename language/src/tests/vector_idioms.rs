@@ -200,3 +200,14 @@ fn reimplemented_functions_match_the_examples_of_the_standard_library() {
         assert_eq!(parse(&actual), parse(example.result.unwrap()), "{text}");
     }
 }
+
+#[test]
+fn i12_to_int_does_not_clamp() {
+    assert_eq!(
+        payloads(
+            ". = [to_int!(.a), to_int!(.b), to_int!(.c)]",
+            r#"{"a":18446744073709551615,"b":-2.9,"c":"7"}"#
+        ),
+        ["[18446744073709551615,-2,7]"]
+    );
+}

@@ -121,6 +121,27 @@ impl OperatorContext<'_> {
         )))
     }
 
+    /// Prepares a message for being stored. Its position matters only to a later watermark, because
+    /// it names the partition.
+    pub(crate) fn drop_unneeded_position(&self, message: &mut Message) {
+        if !self
+            .inputs
+            .iter()
+            .any(|input| input.is_relayed_onward && input.partitions.is_some())
+        {
+            message.position = None;
+        }
+    }
+
+    /// Identifies the source and partition that a message came from.
+    pub(crate) fn channel_name(&self, message: &Message) -> Vec<u8> {
+        let Some(input) = self.inputs.iter().find(|input| input.carries(message)) else {
+            return Vec::new();
+        };
+        let partition = input.partition_of(message).unwrap_or_default();
+        [input.origin.as_bytes(), partition.as_bytes()].join(&0_u8)
+    }
+
     /// Emits a message on a branch.
     pub(crate) fn emit(&mut self, branch: &str, mut message: Message) {
         let branch = self

@@ -37,6 +37,8 @@ pub(crate) struct OperatorInput {
     pub(crate) origin: Text,
     /// The last stateful step on the way, which is either the origin or a relay.
     pub(crate) upstream: Option<Text>,
+    /// By how long that step delays every message.
+    pub(crate) upstream_delay_ms: i64,
     /// The progress of that step, as of the messages that the operator has processed.
     pub(crate) upstream_progress: Option<OutputProgress>,
     /// Whether the operator relays these messages to one that works in event time.

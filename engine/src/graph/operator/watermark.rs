@@ -13,7 +13,7 @@ use hermod_sdk::{Message, TransformError};
 use jiff::tz::TimeZone;
 
 use super::{OperatorContext, OperatorInput, OperatorStateStore, StateDecoder, StateEncoder};
-use crate::graph::timestamp_at;
+use crate::graph::{timestamp::unix_time_at, timestamp_at};
 
 /// Key prefixes of the watermark's state entries. Versions before 0.3.0 used 2 for their channels.
 const WATERMARK: u8 = 1;
@@ -21,6 +21,9 @@ const CHANNEL: u8 = 3;
 
 /// How far ahead of the wall clock an event can be and still advance the watermark.
 const CLOCK_SKEW_MAX_MS: i64 = 300_000;
+
+/// Event times below this, which have up to eight digits in seconds, are taken for offsets from zero.
+const RELATIVE_TIME_MAX_MS: i64 = 100_000_000_000;
 
 /// Event-time settings of a stateful operator.
 #[derive(Clone, Debug)]
@@ -68,11 +71,20 @@ impl EventTimeClock {
     ///
     /// # Errors
     /// Fails if the field is missing or is not a timestamp.
-    pub(crate) fn event_time(&self, message: &mut Message) -> Result<i64, TransformError> {
-        match &self.time_path {
-            Some(path) => Ok(timestamp_at(message, path, &self.zone)?.as_millisecond()),
-            None => Ok(message.event_time_ms.unwrap_or(message.ingest_time_ms)),
-        }
+    pub(crate) fn event_time(
+        &self,
+        message: &mut Message,
+        cx: &OperatorContext<'_>,
+    ) -> Result<i64, TransformError> {
+        let Some(path) = &self.time_path else {
+            return Ok(message.event_time_ms.unwrap_or(message.ingest_time_ms));
+        };
+        let time = match timestamp_at(message, path, &self.zone) {
+            // A count of seconds passes through the numbers that look like dates.
+            Err(error) if counts_from_zero(cx) => unix_time_at(message, path).ok_or(error)?,
+            result => result?,
+        };
+        Ok(time.as_millisecond())
     }
 
     /// Returns the watermark at which a window that ends at `end_ms` closes.
@@ -121,7 +133,7 @@ impl EventTimeClock {
     /// Records the time just before an upcoming message.
     pub(crate) fn observe_upcoming(&self, message: &Message, cx: &mut OperatorContext<'_>) {
         let mut next = message.clone();
-        if let Ok(time_ms) = self.event_time(&mut next) {
+        if let Ok(time_ms) = self.event_time(&mut next, cx) {
             Self::observe(&next, time_ms.saturating_sub(1), cx);
         }
     }
@@ -185,7 +197,13 @@ impl EventTimeClock {
             .min();
         let is_quiet =
             self.idle_ms > 0 && cx.idle_ms().is_some_and(|idle_ms| idle_ms >= self.idle_ms);
-        let by_clock = is_quiet.then(|| cx.now_ms() - self.idle_ms);
+        let clock_ms = cx
+            .inputs
+            .iter()
+            .filter_map(|input| input.upstream_progress.as_ref())
+            .map(|progress| progress.input_time_ms)
+            .fold(cx.now_ms(), i64::min);
+        let by_clock = is_quiet.then_some(clock_ms - self.idle_ms);
 
         if let Some(time_ms) = by_events.or(by_clock) {
             Self::close_until(time_ms, cx);
@@ -200,6 +218,14 @@ impl EventTimeClock {
             cx.put(&[WATERMARK], &value);
         }
     }
+}
+
+/// Returns whether the operator has already seen times that are offsets from zero.
+fn counts_from_zero(cx: &OperatorContext<'_>) -> bool {
+    cx.with_prefix(&[CHANNEL])
+        .map(|(_, progress)| StateDecoder::new(progress).time())
+        .chain([EventTimeClock::watermark(cx.store)])
+        .any(|time_ms| (1..RELATIVE_TIME_MAX_MS).contains(&time_ms))
 }
 
 fn channel_key(input: &OperatorInput, partition: &str) -> Vec<u8> {

@@ -19,7 +19,6 @@ use super::{
 use crate::graph::{
     branch::OutputBranches,
     images,
-    numeral::DecimalMark,
     operator::{
         EventTimeClock, LATE, OperatorContext, OperatorStateStore, StateDecoder, StatefulOperator,
     },
@@ -74,6 +73,7 @@ impl TypedOperator for AggregateOperator {
             None => WindowStrategy::Fixed(WindowGrid {
                 size,
                 step: config.step.map_or(size, |step| step as i64),
+                origin: config.offset.unwrap_or(0) as i64,
                 zone: zone.clone(),
             }),
         };
@@ -147,10 +147,10 @@ impl AggregateOperator {
         };
         sessions::mark_emitted(window, cx);
 
-        let mark = contents.decimal_mark();
         let group = contents.spelling.clone();
         let mut root = Value::Object(Map::new());
         group.write(&mut root);
+        let mark = contents.decimal_mark(&root);
         if let Value::Object(fields) = &mut root {
             fields.insert("window_start".to_owned(), format_time(window.start).into());
             fields.insert("window_end".to_owned(), format_time(window.end).into());
@@ -159,7 +159,7 @@ impl AggregateOperator {
 
         let id = format!("{}/{}/{}", cx.id_prefix(), group.id(), window.start);
         let mut message = Message::new(id, Payload::from(root));
-        DecimalMark::record(mark, &mut message);
+        mark.record(&mut message);
         message.operation = Operation::Event;
         message.event_time_ms = Some(window.end);
         message.ingest_time_ms = cx.now_ms();
@@ -219,11 +219,11 @@ impl StatefulOperator for AggregateOperator {
         cx: &mut OperatorContext<'_>,
     ) -> Result<(), TransformError> {
         images::expose_deleted_row(&mut message);
-        let time_ms = self.clock.event_time(&mut message)?;
+        let time_ms = self.clock.event_time(&mut message, cx)?;
         let group = self.grouping.key_for(&mut message)?;
         let contents = self
             .aggregations
-            .accumulate(&mut message, time_ms, &group)?;
+            .accumulate(&mut message, time_ms, &group, cx)?;
         let watermark = EventTimeClock::observe(&message, time_ms, cx);
 
         let is_on_time = match &self.windowing {

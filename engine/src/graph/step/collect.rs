@@ -14,10 +14,12 @@ use crate::graph::{
     branch::OutputBranches,
     images,
     lineage::{DerivedSchemas, SchemaProbe, TraceFields},
+    numeral::DecimalMark,
     operator::{
         OperatorContext, OperatorStateStore, StateDecoder, StateEncoder, StatefulOperator,
         decode_message, encode_message,
     },
+    value::CombinedDecimalMark,
 };
 
 /// The optional branch for groups that timed out before they were full.
@@ -189,18 +191,23 @@ impl CollectOperator {
     fn emit_group(&self, group: &[u8], branch: &str, cx: &mut OperatorContext<'_>) {
         let prefix = StateEncoder::key(ITEM).text(group).into_bytes();
         let (mut keys, mut ids, mut values, mut first) = (Vec::new(), Vec::new(), Vec::new(), None);
+        let mut marks = Vec::new();
         for (key, entry) in cx.with_prefix(&prefix) {
             let mut reader = StateDecoder::new(entry);
             keys.push(key.to_vec());
             ids.push(String::from_utf8_lossy(reader.text()).into_owned());
             values.push(parse_stored_json(reader.text()).unwrap_or(Value::Null));
-            first = first.or_else(|| decode_message(&Bytes::copy_from_slice(reader.text())));
+            let encoded = reader.text();
+            first = first.or_else(|| decode_message(&Bytes::copy_from_slice(encoded)));
+            // Versions before 0.3.0 stored no decimal separator.
+            marks.push((!reader.is_empty()).then(|| reader.byte()));
         }
         for key in &keys {
             cx.remove(key);
         }
         expiry::remove(group, cx);
         let Some(mut message) = first else { return };
+        combine_decimal_marks(&mut message, &values, &marks);
         if self.batching.is_none() {
             values = sort_by_element_index(&ids, values);
         }
@@ -242,6 +249,26 @@ impl CollectOperator {
     }
 }
 
+/// Gives the first message of a group the decimal separator that all collected values need.
+fn combine_decimal_marks(first: &mut Message, values: &[Value], stored_marks: &[Option<u8>]) {
+    let own_mark = DecimalMark::from_message(first);
+    let marks = stored_marks
+        .iter()
+        .map(|byte| byte.map_or(own_mark, DecimalMark::from_byte));
+    if marks.clone().all(|mark| mark == own_mark) {
+        return;
+    }
+
+    let mut combined = CombinedDecimalMark::default();
+    if let Ok(root) = first.payload.value() {
+        combined.add(root, own_mark);
+    }
+    for (value, mark) in values.iter().zip(marks) {
+        combined.add(value, mark);
+    }
+    combined.record(first);
+}
+
 /// Sorts the elements of one message into array order, using the indexes that `foreach` appended to
 /// their IDs.
 fn sort_by_element_index(ids: &[String], values: Vec<Value>) -> Vec<Value> {
@@ -274,6 +301,10 @@ fn merge(target: &mut Value, source: Value) {
 }
 
 impl StatefulOperator for CollectOperator {
+    fn is_relay(&self) -> bool {
+        self.batching.is_none()
+    }
+
     fn process(
         &self,
         mut message: Message,
@@ -313,9 +344,12 @@ impl StatefulOperator for CollectOperator {
             .text(message.id.as_bytes())
             .text(value.as_bytes());
         if totals.count == 0 {
-            message.position = None;
+            cx.drop_unneeded_position(&mut message);
             entry = entry.text(&encode_message(&message));
+        } else {
+            entry = entry.text(&[]);
         }
+        entry = entry.byte(DecimalMark::to_byte(DecimalMark::from_message(&message)));
         cx.put(&key.into_bytes(), &entry.into_bytes());
         totals.count += 1;
         totals.bytes += bytes;

@@ -15,7 +15,7 @@ use crate::graph::{
     lineage::{FieldEffect, SchemaProbe, TraceFields, mark},
     numeral::DecimalMark,
     read_timestamp,
-    timestamp::timestamp_ambiguity,
+    timestamp::{parse_excel_serial, timestamp_ambiguity},
     value::read_number,
 };
 
@@ -63,8 +63,8 @@ pub(super) struct ConvertConfig {
     fields: Vec<String>,
     /// The target type.
     to: ConversionTarget,
-    /// For `time`: the input format, such as `%d.%m.%Y %H:%M`. If unset, ISO 8601, RFC 2822,
-    /// SQL and Unix timestamps are accepted.
+    /// For `time`: the input format, such as `%d.%m.%Y %H:%M`, or `excel` for serial dates. If unset,
+    /// ISO 8601, RFC 2822, SQL and Unix timestamps are accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     format: Option<String>,
     /// For `time`: the time zone of values that do not specify one, such as `Europe/Berlin`.
@@ -229,6 +229,9 @@ impl ConvertStep {
             Value::Number(number) => number.as_str(),
             _ => return read_timestamp(value, &self.zone),
         };
+        if self.format.as_deref() == Some("excel") {
+            return self.local_to_timestamp(parse_excel_serial(text)?);
+        }
         if let Some(format) = &self.format {
             let parsed = strtime::parse(format, text).ok()?;
             if let Ok(time) = parsed.to_timestamp() {
@@ -388,5 +391,19 @@ mod tests {
         }
         // Ambiguous: either 1234 or 1.234.
         assert!(converted("number", &json!({}), &json!("1,234")).is_err());
+    }
+
+    #[test]
+    fn format_tells_excel_dates_from_unix_time() {
+        for (format, value, expected) in [
+            ("excel", "46027,5", "2026-01-05T11:00:00Z"),
+            ("%s", "46027", "1970-01-01T12:47:07Z"),
+        ] {
+            let options = json!({"format": format, "time_zone": "Europe/Berlin"});
+            assert_eq!(
+                converted("time", &options, &json!(value)).unwrap(),
+                expected
+            );
+        }
     }
 }

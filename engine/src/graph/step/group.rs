@@ -4,7 +4,7 @@ use hermod_sdk::{FieldPath, Message, TransformError, get_path, parse_stored_json
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use crate::graph::value::canonical_key;
+use crate::graph::value::{NullRule, canonical_key};
 
 /// Maximum length of a group's values in an ID, in bytes. Longer values are hashed.
 const ID_BYTES: usize = 100;
@@ -78,6 +78,8 @@ impl GroupByFields {
                 has_null: false,
             });
         }
+
+        let nulls = NullRule::from_message(message);
         let root = message
             .payload
             .value()
@@ -85,7 +87,11 @@ impl GroupByFields {
         let values: Vec<_> = self
             .0
             .iter()
-            .map(|path| get_path(root, path).unwrap_or(&Value::Null))
+            .map(|path| {
+                get_path(root, path)
+                    .filter(|value| !nulls.is_null(value))
+                    .unwrap_or(&Value::Null)
+            })
             .collect();
         let canonical: Vec<_> = values.iter().copied().map(canonical_key).collect();
 

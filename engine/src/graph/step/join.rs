@@ -25,7 +25,7 @@ use crate::graph::{
         EventTimeClock, LATE, OperatorContext, OperatorStateStore, StateDecoder, StateEncoder,
         StatefulOperator, decode_message, encode_message,
     },
-    value::depends_on_decimal_mark,
+    value::CombinedDecimalMark,
 };
 use config::{JoinConfig, JoinKind};
 
@@ -184,15 +184,12 @@ impl JoinOperator {
         message.ingest_time_ms = left.ingest_time_ms.max(right.ingest_time_ms);
         let root = images::parse_mut(&mut message.payload, "payload")?;
 
-        // A message has one decimal separator, so it takes that of the side that needs it.
-        let right_mark = DecimalMark::from_message(right);
-        let takes_right_mark = right_mark != DecimalMark::from_message(left)
-            && depends_on_decimal_mark(&value)
-            && !depends_on_decimal_mark(root);
+        let mark = CombinedDecimalMark::of_pair(
+            (&*root, DecimalMark::from_message(left)),
+            (&value, DecimalMark::from_message(right)),
+        );
         self.to.set(root, value).map_err(|error| to_error(&error))?;
-        if takes_right_mark {
-            DecimalMark::record(right_mark, &mut message);
-        }
+        mark.record(&mut message);
 
         self.schemas.retype(&self.to, &mut message);
         Ok(message)
@@ -358,7 +355,7 @@ impl StatefulOperator for JoinOperator {
     ) -> Result<(), TransformError> {
         let side = self.side(&message)?;
         images::expose_deleted_row(&mut message);
-        let time_ms = self.clock.event_time(&mut message)?;
+        let time_ms = self.clock.event_time(&mut message, cx)?;
         let group = self.groupings[side as usize].value_key(&mut message)?;
 
         let watermark = EventTimeClock::observe(&message, time_ms, cx);

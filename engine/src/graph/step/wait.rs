@@ -20,6 +20,9 @@ use crate::graph::{
 /// State key prefix for messages, ordered by release time.
 const DUE: u8 = 16;
 
+/// State key of the number of messages received.
+const RECEIVED: u8 = 17;
+
 /// Number of messages released before yielding to other work.
 const RELEASE_BATCH: usize = 256;
 
@@ -77,6 +80,14 @@ impl TypedOperator for WaitOperator {
 }
 
 impl StatefulOperator for WaitOperator {
+    fn is_relay(&self) -> bool {
+        true
+    }
+
+    fn delay_ms(&self) -> i64 {
+        self.0.duration.unwrap_or(0) as i64
+    }
+
     fn process(
         &self,
         mut message: Message,
@@ -86,18 +97,20 @@ impl StatefulOperator for WaitOperator {
             None => message.ingest_time_ms,
             Some(path) => timestamp_at(&mut message, path, &TimeZone::UTC)?.as_millisecond(),
         };
-        let release_ms = base_ms.saturating_add(self.0.duration.unwrap_or(0) as i64);
-        message.position = None;
-        let encoded = encode_message(&message);
-        // Messages with the same ID and release time each get their own key.
-        let mut key = StateEncoder::key(DUE)
-            .time(release_ms)
-            .text(message.id.as_bytes())
-            .into_bytes();
-        while ctx.get(&key).is_some() {
-            key.push(0);
-        }
-        ctx.put(&key, &encoded);
+        let release_ms = base_ms.saturating_add(self.delay_ms());
+        ctx.drop_unneeded_position(&mut message);
+
+        // I4: messages with the same release time keep their order.
+        let number = ctx
+            .get(&[RECEIVED])
+            .map_or(0, |count| StateDecoder::new(count).time());
+        ctx.put(
+            &[RECEIVED],
+            &StateEncoder::default().time(number + 1).into_bytes(),
+        );
+
+        let key = StateEncoder::key(DUE).time(release_ms).time(number);
+        ctx.put(&key.into_bytes(), &encode_message(&message));
         Ok(())
     }
 
@@ -164,5 +177,20 @@ mod tests {
                 .reason
                 .contains("`at` is missing")
         );
+    }
+
+    #[test]
+    fn i4_messages_that_are_due_together_keep_their_order() {
+        let fixture = OperatorFixture::new("wait", &json!({"for": "1s"}), &[]);
+        let mut simulator = fixture.start(0);
+        for id in ["c", "a", "b"] {
+            let mut delayed = message(id, "{}");
+            delayed.ingest_time_ms = 0;
+            simulator.process(delayed).unwrap();
+        }
+
+        let released = simulator.finish();
+        let ids: Vec<&str> = released.iter().map(|message| &*message.id).collect();
+        assert_eq!(ids, ["c", "a", "b"]);
     }
 }

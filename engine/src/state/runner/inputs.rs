@@ -44,12 +44,50 @@ impl ReportQueue {
     }
 }
 
+/// Holds back the progress of a `wait` step until it has released the messages that preceded it.
+#[derive(Default)]
+struct ProgressDelay(VecDeque<OutputProgress>);
+
+impl ProgressDelay {
+    /// Records the current progress, and returns that of `delay_ms` earlier.
+    fn apply(&mut self, current: &OutputProgress, delay_ms: i64) -> OutputProgress {
+        let spacing_ms = delay_ms / REPORTS_MAX as i64;
+        if self
+            .0
+            .back()
+            .is_none_or(|last| current.input_time_ms - last.input_time_ms > spacing_ms)
+        {
+            self.0.push_back(current.clone());
+        }
+
+        let input_time_ms = current.input_time_ms - delay_ms;
+        let is_released = |progress: &OutputProgress| progress.input_time_ms <= input_time_ms;
+        while self.0.get(1).is_some_and(is_released) {
+            self.0.pop_front();
+        }
+
+        let released = self.0.front().filter(|progress| is_released(progress));
+        OutputProgress {
+            watermark_ms: current.watermark_ms.map(|_| {
+                released
+                    .and_then(|progress| progress.watermark_ms)
+                    .unwrap_or(i64::MIN)
+            }),
+            input_time_ms,
+            finished: released
+                .map(|progress| progress.finished.clone())
+                .unwrap_or_default(),
+        }
+    }
+}
+
 /// The inputs of an open operator.
 pub(super) struct InputTracker {
     pub(super) inputs: Vec<OperatorInput>,
     /// For each source that has ended, a sequence number after its last message.
     ends: BTreeMap<Text, u64>,
     reports: BTreeMap<Text, ReportQueue>,
+    delays: BTreeMap<Text, ProgressDelay>,
 }
 
 impl InputTracker {
@@ -58,6 +96,7 @@ impl InputTracker {
             inputs,
             ends: BTreeMap::new(),
             reports: BTreeMap::new(),
+            delays: BTreeMap::new(),
         }
     }
 
@@ -83,7 +122,11 @@ impl InputTracker {
                 if let Some(report) = alignment.output_of(step) {
                     reports.push(report);
                 }
-                let progress = reports.advance_to(next);
+                let mut progress = reports.advance_to(next);
+                if input.upstream_delay_ms > 0 {
+                    let delay = self.delays.entry(step.clone()).or_default();
+                    progress = delay.apply(&progress, input.upstream_delay_ms);
+                }
                 input.is_finished = progress.finished.contains(&input.origin);
                 input.upstream_progress = Some(progress);
                 continue;
@@ -175,4 +218,29 @@ pub(super) fn alignment_request(
         }
     }
     request
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn progress_does_not_overtake_delayed_messages() {
+        let mut delay = ProgressDelay::default();
+        for (now_ms, watermark_ms, finished) in [
+            (1000, i64::MIN, 0),
+            (1400, i64::MIN, 0),
+            (1500, 1000, 1),
+            (1900, 1400, 1),
+        ] {
+            let current = OutputProgress {
+                watermark_ms: Some(now_ms),
+                input_time_ms: now_ms,
+                finished: vec!["a".into()],
+            };
+            let delayed = delay.apply(&current, 500);
+            assert_eq!(delayed.watermark_ms, Some(watermark_ms));
+            assert_eq!(delayed.finished.len(), finished);
+        }
+    }
 }

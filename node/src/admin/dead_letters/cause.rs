@@ -67,8 +67,10 @@ pub(super) fn keep_largest(groups: &mut Vec<ExtendedDeadLetterGroup>) -> bool {
 }
 
 /// Converts the origin of a failure to its API representation.
-pub(super) fn api_origin(origin: &DeadLetterOrigin) -> DeadLetterOriginView {
+pub(super) fn api_origin(origin: &DeadLetterOrigin, failure_kind: &str) -> DeadLetterOriginView {
     let (kind, id) = match origin {
+        // The engine runs a stateful step as a sink.
+        DeadLetterOrigin::Sink(id) if failure_kind == "transform" => ("node", id),
         DeadLetterOrigin::Sink(id) => ("sink", id),
         DeadLetterOrigin::Node(id) => ("node", id),
         DeadLetterOrigin::Log(location) => ("log", location),

@@ -184,7 +184,7 @@ fn build_group(dead_letters: &[DeadLetter]) -> Option<ExtendedDeadLetterGroup> {
         .iter()
         .max_by_key(|dead_letter| dead_letter.time_ms)?;
     let mut group = ExtendedDeadLetterGroup::from(platform::DeadLetterGroup {
-        origin: api_origin(&latest.origin),
+        origin: api_origin(&latest.origin, &latest.kind),
         kind: latest.kind.to_string(),
         reason: normalize_reason(&latest.reason),
         example: latest.reason.clone(),

@@ -137,7 +137,7 @@ fn to_api(
         message_id: dead_letter.message.id.to_string(),
         reason: dead_letter.reason.clone(),
         kind: dead_letter.kind.to_string(),
-        origin: api_origin(&dead_letter.origin),
+        origin: api_origin(&dead_letter.origin, &dead_letter.kind),
         sinks: dead_letter.sinks.iter().map(ToString::to_string).collect(),
         attempts: dead_letter.attempts,
         at_ms: u64::try_from(dead_letter.time_ms).unwrap_or(0),

@@ -62,7 +62,7 @@ fn print_list(list: &DlqListPage) {
                 entry.first_failed.clone(),
                 entry.time.clone(),
                 state(&entry.state, entry.replay_of.is_some()),
-                origin(&entry.origin),
+                stored_origin(&entry.origin, &entry.kind),
                 entry.kind.clone(),
                 entry.total_attempts.to_string(),
                 output::truncate(&entry.id, 40),
@@ -114,7 +114,7 @@ fn print_all(list: &DlqListPage) {
                 entry.first_failed.clone(),
                 entry.time.clone(),
                 state(&entry.state, entry.replay_of.is_some()),
-                origin(&entry.origin),
+                stored_origin(&entry.origin, &entry.kind),
                 entry.kind.clone(),
                 entry.total_attempts.to_string(),
                 output::truncate(&entry.id, 40),
@@ -189,6 +189,14 @@ pub(super) fn groups(causes: &ExtendedDeadLetterGroups) {
     output::line(format!("{} open", causes.total));
     if !causes.complete {
         output::error_line("warning: the list of causes is incomplete");
+    }
+}
+
+/// Rewords an origin from the log, which records a stateful step as a sink.
+fn stored_origin(stored: &str, kind: &str) -> String {
+    match stored.strip_prefix("sink ") {
+        Some(step) if kind == "transform" => format!("step {step}"),
+        _ => origin(stored),
     }
 }
 

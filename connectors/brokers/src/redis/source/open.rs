@@ -36,7 +36,9 @@ pub(crate) async fn source(
         stored_positions.push(stored_position(position.as_ref(), stream)?);
     }
     let connection = connect(&config, &streams).await?;
-    let mut initial_positions = Vec::new();
+    let unread: Vec<usize> = (0..streams.len())
+        .filter(|index| stored_positions[*index].is_none())
+        .collect();
     let reader = if let Some(name) = config.group.clone() {
         for (stream, stream_position) in streams.iter().zip(&stored_positions) {
             ensure_group(
@@ -63,14 +65,8 @@ pub(crate) async fn source(
         }
     } else {
         let mut cursors = Vec::new();
-        for (index, (stream, stream_position)) in streams.iter().zip(stored_positions).enumerate() {
-            let is_new = stream_position.is_none() && config.start == RedisStartFrom::New;
-            let cursor = initial_cursor(&connection, &config, stream, stream_position).await?;
-            if is_new {
-                let (id, number) = (cursor.id, cursor.number);
-                initial_positions.push((index, RedisPositionKind::Entry { id, number }));
-            }
-            cursors.push(cursor);
+        for (stream, stream_position) in streams.iter().zip(stored_positions) {
+            cursors.push(initial_cursor(&connection, &config, stream, stream_position).await?);
         }
         RedisReadMode::Standalone {
             reader: RedisStandaloneReader {
@@ -93,12 +89,35 @@ pub(crate) async fn source(
         generation: cx.generation,
         position_every_message: true,
     };
-    // I2: store the starting point of `new` now, however late the first entry arrives.
-    for (index, stream_position) in initial_positions {
-        let position = source.position(index, stream_position)?;
-        source.initial_positions.push_back(position);
+
+    // I2: store the starting point of `new` now, however late the first entry arrives. Several streams
+    // are always announced, so that watermarks wait for those that are read later.
+    let starts_now = config.group.is_none() && config.start == RedisStartFrom::New;
+    if starts_now || source.streams.len() > 1 {
+        for index in unread {
+            let position = source.position(index, starting_point(&source.reader, index))?;
+            source.initial_positions.push_back(position);
+        }
     }
     Ok(source)
+}
+
+/// Returns the position in a stream before its first entry is read.
+fn starting_point(mode: &RedisReadMode, index: usize) -> RedisPositionKind {
+    match mode {
+        RedisReadMode::Standalone { reader, .. } => RedisPositionKind::Entry {
+            id: reader.cursors[index].id,
+            number: reader.cursors[index].number,
+        },
+        RedisReadMode::Group {
+            group, session_id, ..
+        } => RedisPositionKind::Given {
+            group: group.name.clone(),
+            session_id: *session_id,
+            count: 0,
+            id: RedisEntryId::ZERO,
+        },
+    }
 }
 
 /// Connects to the server of the streams, which in a cluster must share a slot.

@@ -3,8 +3,10 @@
 use std::{fs::File, io, path::Path, time::Duration};
 
 use hermod_connectors_kit::disk;
+use hermod_formats::internal::has_shown_decimal_mark;
 use hermod_formats::records::{
     detected::{Compression, DetectedFormat},
+    pieces::StreamingRecordReader,
     record::HOLE_BYTES_MIN,
     sample::{
         InputSample, RecordFormatError, SAMPLE_BYTES, compression, detect_format,
@@ -22,6 +24,9 @@ use super::{
 
 /// Chunk size for skipping the leading zeros of a file.
 const HOLE_STEP_BYTES: u64 = 1 << 20;
+
+/// How much of a table is searched for its decimal separator (I9).
+const READ_AHEAD_BYTES_MAX: usize = 64 << 20;
 
 /// How long after its last modification an unreadable workbook is assumed to be still being
 /// written.
@@ -85,6 +90,37 @@ fn sample_and_detect(
         );
     }
     Ok(found)
+}
+
+/// Reads a table until a number shows its decimal separator, which decides what an earlier `1.000` means.
+pub(super) fn find_decimal_comma(
+    path: &Path,
+    file: &File,
+    config: &LocalFilesConfig,
+) -> Result<Option<bool>, ConnectorError> {
+    let mut reader = StreamingRecordReader::new(config.format_settings(), None);
+    let mut offset = 0;
+    let mut record_bytes = 0;
+    let mut has_ended = false;
+    while record_bytes < READ_AHEAD_BYTES_MAX && !has_shown_decimal_mark(&reader) {
+        match reader.next(config.line_bytes_max) {
+            Ok(Some(record)) => record_bytes += record.made.payload.len(),
+            Ok(None) if !has_ended => {
+                let chunk = bytes_at(file, offset, SAMPLE_BYTES)
+                    .map_err(|error| read_error(path, error))?;
+                offset += chunk.len() as u64;
+                has_ended = chunk.is_empty();
+                if has_ended {
+                    reader.end();
+                } else {
+                    reader.push(&chunk);
+                }
+            }
+            // The source reports an unreadable record when it gets there.
+            Ok(None) | Err(_) => break,
+        }
+    }
+    Ok(reader.decimal_comma())
 }
 
 /// Describes the detected format of a file for users.

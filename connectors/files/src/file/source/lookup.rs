@@ -3,29 +3,27 @@
 //! Records are parsed as the source would parse them, and are indexed in memory until the file
 //! changes.
 
+mod records;
+
 use std::{
-    collections::HashMap,
     os::unix::fs::MetadataExt as _,
     path::Path,
+    sync::{Mutex as StdMutex, PoisonError},
     time::{Duration, SystemTime},
 };
 
 use async_trait::async_trait;
-use bytes::Bytes;
 use hermod_connectors_kit::disk;
 use hermod_formats::records::RecordFormat;
 use hermod_sdk::{
-    ConfigProblems, ConnectorError, Decimal, ErrorKind, ErrorPolicy, Lookup, LookupQuery,
-    LookupResult, Payload, ReadLimit, ReadOutcome, Source as _, SourceConnector as _,
-    SourceContext, get_path, parse_json,
+    ConfigProblems, ConnectorError, ErrorKind, ErrorPolicy, Lookup, LookupQuery, LookupResult,
+    ReadLimit, ReadOutcome, Source as _, SourceConnector as _, SourceContext,
 };
 use serde_json::Value;
 use tokio::sync::Mutex;
 
 use super::{LocalFilesConfig, LocalFilesSource, ReadMode};
-
-/// Maximum total size of the indexed records and keys (I9).
-const BYTES_MAX: usize = 256 << 20;
+use records::KeyedRecords;
 
 /// Maximum attempts to read a file that keeps changing.
 const READ_ATTEMPTS_MAX: usize = 3;
@@ -43,6 +41,7 @@ pub(super) struct FileLookup {
     config: LocalFilesConfig,
     key_fields: Vec<String>,
     index: Mutex<Option<RecordIndex>>,
+    decimal_comma: StdMutex<Option<bool>>,
 }
 
 /// An index over one version of the file.
@@ -50,8 +49,7 @@ struct RecordIndex {
     /// The indexed version. `None` if the file changed so recently that another change could go
     /// undetected.
     version: Option<FileVersion>,
-    /// The last record for each key.
-    records: HashMap<String, Bytes>,
+    records: KeyedRecords,
 }
 
 /// File metadata that changes whenever the content does.
@@ -97,6 +95,7 @@ impl FileLookup {
             config,
             key_fields: request.by.clone(),
             index: Mutex::default(),
+            decimal_comma: StdMutex::default(),
         })
     }
 
@@ -141,71 +140,24 @@ impl FileLookup {
         )
     }
 
-    async fn records(&self) -> Result<HashMap<String, Bytes>, ConnectorError> {
+    async fn records(&self) -> Result<KeyedRecords, ConnectorError> {
         let cx = SourceContext {
             workflow: "lookup".into(),
             source: "lookup".into(),
             generation: 0,
         };
         let mut source = LocalFilesSource::open(self.config.clone(), None, cx).await?;
-        let (mut records, mut bytes) = (HashMap::new(), 0);
-        let (mut has_fields, mut is_empty) = (false, true);
+        let path = &self.config.local_path;
+        let mut records = KeyedRecords::default();
         while let ReadOutcome::Batch(batch) = source.read(READ_LIMIT).await? {
             for message in batch.messages {
-                if let Some(reason) = message.unreadable() {
-                    let message = format!("`{}`: {reason}", self.config.local_path);
-                    return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
-                }
-                let mut payload: Payload = message.payload;
-                let Ok(record) = payload.value() else {
-                    continue;
-                };
-                let mut fields = self.key_fields.iter().map(|name| get_path(record, name));
-                is_empty = false;
-                has_fields |= fields.clone().all(|field| field.is_some());
-                let key = fields.try_fold(String::new(), |key, field| {
-                    Some(key + &key_component(field?)?)
-                });
-                let Some(key) = key else { continue };
-                let record = payload.bytes();
-                bytes += key.len() + record.len();
-                if bytes > BYTES_MAX {
-                    let message = format!(
-                        "`{}` has more than {} MiB of records, which is the limit for an in-memory lookup",
-                        self.config.local_path,
-                        BYTES_MAX >> 20
-                    );
-                    return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
-                        .with_remedy("load the records into a database such as SQLite"));
-                }
-                records.insert(key, record);
+                records.add(message, &self.key_fields, path)?;
             }
         }
-        if !has_fields && !is_empty {
-            let message = format!(
-                "no record in `{}` has the fields `{}`",
-                self.config.local_path,
-                self.key_fields.join("`, `")
-            );
-            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
-                .with_remedy("correct `by` in the `lookup` step, or add the fields to the file"));
-        }
+
+        records.check(&self.key_fields, path)?;
         Ok(records)
     }
-}
-
-/// Encodes one component of a key. A number equals its string form because CSV has only strings.
-/// Returns `None` for null, arrays and objects, which match nothing.
-fn key_component(value: &Value) -> Option<String> {
-    let text = match value {
-        Value::String(text) => text.clone(),
-        Value::Number(number) => Decimal::parse(number.as_str())
-            .and_then(|decimal| decimal.canonical())
-            .unwrap_or_else(|| number.to_string()),
-        Value::Bool(flag) => flag.to_string(),
-        _ => return None,
-    };
-    Some(format!("{}:{text}", text.len()))
 }
 
 /// Maps an error to one that pauses. An unreadable file needs an operator, and lookups wait until
@@ -220,23 +172,24 @@ fn into_pause_error(error: ConnectorError) -> ConnectorError {
 #[async_trait]
 impl Lookup for FileLookup {
     async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
-        let mut index = self.index.lock().await;
+        let mut cached = self.index.lock().await;
         let (current, _) = self.file_version().await?;
-        let cached = index
-            .as_ref()
-            .filter(|index| index.version == Some(current));
-        let records = match cached {
-            Some(_) => index.as_ref(),
-            None => Some(&*index.insert(self.build_index().await?)),
+        let index = match &mut *cached {
+            Some(index) if index.version == Some(current) => index,
+            stale => stale.insert(self.build_index().await?),
         };
-        let find = |key: &Vec<Value>| {
-            let key: Option<String> = key.iter().map(key_component).collect();
-            let record = records?.records.get(&key?)?;
-            parse_json(record).ok().map(LookupResult::Found)
-        };
-        Ok(keys
-            .iter()
-            .map(|key| find(key).unwrap_or(LookupResult::Nothing))
-            .collect())
+
+        *self
+            .decimal_comma
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = index.records.decimal_comma;
+        Ok(keys.iter().map(|key| index.records.find(key)).collect())
+    }
+
+    fn decimal_comma(&self) -> Option<bool> {
+        *self
+            .decimal_comma
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use hermod_connectors_kit::text::key::ordering_key;
-use hermod_formats::internal::header_fields;
+use hermod_formats::internal::{annotate, header_fields, needs_decimal_mark};
 use hermod_formats::records::{
     RecordFormat,
     columns::CsvColumns,
@@ -17,12 +17,12 @@ use hermod_formats::records::{
     reading::RecordParser,
     record::{HOLE_BYTES_MIN, QuoteLookahead, RecordSpan, UTF8_BOM, line_end},
 };
-use hermod_sdk::{ConnectorError, Message, Payload, Text};
+use hermod_sdk::{ConnectorError, Message, MessageMetadata, Payload, Text};
 
 use super::{
     LocalFilesConfig,
     checkpoints::FileCheckpoint,
-    detect::{detect_file_format, read_error},
+    detect::{detect_file_format, find_decimal_comma, read_error},
     discovery::initial_series,
     identity::{
         SourceFileIdentity, is_verifiable, matches_fingerprint, next_series, prefix_checksum,
@@ -57,6 +57,8 @@ pub(super) struct OpenSourceFile {
     skipping: Option<Box<SkippedRecord>>,
     // Set from when the trailing bytes are taken as a record until they are consumed.
     last_record: Option<LastRecord>,
+    /// Whether the file has been searched for its decimal separator.
+    has_read_ahead: bool,
 }
 
 /// How a file was truncated.
@@ -126,6 +128,7 @@ impl OpenSourceFile {
             truncation: None,
             skipping: None,
             last_record: None,
+            has_read_ahead: false,
         })
     }
 
@@ -167,6 +170,7 @@ impl OpenSourceFile {
             truncation: None,
             skipping: None,
             last_record: None,
+            has_read_ahead: false,
         })
     }
 
@@ -491,7 +495,13 @@ impl OpenSourceFile {
         let Some(parsed) = parser.payload(record, span.open_quote) else {
             return Ok(None);
         };
-        let decimal_comma = parser.manner.decimal_comma;
+        if needs_decimal_mark(parser) && !std::mem::replace(&mut self.has_read_ahead, true) {
+            parser.manner.decimal_comma =
+                find_decimal_comma(&self.path, &self.text.window.file, config)?;
+        }
+        let mut metadata = MessageMetadata::default();
+        annotate(parser, &mut metadata);
+
         let header_fields = header_fields(parser);
         let should_warn =
             parsed.is_damaged && !std::mem::replace(&mut parser.said, parsed.is_damaged);
@@ -503,6 +513,7 @@ impl OpenSourceFile {
         let key = path.and_then(|path| ordering_key(&mut payload, path));
         let mut message = Message::new(id, payload).with_table(self.name.clone());
         message.key = key;
+        message.metadata = metadata;
         if let Some(row) = self.text.row() {
             message = message.with_row(row);
         }
@@ -523,9 +534,6 @@ impl OpenSourceFile {
             message = message.with_unreadable(location + &defect);
         }
 
-        if let Some(is_comma) = decimal_comma {
-            message.metadata.set("decimal_comma", is_comma.to_string());
-        }
         if let Some(line) = open_quote_line {
             message
                 .metadata

@@ -4,12 +4,12 @@ use std::{collections::VecDeque, ops::Range};
 
 use hermod_connectors_kit::text::key::ordering_key;
 use hermod_formats::{
-    internal::{streamed_container_row, streamed_header_fields},
+    internal::{annotate_streamed, streamed_container_row, streamed_header_fields},
     records::{
         ParsedRecord, RecordFormat, pieces::StreamingRecordReader, sample::RecordFormatError,
     },
 };
-use hermod_sdk::{ConnectorError, ErrorKind, Message, MessageMetadata, Payload};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, Payload};
 
 use super::{
     config::ObjectSourceSettings, encoded::EncodedObject, listing::ListedObject,
@@ -267,11 +267,7 @@ fn text_message(
         streamed_header_fields(reader),
         settings.uneven_rows,
     );
-    if let Some(is_comma) = reader.decimal_comma() {
-        message
-            .metadata
-            .set(MessageMetadata::DECIMAL_COMMA, is_comma.to_string());
-    }
+    annotate_streamed(reader, &mut message.metadata);
     if record.is_open && settings.text_options.format == RecordFormat::Csv {
         message
             .metadata

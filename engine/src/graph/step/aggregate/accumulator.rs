@@ -11,7 +11,7 @@ use super::super::group::digest;
 use crate::graph::{
     numeral::DecimalMark,
     operator::{ExactDecimal, StateDecoder, StateEncoder},
-    value::{NumberError, depends_on_decimal_mark, is_blank, read_number, read_summand},
+    value::{CombinedDecimalMark, NullRule, NumberError, is_blank, read_number, read_summand},
 };
 
 /// An aggregation function.
@@ -64,15 +64,29 @@ struct SelectedValue {
     value: Value,
     /// The decimal separator of the message that it came from.
     mark: Option<DecimalMark>,
+    /// Its source and partition. They break ties in time, so that the order of reading does not.
+    channel: Vec<u8>,
 }
 
-/// Stored tags: whether a value is selected, and with which decimal separator.
+/// What aggregations need to know about a message besides its payload.
+pub(super) struct AggregationInput {
+    pub(super) time_ms: i64,
+    pub(super) mark: Option<DecimalMark>,
+    pub(super) nulls: NullRule,
+    pub(super) channel: Vec<u8>,
+}
+
+/// The stored tag if no value is selected. Otherwise the tag is the value's decimal separator.
 const NO_VALUE: u8 = 0;
-const VALUE: u8 = 1;
-const VALUE_WITH_COMMA: u8 = 2;
-const VALUE_WITH_POINT: u8 = 3;
+
+/// Set in the tag if the value is followed by its channel.
+const HAS_CHANNEL: u8 = 16;
 
 impl AggregateAccumulator {
+    pub(super) fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
     pub(super) fn read(reader: &mut StateDecoder<'_>) -> Self {
         let count = reader.time() as u64;
         let sum = ExactDecimal::read(reader);
@@ -80,10 +94,11 @@ impl AggregateAccumulator {
         let selected = (tag != NO_VALUE).then(|| SelectedValue {
             time_ms: reader.time(),
             value: parse_stored_json(reader.text()).unwrap_or_default(),
-            mark: match tag {
-                VALUE_WITH_COMMA => Some(DecimalMark::Comma),
-                VALUE_WITH_POINT => Some(DecimalMark::Point),
-                _ => None,
+            mark: DecimalMark::from_byte(tag & !HAS_CHANNEL),
+            channel: if tag & HAS_CHANNEL == 0 {
+                Vec::new()
+            } else {
+                reader.text().to_vec()
             },
         });
         Self {
@@ -98,23 +113,17 @@ impl AggregateAccumulator {
         let Some(selected) = &self.selected else {
             return writer.byte(NO_VALUE);
         };
-        let tag = match selected.mark {
-            None => VALUE,
-            Some(DecimalMark::Comma) => VALUE_WITH_COMMA,
-            Some(DecimalMark::Point) => VALUE_WITH_POINT,
-        };
         writer
-            .byte(tag)
+            .byte(DecimalMark::to_byte(selected.mark) | HAS_CHANNEL)
             .time(selected.time_ms)
             .text(selected.value.to_string().as_bytes())
+            .text(&selected.channel)
     }
 
-    /// Returns the decimal separator that is needed to read the result.
-    pub(super) fn decimal_mark(&self) -> Option<DecimalMark> {
-        let selected = self.selected.as_ref()?;
-        selected
-            .mark
-            .filter(|_| depends_on_decimal_mark(&selected.value))
+    pub(super) fn add_decimal_mark_to(&self, combined: &mut CombinedDecimalMark) {
+        if let Some(selected) = &self.selected {
+            combined.add(&selected.value, selected.mark);
+        }
     }
 
     /// Merges in the accumulator of messages that arrived later.
@@ -132,8 +141,8 @@ impl AggregateAccumulator {
                 .cmp(&is_blank(&candidate.value))
                 .then_with(|| candidate.compare(current))
                 .is_gt(),
-            AggregateFunction::First => candidate.time_ms < current.time_ms,
-            _ => candidate.time_ms >= current.time_ms,
+            AggregateFunction::First => candidate.rank() < current.rank(),
+            _ => candidate.rank() >= current.rank(),
         });
         if replaces {
             self.selected = Some(candidate.clone());
@@ -142,6 +151,10 @@ impl AggregateAccumulator {
 }
 
 impl SelectedValue {
+    fn rank(&self) -> (i64, &[u8]) {
+        (self.time_ms, &self.channel)
+    }
+
     /// Orders what reads as a number by value, followed by other text in lexicographic order.
     fn compare(&self, other: &Self) -> Ordering {
         let own_number = read_number(&self.value, self.mark).ok();
@@ -172,22 +185,21 @@ impl AggregationSpec {
     pub(super) fn accumulate(
         &self,
         root: &Value,
-        time_ms: i64,
-        mark: Option<DecimalMark>,
+        input: &AggregationInput,
     ) -> Result<AggregateAccumulator, TransformError> {
         let mut accumulator = AggregateAccumulator::default();
         let Some(field) = &self.field else {
             accumulator.count = 1;
             return Ok(accumulator);
         };
-        let Some(value) = get_path(root, field).filter(|value| !value.is_null()) else {
+        let Some(value) = get_path(root, field).filter(|value| !input.nulls.is_null(value)) else {
             return Ok(accumulator);
         };
 
         match self.function {
             AggregateFunction::Count => {}
             AggregateFunction::Sum | AggregateFunction::Average => {
-                match read_summand(value, mark).map_err(|error| error.at(field))? {
+                match read_summand(value, input.mark).map_err(|error| error.at(field))? {
                     Some(summand) => accumulator.sum = summand,
                     None => return Ok(accumulator),
                 }
@@ -199,7 +211,7 @@ impl AggregationSpec {
                 return Err(TransformError::new(message));
             }
             AggregateFunction::Min | AggregateFunction::Max
-                if read_number(value, mark) == Err(NumberError::Ambiguous) =>
+                if read_number(value, input.mark) == Err(NumberError::Ambiguous) =>
             {
                 return Err(NumberError::Ambiguous.at(field));
             }
@@ -208,9 +220,10 @@ impl AggregationSpec {
             | AggregateFunction::First
             | AggregateFunction::Last => {
                 accumulator.selected = Some(SelectedValue {
-                    time_ms,
+                    time_ms: input.time_ms,
                     value: value.clone(),
-                    mark,
+                    mark: input.mark,
+                    channel: input.channel.clone(),
                 });
             }
         }

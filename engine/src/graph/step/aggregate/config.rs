@@ -31,6 +31,11 @@ pub(in crate::graph::step) struct AggregateConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 31_622_400_000_u64), extend("x-unit" = "ms"))]
     pub(super) step: Option<u64>,
+    /// Shifts the start of every window. Windows are counted from January 1, 1970, a Thursday, so
+    /// `size: 7d` with `offset: 4d` creates weeks that start on Monday.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(max = 31_622_400_000_u64), extend("x-unit" = "ms"))]
+    pub(super) offset: Option<u64>,
     /// The inactivity gap for session windows, used instead of `size`. A group's window ends when
     /// it receives no message for this long.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -87,6 +92,9 @@ impl ConnectorConfig for AggregateConfig {
                     "is too small: each message would belong to more than {WINDOWS_MAX} windows"
                 ),
             );
+        }
+        if self.gap.is_some() && self.offset.is_some() {
+            problems.add("/offset", "has no effect on session windows; remove it");
         }
         if let Some(name) = &self.time_zone
             && TimeZone::get(name).is_err()

@@ -11,6 +11,8 @@ const HOUR_MS: i64 = 3_600_000;
 pub(super) struct WindowGrid {
     pub(super) size: i64,
     pub(super) step: i64,
+    /// The start of one window, on the local clock.
+    pub(super) origin: i64,
     pub(super) zone: Option<TimeZone>,
 }
 
@@ -40,7 +42,8 @@ impl WindowGrid {
         offset_ms: i64,
         instant: impl Fn(i64) -> i64,
     ) -> Vec<(i64, i64)> {
-        let mut last = (time_ms + offset_ms).div_euclid(self.step) * self.step;
+        let mut last =
+            (time_ms + offset_ms - self.origin).div_euclid(self.step) * self.step + self.origin;
         // A later window may have started before the clocks were set back.
         while instant(last + self.step) <= time_ms {
             last += self.step;
@@ -96,6 +99,7 @@ mod tests {
             let grid = WindowGrid {
                 size: hours * HOUR_MS,
                 step: hours * HOUR_MS,
+                origin: 0,
                 zone: TimeZone::get(zone).ok(),
             };
             for time_ms in (ms(start)..ms(end)).step_by(600_000).chain([ms(end) - 1]) {

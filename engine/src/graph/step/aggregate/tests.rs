@@ -285,3 +285,44 @@ fn i12_results_keep_their_decimal_comma() {
         Some(1000.0)
     );
 }
+
+#[test]
+fn i12_group_keeps_its_decimal_comma() {
+    let fixture = OperatorFixture::new("aggregate", &config(&json!({"size": "1m"})), &[]);
+    let mut step = fixture.start(NOON);
+    for id in 0..2 {
+        let mut row = order(id, 0, "1.000", "1");
+        row.metadata.set("decimal_comma", "true");
+        step.process(row).unwrap();
+    }
+
+    assert_eq!(
+        DecimalMark::from_message(&step.finish()[0]),
+        Some(DecimalMark::Comma)
+    );
+}
+
+#[test]
+fn offset_starts_weeks_on_monday() {
+    let weeks = json!({"size": "7d", "offset": "4d", "time_zone": "Europe/Berlin"});
+    let fixture = OperatorFixture::new("aggregate", &config(&weeks), &[]);
+    let mut step = fixture.start(NOON);
+    step.process(order(1, 0, "DE", "1")).unwrap();
+
+    let mut result = step.finish().remove(0);
+    assert_eq!(
+        result.payload.value().unwrap()["window_start"],
+        "2025-12-28T23:00:00Z"
+    );
+}
+
+#[test]
+fn i12_excel_date_is_unix_time_only_in_a_count_of_seconds() {
+    let fixture = OperatorFixture::new("aggregate", &config(&json!({"size": "1m"})), &[]);
+    let mut step = fixture.start(NOON);
+    let serial = message("a", r#"{"at":46027}"#);
+    assert!(step.process(serial.clone()).is_err());
+
+    step.process(message("b", r#"{"at":60}"#)).unwrap();
+    step.process(serial).unwrap();
+}

@@ -3,11 +3,14 @@
 use hermod_sdk::{FieldPath, Message, TransformError};
 use serde_json::Value;
 
-use super::accumulator::{AggregateAccumulator, AggregationSpec};
+use super::accumulator::{
+    AggregateAccumulator, AggregateFunction, AggregationInput, AggregationSpec,
+};
 use crate::graph::{
     numeral::DecimalMark,
     operator::{OperatorContext, StateDecoder, StateEncoder},
     step::group::{MessageGroup, MessageGroupKey},
+    value::{CombinedDecimalMark, NullRule},
 };
 
 /// State key prefix of open windows, which are ordered by their end.
@@ -44,16 +47,21 @@ impl<'a> GroupWindow<'a> {
 pub(super) struct WindowContents {
     /// The group's values as the result spells them, so that text stays text.
     pub(super) spelling: MessageGroupKey,
+    /// The decimal separator of the group's values.
+    group_mark: Option<DecimalMark>,
     /// One accumulator per aggregation.
     accumulators: Vec<AggregateAccumulator>,
 }
 
 impl WindowContents {
-    /// Returns the decimal separator that is needed to read the results.
-    pub(super) fn decimal_mark(&self) -> Option<DecimalMark> {
-        self.accumulators
-            .iter()
-            .find_map(AggregateAccumulator::decimal_mark)
+    /// Returns the decimal separator that is needed to read the results and the group's values.
+    pub(super) fn decimal_mark(&self, group_values: &Value) -> CombinedDecimalMark {
+        let mut combined = CombinedDecimalMark::default();
+        combined.add(group_values, self.group_mark);
+        for accumulator in &self.accumulators {
+            accumulator.add_decimal_mark_to(&mut combined);
+        }
+        combined
     }
 }
 
@@ -83,8 +91,25 @@ impl Aggregations {
         message: &mut Message,
         time_ms: i64,
         group: &MessageGroup,
+        cx: &OperatorContext<'_>,
     ) -> Result<WindowContents, TransformError> {
-        let mark = DecimalMark::from_message(message);
+        let has_ties = self.0.iter().any(|aggregation| {
+            matches!(
+                aggregation.spec.function,
+                AggregateFunction::First | AggregateFunction::Last
+            )
+        });
+        let input = AggregationInput {
+            time_ms,
+            mark: DecimalMark::from_message(message),
+            nulls: NullRule::from_message(message),
+            channel: if has_ties {
+                cx.channel_name(message)
+            } else {
+                Vec::new()
+            },
+        };
+
         let root = message
             .payload
             .value()
@@ -92,11 +117,12 @@ impl Aggregations {
         let accumulators = self
             .0
             .iter()
-            .map(|aggregation| aggregation.spec.accumulate(root, time_ms, mark))
+            .map(|aggregation| aggregation.spec.accumulate(root, &input))
             .collect::<Result<_, _>>()?;
 
         Ok(WindowContents {
             spelling: group.as_spelled().clone(),
+            group_mark: input.mark,
             accumulators,
         })
     }
@@ -118,6 +144,7 @@ impl Aggregations {
             contents.accumulators[index]
                 .merge(&added.accumulators[index], aggregation.spec.function);
         }
+        contents.group_mark = DecimalMark::combine(contents.group_mark, added.group_mark);
         // This prefers `7` to `"7"`, whichever arrives first.
         if added.spelling.0 > contents.spelling.0 {
             contents.spelling = added.spelling.clone();
@@ -160,12 +187,16 @@ impl Aggregations {
         }
     }
 
-    /// Encodes named accumulators. The spelling is stored as the name of an empty one, which earlier
-    /// versions skip.
+    /// Encodes named accumulators. The group's decimal separator and spelling are stored as the names
+    /// of empty ones.
     fn encode(&self, window: GroupWindow<'_>, contents: &WindowContents) -> Vec<u8> {
         let mut writer = StateEncoder::default();
         for (aggregation, accumulator) in self.0.iter().zip(&contents.accumulators) {
             writer = accumulator.write(writer.text(aggregation.name.as_bytes()));
+        }
+        if contents.group_mark.is_some() {
+            let name = [DecimalMark::to_byte(contents.group_mark)];
+            writer = AggregateAccumulator::default().write(writer.text(&name));
         }
         if contents.spelling.0 != window.group {
             writer = AggregateAccumulator::default().write(writer.text(&contents.spelling.0));
@@ -176,26 +207,37 @@ impl Aggregations {
     /// Decodes one accumulator per configured aggregation. Accumulators from earlier configurations
     /// are dropped, and new aggregations start empty.
     fn decode(&self, window: GroupWindow<'_>, entry: &[u8]) -> WindowContents {
+        let mut accumulators = vec![AggregateAccumulator::default(); self.0.len()];
+        let mut spelling = window.group;
+        let mut group_mark = None;
+
         let mut reader = StateDecoder::new(entry);
-        let mut stored = Vec::new();
         while !reader.is_empty() {
-            stored.push((reader.text(), AggregateAccumulator::read(&mut reader)));
+            let name = reader.text();
+            let stored = AggregateAccumulator::read(&mut reader);
+            match name {
+                [byte] => group_mark = DecimalMark::from_byte(*byte),
+                [b'{', ..] => spelling = name,
+                _ => {
+                    // An aggregation that is configured twice is stored twice.
+                    let slot = self
+                        .0
+                        .iter()
+                        .zip(&mut accumulators)
+                        .find(|(aggregation, slot)| {
+                            slot.is_empty() && aggregation.name.as_bytes() == name
+                        });
+                    if let Some((_, slot)) = slot {
+                        *slot = stored;
+                    }
+                }
+            }
         }
 
-        let spelling = match stored.last() {
-            Some((name, _)) if name.starts_with(b"{") => *name,
-            _ => window.group,
-        };
-        let accumulators = self.0.iter().map(|aggregation| {
-            stored
-                .iter()
-                .position(|(name, _)| *name == aggregation.name.as_bytes())
-                .map(|index| stored.swap_remove(index).1)
-                .unwrap_or_default()
-        });
         WindowContents {
             spelling: MessageGroupKey(spelling.to_vec()),
-            accumulators: accumulators.collect(),
+            group_mark,
+            accumulators,
         }
     }
 }

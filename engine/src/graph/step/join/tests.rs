@@ -147,6 +147,7 @@ fn i12_pair_has_the_decimal_mark_of_the_side_that_needs_it() {
         (("1.5", None), ("1.000", comma), comma),
         (("1.500", None), ("1,5", comma), None),
         (("1,5", comma), ("1.500", None), None),
+        (("1.500", None), ("1.500", comma), Some(DecimalMark::Mixed)),
     ] {
         let fixture = OperatorFixture::new("join", &config("inner"), &[]);
         let mut simulator = fixture.start(NOON);

@@ -3,18 +3,31 @@ import type { ReactNode } from "react";
 import { useNow } from "../../../app/clock";
 import { useLive } from "../../../app/live";
 import { sinkIdOf, type GraphNode } from "../../../editor/graph";
-import { grouped, rate } from "../../../format/numbers";
+import { bytes, grouped, rate } from "../../../format/numbers";
 import { formatDuration } from "../../../format/time";
 import { Facts } from "../../../components/Facts";
 import { LinkAnchor } from "../../../components/LinkAnchor";
 import { ServerMessage } from "../../../components/ServerMessage";
-import { Ago } from "../../../components/Time";
+import { Ago, Timestamp } from "../../../components/Time";
 import { withErrorKind } from "../../../status/causes";
 import { HealthBadge } from "../../../status/HealthBadge";
+import type { Status } from "../../../status/states";
 import { liveText } from "../../../text/live";
 import { useNodeValue } from "./useValues";
 
 const text = liveText.node;
+
+type Fact = readonly [string, ReactNode];
+type OperatorStatus = NonNullable<Status["sinks"][number]["operator"]>;
+
+/** The state size of a stateful step and, if it works in event time, its progress. */
+function operatorFacts(type: string, { watermark_ms, late_events, state_bytes }: OperatorStatus): Fact[] {
+  const size: Fact = [text.stateSize, bytes(state_bytes)];
+  if (type !== "aggregate" && type !== "join") return [size];
+
+  const watermark = watermark_ms == null ? text.noWatermark : <Timestamp ms={watermark_ms} />;
+  return [[text.watermark, watermark], [text.lateEvents, grouped(late_events)], size];
+}
 
 /** A step's description, errors and status. */
 export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
@@ -27,7 +40,7 @@ export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
   const sink = status?.sinks.find((sink) => sink.id === sinkId);
   const componentStatus = node.type === "source" ? status?.source : sink;
   const last = counters?.last_error;
-  const facts: (readonly [string, ReactNode])[] = [
+  const facts: Fact[] = [
     [text.received, grouped(counters?.processed)],
     [text.failed, grouped(counters?.errors)],
   ];
@@ -51,6 +64,7 @@ export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
     facts.push([text.rate, rate(metrics?.outRates[sink.id])]);
     facts.push([text.next, grouped(sink.next)]);
   }
+  if (sink?.operator) facts.push(...operatorFacts(node.type, sink.operator));
   return (
     <Stack gap="sm" data-testid="node-panel">
       <Group gap="xs">

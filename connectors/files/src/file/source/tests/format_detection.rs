@@ -346,7 +346,12 @@ fn single_column_file_is_read_immediately() {
 
 #[test]
 fn ambiguous_decimal_separator_is_recorded_in_metadata() {
+    let undecided = format!("id;total\n{}", "1;1.000\n".repeat(10_000));
+    let late_comma = format!("{undecided}2;2,5\n");
+    let late_point = format!("{undecided}2;2.5\n3;1,2\n");
     for (text, expected) in [
+        (late_comma.as_str(), Some("true")),
+        (late_point.as_str(), None),
         ("id;total\n1;2,5\n2;1.234\n", Some("true")),
         ("id,total\n1,\"1,234\"\n2,2.5\n", Some("false")),
         ("id,total\n1,1234\n2,2.5\n", None),
