@@ -141,6 +141,14 @@ async fn check_late_changes(sink: &mut Box<dyn Sink>, rows: impl Fn() -> String)
         "ww"
     );
     assert_eq!(rows(), format!("{expected} 6|b|1|20|-"));
+
+    let mut replayed = change_at(15, UPDATE, &thing(6, "c", 1));
+    replayed.metadata.set("overtaken", "true");
+    assert_eq!(
+        outcome_codes(&write(sink, &batch(34, [replayed])).await),
+        "w"
+    );
+    assert_eq!(rows(), format!("{expected} 6|c|1|15|20 6|b|1|20|-"));
 }
 
 /// Returns a query for all versions. `seconds` builds the SQL expression for a time column.

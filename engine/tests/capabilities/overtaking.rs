@@ -18,6 +18,7 @@ fn change(id: &str, key: &'static str, unchanged: &[u16]) -> Message {
 fn sink(replaces_rows: bool) -> MemorySink {
     let mut capabilities = SinkCapabilities::new();
     capabilities.replaces_rows = replaces_rows;
+    capabilities.keeps_history = !replaces_rows;
     let sink = MemorySink::new().with_capabilities(capabilities);
     let sink = sink.with_spec(|spec| spec.repeats = DeliveryGuarantee::Idempotent);
     sink.with_responder(reject("bad"))
@@ -57,6 +58,9 @@ async fn i12_later_change_supersedes_a_dead_letter_or_makes_its_replay_mark_the_
                 sink.set_responder(|_| WriteAction::Write);
                 workflow.replay(&[queue.bounds().0]).await.unwrap();
                 wait_until("it is replayed", || sink.ids() == ["new", "bad"]).await;
+
+                let replayed = sink.state.written.lock().unwrap()[1].clone();
+                assert_eq!(replayed.metadata.get("overtaken").is_some(), !replaces_rows);
             }
             let has_mark = causes(&workflow).contains(&DivergenceCause::Replay);
             assert_eq!(has_mark, is_marked == Some(true), "{later:?} {restarts}");

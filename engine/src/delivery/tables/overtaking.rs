@@ -111,17 +111,20 @@ impl SinkTables {
 
     /// Settles the dead letters that the records are about to overtake. This precedes the write,
     /// because a committed record is not delivered again after a crash.
-    pub(super) async fn overtake(&self, records: &[SinkRecord]) -> Result<(), StopReason> {
+    ///
+    /// Returns the sequence numbers of the replays that have themselves been overtaken.
+    pub(super) async fn overtake(&self, records: &[SinkRecord]) -> Result<Vec<u64>, StopReason> {
         let has_rows = || records.iter().any(|record| record.message.row().is_some());
         let Some(queue) = self.overtaken_queue().filter(|_| has_rows()) else {
-            return Ok(());
+            return Ok(Vec::new());
         };
         let mut rows = self.failed_rows.lock().await;
         self.update_failed_rows(&mut rows, queue).await?;
         if rows.is_empty() {
-            return Ok(());
+            return Ok(Vec::new());
         }
-        let superseded = self.find_superseded(&mut rows, records);
+        let mut late_replays = Vec::new();
+        let superseded = self.find_superseded(&mut rows, records, &mut late_replays);
         let seqs: Vec<u64> = superseded.iter().map(|(seq, ..)| *seq).collect();
         let closed = queue.discard_superseded(&seqs).await;
         let closed = closed.map_err(|error| StopReason::failed(error.to_string()))?;
@@ -145,7 +148,8 @@ impl SinkTables {
             rows.clear();
         }
         drop(rows);
-        self.save_marks().await
+        self.save_marks().await?;
+        Ok(late_replays)
     }
 
     /// Returns the dead letters that the records replace, each with its row and the replacement.
@@ -153,6 +157,7 @@ impl SinkTables {
         &self,
         rows: &mut FailedRows,
         records: &'a [SinkRecord],
+        late_replays: &mut Vec<u64>,
     ) -> Vec<(u64, u64, &'a Message)> {
         let replaces_rows = self.terms.replaces_rows;
         let mut superseded = Vec::new();
@@ -164,6 +169,7 @@ impl SinkTables {
             let replay_of = self.buffer.replay_of(*seq).map(|origin| origin.seq);
             let own = replay_of.and_then(|seq| rows.remove(row, seq));
             if own.is_some_and(|change| change.is_overtaken) {
+                late_replays.push(*seq);
                 self.diverge(message, DivergenceCause::Replay, LATE_REPLAY_REASON);
             }
             for change in rows.earlier(row, record, replay_of) {

@@ -1,6 +1,6 @@
 //! Marks the tables whose changes a sink cannot follow, before their records are written (I12).
 
-use hermod_sdk::{ColumnChange, Message, SinkRecord, TableEvent, TableEventKind};
+use hermod_sdk::{ColumnChange, Message, MessageMetadata, SinkRecord, TableEvent, TableEventKind};
 
 use super::{LATE_REPLAY_REASON, SinkTables};
 use crate::{
@@ -114,7 +114,7 @@ impl SinkTables {
         let queue = self.dead_letters.as_ref();
         let has_dead_letters = queue.is_some_and(|queue| queue.bounds().1 > 0);
         let mut rewrite_ms = tracker.latest_rewrite_ms();
-        records.retain(|SinkRecord { seq, message }| {
+        records.retain_mut(|SinkRecord { seq, message }| {
             // The last test reads the log.
             let is_replay = || {
                 has_dead_letters
@@ -129,6 +129,9 @@ impl SinkTables {
                     && is_replay()
                 {
                     self.diverge(message, DivergenceCause::Replay, LATE_REPLAY_REASON);
+                    if self.terms.keeps_history {
+                        message.metadata.set(MessageMetadata::OVERTAKEN, "true");
+                    }
                 }
                 return true;
             };

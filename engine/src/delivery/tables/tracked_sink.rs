@@ -2,8 +2,8 @@
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, CommittedOffset, ConnectorError, ErrorKind, RecordOutcome, Sink, SinkWriteResult,
-    TableEventKind, TableNotice, Text,
+    Batch, CommittedOffset, ConnectorError, ErrorKind, MessageMetadata, RecordOutcome, Sink,
+    SinkWriteResult, TableEventKind, TableNotice, Text,
 };
 
 use super::SinkTables;
@@ -83,11 +83,15 @@ impl Sink for TrackedSink {
             .records
             .iter()
             .any(|record| is_table_change(&record.message));
+        let mut marked = None;
         if has_tables {
-            self.tables.overtake(&batch.records).await.map_err(fatal)?;
+            let late_replays = self.tables.overtake(&batch.records).await.map_err(fatal)?;
+            if self.tables.terms.keeps_history && !late_replays.is_empty() {
+                marked = Some(mark_overtaken(batch, &late_replays));
+            }
         }
 
-        let mut result = self.inner.write(batch).await;
+        let mut result = self.inner.write(marked.as_ref().unwrap_or(batch)).await;
         let notices = self.apply_notices();
         if !has_tables && notices.is_empty() {
             return result;
@@ -125,6 +129,20 @@ impl Sink for TrackedSink {
     async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
         self.inner.rewind(last).await
     }
+}
+
+/// Tells a sink that keeps history which records do not belong to the current version of their row.
+fn mark_overtaken(batch: &Batch, seqs: &[u64]) -> Batch {
+    let mut marked = batch.clone();
+    for record in &mut marked.records {
+        if seqs.contains(&record.seq) {
+            record
+                .message
+                .metadata
+                .set(MessageMetadata::OVERTAKEN, "true");
+        }
+    }
+    marked
 }
 
 /// Converts a failure of the bookkeeping to an error that stops the workflow.

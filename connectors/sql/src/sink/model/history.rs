@@ -5,7 +5,7 @@
 
 mod statement;
 
-use hermod_sdk::{ColumnKind, ConfigProblems, ConnectorError, ErrorKind, Message};
+use hermod_sdk::{ColumnKind, ConfigProblems, ConnectorError, ErrorKind, Message, MessageMetadata};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -179,10 +179,11 @@ pub(crate) fn change_time_ms(message: &Message) -> i64 {
 /// A CDC source delivers a row's changes in commit order, which its timestamps can contradict: a
 /// snapshot has Hermod's clock, and MySQL logs the second in which a statement began. Placing those
 /// by time would leave a stale version current (I12). They are the typed rows that were not decoded
-/// from a Debezium event.
+/// from a Debezium event. Only the replay of a dead letter leaves that order.
 pub(crate) fn valid_to_cell(message: &Message) -> SqlRowCell<'static> {
     let is_captured = message.row().is_some() && message.metadata.get(DEBEZIUM_SOURCE).is_none();
-    if is_captured || message.event_time_ms.is_none() {
+    let is_overtaken = message.metadata.get(MessageMetadata::OVERTAKEN).is_some();
+    if (is_captured && !is_overtaken) || message.event_time_ms.is_none() {
         SqlRowCell::Absent
     } else {
         SqlRowCell::Null
