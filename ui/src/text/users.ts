@@ -137,6 +137,7 @@ export const profileText = {
       workflows: "Workflows",
       sources: "Sources",
       sinks: "Sinks",
+      connections: "Connections",
       schemas: "Schemas",
       connectors: "Connectors",
       "dead-letters": "Dead letter causes",
