@@ -158,7 +158,17 @@ impl TableTracker {
         let mut state = self.lock();
         if state.is_listed && !state.definition.awaits_approvals {
             let reason = "a replayed dead letter may have overwritten a later change of its row";
-            state.apply_doubt(&message.qualified_table(), Some(sink), reason);
+            let table = message.qualified_table();
+            if state
+                .tables
+                .get(&*table)
+                .is_some_and(|entry| entry.record.is_captured)
+            {
+                state.apply_doubt(&table, Some(sink), reason);
+            } else {
+                // A step has renamed the table, and a verification knows only the source's names.
+                state.doubt_all(Some(sink), reason);
+            }
         }
     }
 

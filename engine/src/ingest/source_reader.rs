@@ -224,6 +224,8 @@ impl SourceReader {
         backoff: &mut Backoff,
     ) -> Result<Option<bool>, StopReason> {
         let mut pending = PendingAppends::new();
+        // The members of a merged source open later, so its first report is always empty.
+        self.report_timer.has_reported |= !self.factory.members().is_empty();
         self.publish_report(source);
         loop {
             match self.next_event(source, &mut pending).await {

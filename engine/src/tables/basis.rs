@@ -76,6 +76,8 @@ pub(crate) struct CopyRoute {
 pub(crate) struct CopyDefinition {
     /// The source of the tables whose report names none.
     pub(super) default_source: Text,
+    /// The sources that are merged into one, if any.
+    pub(super) members: Vec<Text>,
     /// All sinks, whether they keep copies or not.
     pub(super) sinks: Vec<Text>,
     pub(crate) routes: Vec<CopyRoute>,
@@ -108,6 +110,12 @@ impl CopyDefinition {
 
         Self {
             default_source: plan.source.id.clone(),
+            members: match &plan.source.opener {
+                SourceOpener::Pull(factory) => {
+                    factory.members().into_iter().map(|(id, _)| id).collect()
+                }
+                SourceOpener::Push { .. } => Vec::new(),
+            },
             sinks: sinks.iter().map(|sink| sink.id.clone()).collect(),
             routes,
             awaits_approvals: plan.graph.nodes.iter().any(|step| step.kind == "approve"),

@@ -203,7 +203,7 @@ fn definition(sinks: &[&str]) -> CopyDefinition {
         default_source: "db".into(),
         sinks: sinks.iter().map(|sink| Text::from(*sink)).collect(),
         routes: routes.collect(),
-        awaits_approvals: false,
+        ..CopyDefinition::default()
     }
 }
 

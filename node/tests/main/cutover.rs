@@ -21,6 +21,10 @@ struct Migration {
 
 impl Migration {
     fn start(snapshot: &str) -> Self {
+        Self::start_with(snapshot, |_| {})
+    }
+
+    fn start_with(snapshot: &str, edit: fn(&mut Value)) -> Self {
         let server = PostgresTestServer::start_with(&[("wal_level", "logical")]);
         server.psql(
             "CREATE TABLE items (id serial PRIMARY KEY, total int); \
@@ -30,7 +34,7 @@ impl Migration {
         );
         let source = json!({"connection_string": server.url(), "tables": ["public.*"], "snapshot": snapshot});
         let sink = json!({"connection_string": server.url(), "table": "copy.{table}"});
-        let bundle = json!({
+        let mut bundle = json!({
             "workflow": {
                 "id": "shop",
                 "nodes": [{"id": "in", "type": "source", "ref_id": "db"}, {"id": "out", "type": "sink", "ref_id": "copy"}],
@@ -39,6 +43,7 @@ impl Migration {
             "sources": [{"id": "db", "type": "postgres_cdc", "config": source}],
             "sinks": [{"id": "copy", "type": "postgres", "config": sink}],
         });
+        edit(&mut bundle);
 
         let directory = tempfile::tempdir().unwrap();
         let platform = TestPlatform::start(directory.path(), &[]);
@@ -107,6 +112,30 @@ impl Migration {
     }
 }
 
+fn add_webhook(bundle: &mut Value) {
+    for (list, item) in [
+        (
+            "/sources",
+            json!({"id": "hook", "type": "webhook", "config": {"path": "hook"}}),
+        ),
+        (
+            "/workflow/nodes",
+            json!({"id": "pushed", "type": "source", "ref_id": "hook"}),
+        ),
+        (
+            "/workflow/edges",
+            json!({"source_id": "pushed", "target_id": "out"}),
+        ),
+    ] {
+        bundle
+            .pointer_mut(list)
+            .unwrap()
+            .as_array_mut()
+            .unwrap()
+            .push(item);
+    }
+}
+
 #[test]
 fn i12_wait_succeeds_only_once_the_sink_has_everything() {
     let migration = Migration::start("initial");
@@ -137,7 +166,8 @@ fn i12_wait_succeeds_only_once_the_sink_has_everything() {
 
 #[test]
 fn i12_edited_target_is_unverified_until_its_snapshot_is_delivered() {
-    let mut migration = Migration::start("initial");
+    // With a second source, tables and positions pass through the merged source.
+    let mut migration = Migration::start_with("initial", add_webhook);
     migration.wait_for_progress("streaming", 300);
 
     migration.edit_sink("table", json!("copy.new_{table}"));

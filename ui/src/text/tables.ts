@@ -36,7 +36,8 @@ export const tablesText = {
   },
   rowsOf: (copied: number, estimate: number) => `${grouped(copied)} of about ${grouped(estimate)}`,
   about: (estimate: number) => `about ${grouped(estimate)} at the source`,
-  progress: (percent: number, left: string | undefined) => (left ? `${percent}%, ${left} left` : `${percent}%`),
+  progress: (percent: number, left: string | undefined) =>
+    left ? `${percent}%, ${left} left` : `${percent}%`,
   progressOf: (table: string) => `Snapshot progress of ${table}`,
   noLag: "none",
   never: "never",

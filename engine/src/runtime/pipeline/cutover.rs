@@ -7,15 +7,20 @@
 use std::{sync::Arc, time::Duration};
 
 use hermod_sdk::{
-    ConnectorError, ErrorKind, FindingSeverity, SourceContext, SourceFactory, TablePhase, Text,
+    ConnectorError, ErrorKind, FindingSeverity, Position, SourceContext, SourceFactory, TablePhase,
+    Text,
     scan::{SourceWatermark, TableSource},
 };
-use tokio::{sync::watch, time::sleep};
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
 
 use super::{Workflow, WorkflowOutcome};
 use crate::{
     observe::status::WorkflowRunState,
     plan::WorkflowPlan,
+    primitives::backoff::Backoff,
     tables::{
         basis::{CopyDefinition, pull_sources},
         status::{DivergenceCause, TableStatus},
@@ -25,6 +30,9 @@ use crate::{
 /// Interval between checks of the workflow, and between requests to a source.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const SOURCE_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Maximum interval between watermarks. Each may write a few bytes to the source's log (I11).
+const WATERMARK_INTERVAL_MAX: Duration = Duration::from_secs(30);
 
 /// Maximum number of problems that are reported (I9).
 const PROBLEMS_MAX: usize = 100;
@@ -174,10 +182,26 @@ impl CutoverWait<'_> {
     /// Waits until every sink has passed a source's present position.
     async fn catch_up(&self, id: &Text, source: &dyn TableSource) -> Result<(), CutoverError> {
         self.require_known_tables(source).await?;
-        let SourceWatermark::Position(is_reached) = source.cutover_watermark().await? else {
-            return Err(CutoverError::Unsupported(id.clone()));
-        };
+        let first = take_watermark(id, source).await?;
+        let mut latest: Option<PositionTest> = None;
 
+        // A source can miss a watermark that was taken before it opened. Any later one will do.
+        let mut backoff = Backoff::new(SOURCE_POLL_INTERVAL, WATERMARK_INTERVAL_MAX);
+        loop {
+            let is_reached = |position: &Position| {
+                first(position) || latest.as_ref().is_some_and(|latest| latest(position))
+            };
+            if timeout(backoff.next_delay(), self.until_delivered(id, is_reached))
+                .await
+                .is_ok()
+            {
+                return Ok(());
+            }
+            latest = Some(take_watermark(id, source).await?);
+        }
+    }
+
+    async fn until_delivered(&self, id: &Text, is_reached: impl Fn(&Position) -> bool) {
         let plan = self.workflow.plan();
         let is_merged = pull_sources(plan).len() + plan.pushed().len() > 1;
         for sink in &plan.sinks {
@@ -195,7 +219,6 @@ impl CutoverWait<'_> {
             })
             .await;
         }
-        Ok(())
     }
 
     /// Fails for now if a selected table is in no copy, and the running source has yet to notice it.
@@ -221,6 +244,16 @@ impl CutoverWait<'_> {
         let workflow = self.workflow;
         self.until("the snapshots", || {
             !workflow.tables().iter().any(is_snapshotting)
+        })
+        .await;
+
+        // Only a sink that has opened can tell whether its target still has what it committed.
+        self.until("the sinks to respond", || {
+            workflow
+                .status()
+                .sinks
+                .iter()
+                .all(|sink| sink.trouble.is_none())
         })
         .await;
 
@@ -269,6 +302,15 @@ impl CutoverWait<'_> {
             sleep(POLL_INTERVAL).await;
         }
     }
+}
+
+type PositionTest = Box<dyn Fn(&Position) -> bool + Send + Sync>;
+
+async fn take_watermark(id: &Text, source: &dyn TableSource) -> Result<PositionTest, CutoverError> {
+    let SourceWatermark::Position(is_reached) = source.cutover_watermark().await? else {
+        return Err(CutoverError::Unsupported(id.clone()));
+    };
+    Ok(is_reached)
 }
 
 fn source_context(plan: &WorkflowPlan, source: &Text) -> SourceContext {

@@ -22,9 +22,22 @@ impl TrackerState {
         for report in reports {
             self.apply_report(report);
         }
+
+        // A member that has yet to connect says nothing about its tables.
+        let mut silent = self.definition.members.clone();
+        silent.retain(|member| !reports.iter().any(|report| report.members.contains(member)));
         let mut retired = Vec::new();
         let entries = self.tables.iter_mut();
         for (name, entry) in entries.filter(|(_, entry)| !entry.is_in_listing) {
+            if entry.is_unseen
+                && entry
+                    .record
+                    .sources
+                    .iter()
+                    .any(|source| silent.contains(source))
+            {
+                continue;
+            }
             // A table that the source has stopped listing has left the workflow. If it diverged in
             // this run, that may be the very reason, so it stays.
             let has_left = entry.listing.take().is_some() && !entry.record.is_diverged();

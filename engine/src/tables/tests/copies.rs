@@ -43,11 +43,9 @@ fn i12_any_change_of_its_basis_makes_a_copy_unverified_even_if_reverted() {
         |route| route.steps = 1,
         |route| route.target = 1,
         |route| {
-            drop(
-                route
-                    .source_settings
-                    .insert("columns".into(), json!(["orders.a"])),
-            )
+            route
+                .source_settings
+                .insert("columns".into(), json!(["orders.a"]));
         },
     ];
     for edit in edits {
@@ -70,7 +68,7 @@ fn i12_sink_that_is_added_or_connected_later_is_unverified() {
     assert_eq!(diverged_sinks(&restarted(Some(&without_a), &["a"])), ["a"]);
 
     let disconnected = edited(&restarted(None, &["a", "b"]), |route| {
-        route.source = "other".into()
+        route.source = "other".into();
     });
     assert_eq!(causes(&disconnected), []);
     assert_eq!(diverged_sinks(&edited(&disconnected, |_| {})), ["a"]);
@@ -186,4 +184,19 @@ fn phase_and_rows_say_what_the_slowest_sink_has_across_a_restart() {
     let without_position = restart(&second, "buf/w/1");
     without_position.start(definition(&["a"]), FIRST_RUN);
     assert_eq!(causes(&without_position), [DivergenceCause::Unverified]);
+}
+
+#[test]
+fn i12_tables_of_a_source_that_has_yet_to_connect_keep_their_marks() {
+    let first = restarted(None, &["a"]);
+    first.record_unordered_replay(&rows(1).remove(0).with_table("renamed"), "a");
+
+    let mut merged = definition(&["a"]);
+    merged.members = vec!["db".into(), "other".into()];
+    let mut report = TableReport::new("public.other", Streaming);
+    report.members = vec!["other".into()];
+    let second = restart(&first, "buf/w/1");
+    second.start(merged, RESUMED);
+    second.apply_listing(&[report]);
+    assert_eq!(second.summary().diverged_names, [ORDERS]);
 }

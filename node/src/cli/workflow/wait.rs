@@ -56,7 +56,9 @@ impl WorkflowWaitArgs {
                 _ => return Err(failure(id, "is not ready for a cutover", &progress)),
             }
 
-            if progress["reasons"] != previous["reasons"] {
+            if matches!(client_args.output, output::CliOutputFormat::Table)
+                && progress["reasons"] != previous["reasons"]
+            {
                 for reason in reasons(&progress) {
                     // A closed pipe must not end the wait.
                     writeln!(stderr(), "{reason}").ok();

@@ -70,7 +70,9 @@ export function TableRows({
       columns={columns}
       rowKey={({ name }) => name}
       renderExpanded={(table) =>
-        (table.divergences.length > 0 || obstacleOf(table) != null) && <Reasons workflow={workflow} table={table} />
+        (table.divergences.length > 0 || obstacleOf(table) != null) && (
+          <Reasons workflow={workflow} table={table} />
+        )
       }
     />
   );
@@ -125,7 +127,11 @@ function Reasons({ workflow, table }: { workflow: string; table: TableStatus }) 
   const obstacle = obstacleOf(table);
   return (
     <Stack gap={4}>
-      {obstacle != null && (<Text size="sm" style={WRAP}><ServerMessage>{obstacle}</ServerMessage></Text>)}
+      {obstacle != null && (
+        <Text size="sm" style={WRAP}>
+          <ServerMessage>{obstacle}</ServerMessage>
+        </Text>
+      )}
       {table.divergences.map(({ cause, sink, reason, since_ms: sinceMs }) => (
         <Text key={`${cause} ${sink ?? ""}`} size="sm" style={WRAP}>
           {sink != null && text.inSink(nameOf("sink", sink))}

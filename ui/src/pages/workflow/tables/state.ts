@@ -7,7 +7,12 @@ import { tablesText as text } from "../../../text/tables";
 export type TableState = keyof typeof text.states;
 
 /** A table's state. Whatever needs attention takes precedence over its phase. */
-export function stateOf({ divergences, phase, paused, not_captured: notCaptured }: TableStatus): TableState | undefined {
+export function stateOf({
+  divergences,
+  phase,
+  paused,
+  not_captured: notCaptured,
+}: TableStatus): TableState | undefined {
   if (notCaptured != null) return "notCaptured";
   if (paused != null) return "paused";
   if (divergences.length === 0) return phase ?? undefined;
