@@ -46,7 +46,7 @@ pub struct DiskDirEntry {
 /// Capacity of a file system.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DiskCapacity {
-    /// Total size of the file system.
+    /// Size of the file system, without the blocks that are reserved for root.
     pub total_bytes: u64,
     /// Space available to this process.
     pub available_bytes: u64,

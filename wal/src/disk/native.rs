@@ -118,8 +118,12 @@ impl Disk for NativeDisk {
 
     fn space(&self, dir: &Path) -> io::Result<DiskCapacity> {
         let stat = rustix::fs::statvfs(dir)?;
+        // As in `df`, reserved blocks count as neither used nor available.
+        let reserved_blocks = stat.f_bfree.saturating_sub(stat.f_bavail);
+        let usable_blocks = stat.f_blocks.saturating_sub(reserved_blocks);
+
         Ok(DiskCapacity {
-            total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
+            total_bytes: usable_blocks.saturating_mul(stat.f_frsize),
             available_bytes: stat.f_bavail.saturating_mul(stat.f_frsize),
         })
     }
@@ -249,4 +253,26 @@ fn read_fully(file: &fs::File, buffer: &mut [u8], offset: u64) -> io::Result<usi
         }
     }
     Ok(filled)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn capacity_is_what_df_counts_as_used_or_available() {
+        let output = std::process::Command::new("df")
+            .args(["--block-size=1", "--output=used,avail", "."])
+            .output()
+            .unwrap();
+        let expected: u64 = String::from_utf8_lossy(&output.stdout)
+            .split_whitespace()
+            .filter_map(|word| word.parse::<u64>().ok())
+            .sum();
+
+        let total = NativeDisk.space(Path::new(".")).unwrap().total_bytes;
+
+        // On copy-on-write file systems, the sum moves a little as others write.
+        assert!(total.abs_diff(expected) < expected / 100, "{total}");
+    }
 }
