@@ -112,7 +112,7 @@ pub mod internal {
         tables::is_reading_snapshot,
     };
     pub use crate::storage::epoch::{DEFAULTS_VERSION, defaults_version};
-    pub use crate::tables::table_statuses_under;
+    pub use crate::tables::ended::EndedTables;
     pub use crate::validation::connection::{CONNECTION_KEYS, apply_connection, check_connection};
     pub use crate::validation::short_form::{
         ExpandedWorkflow, NotLinear, PointerMap, expand_short_form, is_short_form, to_short_form,

@@ -15,6 +15,7 @@
 pub(crate) mod basis;
 mod copy;
 mod counting;
+pub(crate) mod ended;
 mod entry;
 mod offsets;
 mod snapshot;
@@ -31,7 +32,7 @@ use bytes::Bytes;
 use hermod_sdk::{Message, Operation, TableNotice, TableNoticeKind, TablePhase, TableReport, Text};
 use tokio::sync::Notify;
 
-use crate::{plan::WorkflowPlan, primitives::clock};
+use crate::primitives::clock;
 use basis::CopyDefinition;
 use copy::CopyEvent;
 use state::TrackerState;
@@ -329,29 +330,6 @@ pub fn decode_table_statuses(stored: &[u8]) -> std::io::Result<Vec<TableStatus>>
         status
     });
     Ok(statuses.collect())
-}
-
-/// Returns the tables in a stored status as a run of `plan` would find them, so that edits since
-/// the workflow ended count.
-///
-/// # Errors
-/// Fails if the bytes are not such a status.
-pub fn table_statuses_under(
-    plan: &WorkflowPlan,
-    stored: &[u8],
-) -> std::io::Result<Vec<TableStatus>> {
-    let stored = StoredTables::decode(stored)?;
-    let mut state = TrackerState::new(&plan.id, &stored.stream);
-    state.restore(stored);
-    let run = RunStart {
-        is_resumed: true,
-        may_strand_changes: false,
-    };
-    state.start(CopyDefinition::of(plan), run);
-    Ok(state
-        .current()
-        .map(|(name, entry)| entry.status(name, None, 0))
-        .collect())
 }
 
 #[cfg(test)]

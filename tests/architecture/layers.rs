@@ -107,6 +107,6 @@ fn connector_modules_form_no_cycles() {
 fn table_state_modules_depend_one_way() {
     assert_layered(
         "engine/src/tables",
-        "status basis copy snapshot stored entry state counting offsets",
+        "status basis copy snapshot stored entry state counting offsets ended",
     );
 }

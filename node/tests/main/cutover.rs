@@ -198,6 +198,19 @@ fn wait_finishes_a_one_off_copy() {
     migration.wait_for_progress("copied", 300);
     migration.assert_catches_up();
 
+    migration.server.psql("DELETE FROM copy.items WHERE id = 7");
+    assert_eq!(migration.run("verify shop").status.code(), Some(3));
+    migration.assert_wait_fails("a verification found 1 row that differs");
+
+    migration
+        .server
+        .psql("INSERT INTO copy.items VALUES (7, 7)");
+    migration.succeed("verify shop");
+    migration.assert_catches_up();
+
     migration.edit_sink("table", json!("copy.new_{table}"));
     migration.assert_wait_fails("table `public.items` is unverified");
+
+    migration.succeed("workflow tables shop --mark-repaired public.items");
+    migration.assert_catches_up();
 }

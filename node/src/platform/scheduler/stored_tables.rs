@@ -1,7 +1,7 @@
 //! The status of a workflow's tables in the metadata store, from which its next owner learns which
 //! of them have diverged (I12).
 
-use std::time::Duration;
+use std::{io, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
@@ -26,7 +26,7 @@ struct StoredTableStatus {
 
 /// As a checkpoint, the status is deleted with its workflow, even by an older member. No source ID
 /// contains a `/`.
-fn key(workflow: &str) -> ObjectKey {
+pub(crate) fn key(workflow: &str) -> ObjectKey {
     ObjectKey::new(ObjectKind::Checkpoint, format!("{workflow}/tables/status"))
 }
 
@@ -40,10 +40,22 @@ pub(crate) async fn load(
     let Some(object) = object.map_err(|error| error.to_string())? else {
         return Ok(None);
     };
-    let stored: StoredTableStatus =
-        serde_json::from_slice(&object.document).map_err(|error| error.to_string())?;
-    let status = BASE64.decode(stored.status);
-    Ok(Some(status.map_err(|error| error.to_string())?.into()))
+    decode(&object.document)
+        .map(Some)
+        .map_err(|error| error.to_string())
+}
+
+/// Returns the status in a stored document.
+pub(crate) fn decode(document: &[u8]) -> io::Result<Bytes> {
+    let stored: StoredTableStatus = serde_json::from_slice(document)?;
+    let status = BASE64.decode(stored.status).map_err(io::Error::other)?;
+    Ok(status.into())
+}
+
+/// Returns the document that stores a status.
+pub(crate) fn encode(status: &[u8]) -> String {
+    let status = BASE64.encode(status);
+    json!(StoredTableStatus { status }).to_string()
 }
 
 /// Saves the status, retrying for as long as the store does not accept it.
@@ -53,8 +65,7 @@ pub(super) async fn save(
     epoch: u64,
     status: &[u8],
 ) -> Result<(), OwnerFenced> {
-    let status = BASE64.encode(status);
-    let document = json!(StoredTableStatus { status }).to_string();
+    let document = encode(status);
     let mut is_logged = false;
     loop {
         // I5: the store rejects a former owner's status.

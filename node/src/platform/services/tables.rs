@@ -1,13 +1,16 @@
 //! Serves and changes the status of a workflow's tables, on the node that runs the workflow.
 
 use hermod_api::platform::{PlatformError, PlatformErrorKind, TablePage, TableQuery};
-use hermod_engine::{TableVerification, decode_table_statuses};
+use hermod_engine::{TableStatus, TableVerification, decode_table_statuses, internal::EndedTables};
+use hermod_storage::{ObjectPrecondition, ReadConsistency, StoreTransaction};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use super::plans::stored_plan;
 use crate::{
     admin::dead_letters::to_json,
     platform::{
+        base::error::from_registry_error,
         cluster::rpc::{self, NodeRuntimeRequest, NodeTableRequest},
         context::PlatformContext,
         scheduler::{
@@ -27,9 +30,7 @@ pub(crate) fn handle(
         use hermod_engine::WorkflowRunState::{Draining, Probing, Running};
         matches!(running.state(), Probing | Running | Draining)
     });
-    let running = running.ok_or_else(|| {
-        PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running")
-    })?;
+    let running = running.ok_or_else(not_running)?;
     match request {
         NodeTableRequest::List(query) => {
             return to_json(&TablePage::select(running.tables(), &query, true));
@@ -40,12 +41,7 @@ pub(crate) fn handle(
             }
         }
         NodeTableRequest::MarkRepaired(tables) => {
-            let known = running.tables();
-            let is_known = |name: &String| known.iter().any(|table| table.name == *name);
-            if let Some(table) = tables.iter().find(|name| !is_known(name)) {
-                let message = format!("the workflow has no table `{table}`");
-                return Err(PlatformError::new(PlatformErrorKind::Invalid, message));
-            }
+            ensure_known(&running.tables(), &tables)?;
             for table in &tables {
                 running.mark_table_repaired(table);
             }
@@ -91,20 +87,98 @@ pub(crate) async fn mark_repaired(
     workflow: &str,
     tables: Vec<String>,
 ) -> Result<(), PlatformError> {
-    call_owner(context, workflow, NodeTableRequest::MarkRepaired(tables)).await
+    change(context, workflow, NodeTableRequest::MarkRepaired(tables)).await
 }
 
 /// Records the results of verifying tables, each named as at the source.
 ///
 /// # Errors
-/// [`PlatformErrorKind::Conflict`] if the workflow is not running.
+/// [`PlatformErrorKind::Conflict`] if the workflow is neither running nor a completed copy.
 pub(crate) async fn record_verifications(
     context: &PlatformContext,
     workflow: &str,
     results: Vec<(String, TableVerification)>,
 ) -> Result<(), PlatformError> {
     let request = NodeTableRequest::RecordVerifications(results);
-    call_owner(context, workflow, request).await
+    change(context, workflow, request).await
+}
+
+async fn change(
+    context: &PlatformContext,
+    workflow: &str,
+    request: NodeTableRequest,
+) -> Result<(), PlatformError> {
+    match call_owner(context, workflow, request.clone()).await {
+        Err(error) if error.kind == PlatformErrorKind::Conflict => {
+            change_completed(context, workflow, request).await
+        }
+        result => result,
+    }
+}
+
+/// Changes the stored status of a one-off copy that has completed. Any other workflow may have
+/// changes on their way, so only its run can judge its tables.
+async fn change_completed(
+    context: &PlatformContext,
+    workflow: &str,
+    request: NodeTableRequest,
+) -> Result<(), PlatformError> {
+    let object = context
+        .store()
+        .get(&stored_tables::key(workflow), ReadConsistency::Latest)
+        .await
+        .map_err(|error| unavailable(&error))?
+        .ok_or_else(not_running)?;
+    let plan = stored_plan(context, workflow).await?;
+    let mut tables = stored_tables::decode(&object.document)
+        .and_then(|status| EndedTables::decode(&plan, &status))
+        .map_err(|error| unavailable(&error))?;
+    if !tables.is_final() {
+        return Err(not_running());
+    }
+
+    match request {
+        NodeTableRequest::List(_) => return Ok(()),
+        NodeTableRequest::RecordVerifications(results) => {
+            for (table, verification) in results {
+                tables.record_verification(&table, verification);
+            }
+        }
+        NodeTableRequest::MarkRepaired(names) => {
+            ensure_known(&tables.statuses(), &names)?;
+            for name in &names {
+                tables.mark_repaired(name);
+            }
+        }
+    }
+
+    let status = tables.encode().map_err(|error| unavailable(&error))?;
+    let unchanged = ObjectPrecondition::Version(object.version);
+    let transaction = StoreTransaction::new().put(
+        object.key.clone(),
+        unchanged,
+        stored_tables::encode(&status),
+    );
+    context
+        .registry()
+        .commit(transaction)
+        .await
+        .map_err(|error| from_registry_error(&error))?;
+    Ok(())
+}
+
+fn ensure_known(tables: &[TableStatus], names: &[String]) -> Result<(), PlatformError> {
+    for name in names {
+        if !tables.iter().any(|table| table.name == *name) {
+            let message = format!("the workflow has no table `{name}`");
+            return Err(PlatformError::new(PlatformErrorKind::Invalid, message));
+        }
+    }
+    Ok(())
+}
+
+fn not_running() -> PlatformError {
+    PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running")
 }
 
 pub(super) fn unavailable(error: &dyn std::fmt::Display) -> PlatformError {

@@ -17,8 +17,8 @@ use hermod_api::platform::{
     extended::ExtendedWorkflowStatus,
 };
 use hermod_engine::{
-    Workflow, WorkflowPlan,
-    internal::{CutoverError, copies_alike, finish_copy, table_statuses_under, wait_for_cutover},
+    Workflow,
+    internal::{CutoverError, EndedTables, copies_alike, finish_copy, wait_for_cutover},
 };
 use hermod_storage::ObjectKind;
 use tokio::{
@@ -26,7 +26,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::{tables::unavailable, verification::runner::build_plan};
+use super::{plans::stored_plan, tables::unavailable};
 use crate::platform::{
     base::error::from_registry_error,
     cluster::rpc::{self, NodeRuntimeRequest},
@@ -232,29 +232,16 @@ async fn finish_completed(
     let Some(stored) = stored else {
         return Ok(blocked("the workflow has ended without copying a table"));
     };
-    let tables = table_statuses_under(&plan, &stored).map_err(|error| unavailable(&error))?;
+    let tables = EndedTables::decode(&plan, &stored).map_err(|error| unavailable(&error))?;
 
-    Ok(match finish_copy(&plan, &tables, dead_letters).await {
-        Err(CutoverError::Interrupted) => {
-            blocked("the workflow has ended, and reads no more changes")
-        }
-        result => to_progress(result),
-    })
-}
-
-async fn stored_plan(
-    context: &PlatformContext,
-    workflow: &str,
-) -> Result<WorkflowPlan, PlatformError> {
-    let bundle = context
-        .registry()
-        .bundle(workflow)
-        .await
-        .map_err(|error| from_registry_error(&error))?;
-    build_plan(context, bundle).ok_or_else(|| {
-        let message = "the workflow is not valid; validate it to see why";
-        PlatformError::new(PlatformErrorKind::Conflict, message)
-    })
+    Ok(
+        match finish_copy(&plan, &tables.statuses(), dead_letters).await {
+            Err(CutoverError::Interrupted) => {
+                blocked("the workflow has ended, and reads no more changes")
+            }
+            result => to_progress(result),
+        },
+    )
 }
 
 fn to_progress(result: Result<u64, CutoverError>) -> WaitProgress {

@@ -4,7 +4,7 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_api::platform::verification;
-use hermod_engine::{TableVerification, VerificationVerdict, Workflow, WorkflowPlan};
+use hermod_engine::{TableVerification, VerificationVerdict, Workflow};
 use hermod_sdk::SourceCommand;
 use hermod_storage::{ObjectKind, registry::RegistryError};
 use hermod_verify::{
@@ -14,8 +14,7 @@ use tokio::time::timeout;
 
 use crate::platform::{
     context::PlatformContext,
-    documents::catalog,
-    services::{handler::send_source_command, tables::record_verifications},
+    services::{handler::send_source_command, plans::build_plan, tables::record_verifications},
 };
 
 /// Interval between checkpoints. It is also how soon a cancellation is noticed.
@@ -56,6 +55,10 @@ pub(super) async fn run(
         context: context.clone(),
         workflow: workflow.to_owned(),
     });
+    // A verification clears only marks that are older than it. Edits of a completed copy have no
+    // run to mark them, so this does.
+    drop(record_verifications(context, workflow, Vec::new()).await);
+
     let shared = SharedVerification::new(current);
     let mut recorded = HashSet::new();
     let mut work = Box::pin(hermod_verify::verify(plan, pipeline, shared.clone()));
@@ -89,19 +92,6 @@ pub(super) async fn run(
             return Ok(());
         }
     }
-}
-
-/// Returns the plan of a stored bundle, unless it is invalid.
-pub(crate) fn build_plan(
-    context: &PlatformContext,
-    bundle: serde_json::Value,
-) -> Option<WorkflowPlan> {
-    let mut bundle = context.decrypt_bundle(bundle).ok()?;
-    // The workflow may use the cluster buffer by default, whose levels are invalid without it.
-    if bundle["workflow"]["buffer"].is_null() {
-        bundle["workflow"].as_object_mut()?.remove("acknowledge");
-    }
-    Some(catalog::check(&bundle).ok()?.plan)
 }
 
 /// Converts a comparison for the table's status, where a difference marks it as diverged (I12).
