@@ -57,6 +57,9 @@ pub async fn open_target<R: SqlScanReader + 'static>(
     let Some(mut scan) = SqlTableScan::open(Box::new(connect.await?), &name).await? else {
         return Ok(target);
     };
+    if table.excludes_inheritors(settings.is_replica()) {
+        scan.exclude_child_tables();
+    }
     restrict_to_current_rows(&mut scan, &table, settings);
     let columns = scan.description().columns.iter();
     let existing: Vec<&str> = columns.map(|column| &*column.name).collect();

@@ -148,3 +148,22 @@ fn i12_finished_snapshot_is_verified_with_only_select_and_without_keys() {
     server.psql("ALTER TABLE lines ENABLE ROW LEVEL SECURITY");
     check(&["verify", "w.json"], 4, "BYPASSRLS");
 }
+
+#[test]
+fn i12_rows_of_an_inheriting_table_do_not_count_for_its_parent() {
+    let server = start_items(3);
+    let directory = tempfile::tempdir().unwrap();
+    let platform = start_copy(
+        directory.path(),
+        &workflow(&server, same_server(&server), None),
+        3,
+    );
+
+    server.psql("CREATE TABLE copy.heir () INHERITS (copy.items); INSERT INTO copy.heir SELECT * FROM copy.items");
+    let (code, report) = verify(&platform, directory.path(), &[]);
+    assert_eq!(code, 0, "{report}");
+
+    server.psql("DELETE FROM ONLY copy.items");
+    let (code, report) = verify(&platform, directory.path(), &[]);
+    assert_eq!(code, 3, "{report}");
+}

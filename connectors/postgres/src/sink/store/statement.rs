@@ -71,7 +71,7 @@ pub(crate) fn copy_sql(step: &SqlWriteStep<'_>) -> String {
 /// Names a step's table in a statement on existing rows. A source captures the tables that inherit
 /// from it separately.
 pub(crate) fn own_rows(step: &SqlWriteStep<'_>) -> String {
-    let only = if step.as_replica && step.table.has_inheritors {
+    let only = if step.table.excludes_inheritors(step.as_replica) {
         "ONLY "
     } else {
         ""
@@ -221,7 +221,7 @@ fn move_sql(step: &SqlWriteStep<'_>, from: &str) -> String {
     format!(
         "UPDATE {} t SET {set} FROM (SELECT * FROM {from} OFFSET 1) s \
          WHERE ({key}) = (SELECT {old_key} FROM {from} LIMIT 1)",
-        step.table.sql
+        own_rows(step)
     )
 }
 

@@ -132,6 +132,12 @@ impl SqlTargetTable {
         self.effects.has_triggers || self.effects.is_referenced || !self.parents.is_empty()
     }
 
+    /// Returns whether statements must leave out the tables that inherit from it. Their rows are
+    /// its own only if a trigger or rule may have redirected them there.
+    pub fn excludes_inheritors(&self, as_replica: bool) -> bool {
+        self.has_inheritors && (as_replica || !self.effects.has_triggers)
+    }
+
     /// Returns the names of the columns, in table order.
     pub fn column_names(&self) -> Vec<&str> {
         let columns = self.columns.iter();
