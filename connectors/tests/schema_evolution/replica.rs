@@ -293,3 +293,31 @@ async fn i12_triggers_are_refused_without_the_trigger_privilege() {
 async fn i12_triggers_that_mysql_8_4_hides_are_refused() {
     check_user_without_trigger_privilege(&MySqlTestServer::start_with(&[])).await;
 }
+
+#[tokio::test]
+async fn i12_truncate_spares_a_partition_that_is_the_copy_of_another_table() {
+    let database = shared().database();
+    database.sql(
+        "CREATE TABLE whole (id int PRIMARY KEY, n int) PARTITION BY RANGE (id); \
+         CREATE TABLE low PARTITION OF whole FOR VALUES FROM (0) TO (3); \
+         CREATE TABLE high PARTITION OF whole DEFAULT",
+    );
+    let client = |sql: &str| database.sql(sql);
+    let mut target = Target::new("postgres", replica_config(&database.url()), &client).await;
+    target.write(&[change("whole", SNAPSHOT, 4, 0)]).await;
+    target.write(&[change("low", SNAPSHOT, 1, 0)]).await;
+
+    target.try_write(&[truncate("whole")]).await;
+    let notices = target.sink.take_notices();
+    assert!(
+        notices
+            .iter()
+            .any(|notice| notice.kind == TableNoticeKind::Diverged),
+        "{notices:?}"
+    );
+    assert_eq!(target.sql("SELECT id FROM low"), "1");
+
+    target.sql("ALTER TABLE whole DETACH PARTITION low");
+    target.write(&[truncate("whole")]).await;
+    assert_eq!(target.sql("SELECT count(*) FROM whole"), "0");
+}

@@ -249,6 +249,10 @@ impl SqlSinkConnection for PgStoreConnection {
         sequence::advance_named(&self.client, name, next, &self.user).await
     }
 
+    async fn descendants(&mut self, table: &SqlTargetTable) -> Result<Vec<String>, ConnectorError> {
+        describe::descendants(&self.client, table).await
+    }
+
     async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError> {
         let query = format!("SELECT '' FROM {} LIMIT 1", table.sql);
         let rows = self.client.query(&query, &[]).await;

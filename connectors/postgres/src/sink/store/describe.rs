@@ -137,6 +137,28 @@ pub(crate) async fn describe(
     Ok(Some(table))
 }
 
+/// Returns the quoted names of a table's partitions or inheriting tables, at any depth.
+pub(super) async fn descendants(
+    client: &Client,
+    table: &SqlTargetTable,
+) -> Result<Vec<String>, ConnectorError> {
+    let query = "WITH RECURSIVE family (id) AS (SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass($1) \
+                 UNION SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = id) \
+                 SELECT n.nspname::text, c.relname::text FROM family JOIN pg_class c ON c.oid = id \
+                 JOIN pg_namespace n ON n.oid = c.relnamespace";
+    let rows = client
+        .query(query, &[&table.sql])
+        .await
+        .map_err(connector_error)?;
+
+    let name = |row: &Row| {
+        let schema: &str = row.get(0);
+        let child: &str = row.get(1);
+        format!("{}.{}", quoted(schema), quoted(child))
+    };
+    Ok(rows.iter().map(name).collect())
+}
+
 /// Lists a table's indexes on plain columns.
 pub(super) async fn indexes(
     client: &Client,

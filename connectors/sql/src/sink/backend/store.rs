@@ -90,6 +90,14 @@ pub trait SqlSinkConnection: Send + 'static {
         Ok(false)
     }
 
+    /// Returns the quoted names of a table's partitions or inheriting tables, at any depth.
+    async fn descendants(
+        &mut self,
+        _table: &SqlTargetTable,
+    ) -> Result<Vec<String>, ConnectorError> {
+        Ok(Vec::new())
+    }
+
     /// Returns whether a table has no rows.
     async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError>;
 

@@ -357,6 +357,16 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         let obstacle = if !self.settings.applies_truncate() {
             "`on_delete` is not `delete`"
         } else if !self.is_shared(&known, message) {
+            if let Some(child) = self.nested_copy(&known, message).await? {
+                let detail = format!(
+                    "table `{name}` was not truncated, because that would also empty {child}, the \
+                     copy of another table; detach it in the target and request a snapshot or, if \
+                     it is attached at the source too, run `hermod verify --repair`"
+                );
+                self.notices.diverged(message, detail);
+                return Ok(None);
+            }
+
             let mapping = SqlTableMapping::new(&known, message, self.settings);
             return Ok(Some(Arc::new(mapping)));
         } else if is_before_snapshot {

@@ -17,7 +17,7 @@ use crate::sink::{
         origins::{OtherWriter, TableOriginSet, origin},
         store::SqlSinkConnection,
     },
-    model::config::SqlMapping,
+    model::{config::SqlMapping, replica::is_captured},
     schema::table_state::KnownTable,
 };
 
@@ -80,6 +80,29 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             || known.state.sources.len() > 1
             || (self.settings.route.has_table()
                 && self.writers_of(known, source).any(has_other_rows))
+    }
+
+    /// Returns the copy of another source table that truncating a table would also empty.
+    pub(crate) async fn nested_copy(
+        &mut self,
+        known: &KnownTable,
+        source: &Message,
+    ) -> Result<Option<String>, ConnectorError> {
+        let as_replica = self.settings.is_replica() && is_captured(source);
+        if known.table.excludes_inheritors(as_replica) {
+            return Ok(None);
+        }
+
+        let descendants = self.store.descendants(&known.table).await?;
+        Ok(descendants.into_iter().find(|child| {
+            let pair = origin(child, source);
+            self.catalog.origins.is_shared(pair)
+                || self
+                    .catalog
+                    .other_writers
+                    .iter()
+                    .any(|writer| writer.origins.is_shared(pair))
+        }))
     }
 
     /// Returns the IDs of the other sinks that have written to a table of this name.
