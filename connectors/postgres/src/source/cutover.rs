@@ -9,7 +9,7 @@ use hermod_sdk::{
 
 use super::{
     Lsn, PostgresCdcConfig, PostgresCdcPosition, PostgresSnapshot, catalog::PgCatalog,
-    schema::channel::BARRIER, setup::scoped_catalog, snapshot::window::PREFIX,
+    schema::channel::BARRIER, scope::CaptureScope, setup::scoped_catalog, snapshot::window::PREFIX,
 };
 use crate::quote::{literal, table};
 
@@ -45,7 +45,8 @@ pub(crate) async fn watermark(
     }))
 }
 
-/// Reads the sequences that the given tables use, and the unused ones in their schemas.
+/// Reads the sequences that the given tables use, and the unused ones that are in their schemas or
+/// match `tables`.
 pub(crate) async fn sequences(
     config: &PostgresCdcConfig,
     tables: &[Dataset],
@@ -53,6 +54,7 @@ pub(crate) async fn sequences(
     let captured: HashSet<(&str, &str)> =
         tables.iter().map(|it| (&*it.schema, &*it.name)).collect();
     let schemas: HashSet<&str> = tables.iter().map(|it| &*it.schema).collect();
+    let filter = CaptureScope::from_config(config)?.tables;
     let mut catalog = scoped_catalog(config)?;
 
     let mut users = BTreeMap::<_, Vec<SequenceColumn>>::new();
@@ -67,14 +69,17 @@ pub(crate) async fn sequences(
                     .or_default()
                     .push(SequenceColumn::new(database, schema, table, column));
             }
-        } else if schemas.contains(schema.as_str()) {
+        } else if !filter.excludes(schema, name)
+            && (schemas.contains(schema.as_str())
+                || filter.included.iter().any(|it| it.matches(schema, name)))
+        {
             sequence.or_default();
         }
     }
 
     let mut sequences = Vec::new();
     for ((schema, name), columns) in users {
-        let next = next_value(&mut catalog, &table(&schema, &name)).await?;
+        let next = next_value(&mut catalog, &schema, &name).await?;
         let mut sequence = SourceSequence::new(schema, name, next);
         sequence.columns = columns;
         sequences.push(sequence);
@@ -86,7 +91,12 @@ pub(crate) async fn sequences(
 /// value, so that a target still moves past the values in its rows.
 ///
 /// I11: each sequence is read by a statement of its own, so that no lock is held while waiting.
-async fn next_value(catalog: &mut PgCatalog, sequence: &str) -> Result<i128, ConnectorError> {
+async fn next_value(
+    catalog: &mut PgCatalog,
+    schema: &str,
+    name: &str,
+) -> Result<i128, ConnectorError> {
+    let sequence = table(schema, name);
     let sql = format!(
         "SELECT q.last_value::numeric + CASE WHEN q.is_called THEN s.seqincrement ELSE 0 END \
          FROM {sequence} q JOIN pg_sequence s ON s.seqrelid = q.tableoid"
@@ -98,8 +108,10 @@ async fn next_value(catalog: &mut PgCatalog, sequence: &str) -> Result<i128, Con
                  rows; grant the user SELECT on the sequence"
             );
             let sql = format!(
-                "SELECT seqstart FROM pg_sequence WHERE seqrelid = {}::regclass",
-                literal(sequence)
+                "SELECT seqstart FROM pg_sequence JOIN pg_class q ON q.oid = seqrelid \
+                 JOIN pg_namespace n ON n.oid = q.relnamespace WHERE n.nspname = {} AND q.relname = {}",
+                literal(schema),
+                literal(name)
             );
             query_value(catalog, &sql).await
         }

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use hermod_sdk::TablePhase;
+use hermod_sdk::{TablePhase, scan::VerifiableSource as _};
 
 use super::*;
 
@@ -199,4 +199,15 @@ async fn i12_capture_after_a_copy_replaces_its_rows() {
     fixture.config.snapshot = PostgresSnapshot::Initial;
     copied.resume(&fixture, 2).await;
     copied.assert_equals(&fixture, &["t"]);
+}
+
+#[tokio::test]
+async fn reads_selected_sequences_of_a_schema_without_tables() {
+    let mut fixture =
+        fixture("CREATE TABLE t (n int); CREATE SCHEMA ids; CREATE SEQUENCE ids.invoice START 7");
+    fixture.config.tables.push("ids.*".to_owned());
+
+    let tables = PostgresCdcSource::table_source(&fixture.config, &fixture.context());
+    let sequences = tables.sequences().await.unwrap();
+    assert_eq!((&*sequences[0].name, sequences[0].next), ("invoice", 7));
 }
