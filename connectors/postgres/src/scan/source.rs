@@ -116,6 +116,7 @@ impl TableSource for PgTableSource {
     }
 
     async fn cutover_watermark(&self) -> Result<SourceWatermark, ConnectorError> {
+        cutover::require_readable_sequences(&self.config, &self.tables().await?).await?;
         cutover::watermark(&self.config).await
     }
 

@@ -23,6 +23,12 @@ const SEQUENCES: &str = "SELECT n.nspname, q.relname, current_database(), tn.nsp
     LEFT JOIN pg_attribute a ON a.attrelid = u.id AND a.attnum = u.number LEFT JOIN pg_class t ON t.oid = u.id \
     LEFT JOIN pg_namespace tn ON tn.oid = t.relnamespace WHERE q.relkind = 'S' AND q.relpersistence <> 't'";
 
+/// Lists the sequences that the user may not read, each with the statements that allow it.
+const UNREADABLE_SEQUENCES: &str = "SELECT n.nspname, q.relname, \
+    format('GRANT USAGE ON SCHEMA %1$I TO %2$I; GRANT SELECT ON ALL SEQUENCES IN SCHEMA %1$I TO %2$I', n.nspname, current_user) \
+    FROM pg_class q JOIN pg_namespace n ON n.oid = q.relnamespace WHERE q.relkind = 'S' \
+    AND NOT (has_table_privilege(q.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE'))";
+
 /// Returns a watermark that a position reaches once it has every transaction committed so far,
 /// including DDL that the stream does not show, and owes no snapshot.
 pub(crate) async fn watermark(
@@ -45,19 +51,45 @@ pub(crate) async fn watermark(
     }))
 }
 
-/// Reads the sequences that the given tables use, and the unused ones that are in their schemas or
-/// match `tables`.
-pub(crate) async fn sequences(
+/// Fails if the user may not read a sequence, since a target could then assign its values again.
+pub(crate) async fn require_readable_sequences(
     config: &PostgresCdcConfig,
     tables: &[Dataset],
-) -> Result<Vec<SourceSequence>, ConnectorError> {
+) -> Result<(), ConnectorError> {
+    let mut catalog = scoped_catalog(config)?;
+    let selected = select_sequences(&mut catalog, config, tables).await?;
+
+    for row in catalog.query(UNREADABLE_SEQUENCES).await? {
+        if let [Some(schema), Some(name), Some(remedy)] = &row[..]
+            && selected.contains_key(&(schema.clone(), name.clone()))
+        {
+            let message = format!(
+                "cannot read the sequence {} at the source",
+                table(schema, name)
+            );
+            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
+                .with_remedy(remedy.as_str()));
+        }
+    }
+    Ok(())
+}
+
+/// The captured columns that use each sequence, by its schema and name.
+type SequenceUsers = BTreeMap<(String, String), Vec<SequenceColumn>>;
+
+/// Lists the sequences that the given tables use, and the unused ones that are in their schemas or
+/// match `tables`.
+async fn select_sequences(
+    catalog: &mut PgCatalog,
+    config: &PostgresCdcConfig,
+    tables: &[Dataset],
+) -> Result<SequenceUsers, ConnectorError> {
     let captured: HashSet<(&str, &str)> =
         tables.iter().map(|it| (&*it.schema, &*it.name)).collect();
     let schemas: HashSet<&str> = tables.iter().map(|it| &*it.schema).collect();
     let filter = CaptureScope::from_config(config)?.tables;
-    let mut catalog = scoped_catalog(config)?;
 
-    let mut users = BTreeMap::<_, Vec<SequenceColumn>>::new();
+    let mut users = SequenceUsers::new();
     for row in catalog.query(SEQUENCES).await? {
         let [Some(schema), Some(name), Some(database), user @ ..] = &row[..] else {
             continue;
@@ -76,6 +108,17 @@ pub(crate) async fn sequences(
             sequence.or_default();
         }
     }
+
+    Ok(users)
+}
+
+/// Reads the sequences that belong to a copy of the given tables.
+pub(crate) async fn sequences(
+    config: &PostgresCdcConfig,
+    tables: &[Dataset],
+) -> Result<Vec<SourceSequence>, ConnectorError> {
+    let mut catalog = scoped_catalog(config)?;
+    let users = select_sequences(&mut catalog, config, tables).await?;
 
     let mut sequences = Vec::new();
     for ((schema, name), columns) in users {

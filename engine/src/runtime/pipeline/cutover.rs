@@ -94,6 +94,13 @@ pub async fn finish_copy(
     {
         return Err(CutoverError::Interrupted);
     }
+
+    // A source refuses a watermark if it cannot read all that a cutover needs.
+    for (id, factory) in pull_sources(plan) {
+        if let Some(source) = factory.table_source(&source_context(plan, &id)) {
+            source.cutover_watermark().await?;
+        }
+    }
     Ok(advance_sequences(plan).await?)
 }
 

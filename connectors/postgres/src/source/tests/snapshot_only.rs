@@ -211,3 +211,14 @@ async fn reads_selected_sequences_of_a_schema_without_tables() {
     let sequences = tables.sequences().await.unwrap();
     assert_eq!((&*sequences[0].name, sequences[0].next), ("invoice", 7));
 }
+
+#[tokio::test]
+async fn i12_unreadable_sequence_prevents_a_cutover_but_not_a_copy() {
+    let fixture = fixture("CREATE TABLE t (id serial PRIMARY KEY)");
+    let tables = PostgresCdcSource::table_source(&fixture.config, &fixture.context());
+    assert_eq!(tables.sequences().await.unwrap().len(), 1);
+
+    let error = tables.cutover_watermark().await.err().unwrap();
+    fixture.run(error.remedy().unwrap());
+    tables.cutover_watermark().await.unwrap();
+}
