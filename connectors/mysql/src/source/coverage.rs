@@ -120,6 +120,25 @@ pub(crate) async fn has_hidden_columns(
     }
 }
 
+/// Fails for a table with hidden columns, unless the settings show that they are not wanted.
+pub(crate) fn require_omission(
+    scope: &MysqlTableFilter,
+    table: &MysqlCatalogTable,
+) -> Result<(), ConnectorError> {
+    if scope
+        .column_filter()
+        .omits_unknown_columns(&lowercase_columns(table))
+    {
+        return Ok(());
+    }
+
+    let name = table.quoted_name();
+    let message = format!("the account may read only some columns of {name}");
+    let remedy =
+        format!("grant it SELECT on {name}, or list the other columns in `exclude_columns`");
+    Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(remedy))
+}
+
 /// Describes the other entries of `exclude_columns` that match no column.
 pub(crate) fn unmatched_exclusions(
     scope: &MysqlTableFilter,

@@ -36,6 +36,16 @@ impl ColumnFilter {
         !self.excluded.is_empty()
     }
 
+    /// Returns whether the settings leave out columns that the table is not known to have.
+    pub fn omits_unknown_columns(&self, table: &TableColumns) -> bool {
+        let applies = |entry: &ColumnPattern| entry.table.matches(&table.schema, &table.table);
+        self.included.iter().any(applies)
+            || self
+                .excluded
+                .iter()
+                .any(|entry| applies(entry) && !entry.matches_column_of(table))
+    }
+
     /// Describes an entry without a wildcard that names the table but none of its columns.
     pub fn misspelled_exclusion(&self, table: &TableColumns) -> Option<String> {
         let entry = self

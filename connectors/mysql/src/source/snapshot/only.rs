@@ -88,6 +88,7 @@ impl MysqlCopyReader {
         for table in &tables {
             check_table(&mut session, &scope, table).await?;
             if coverage::has_hidden_columns(&mut session, table).await? {
+                coverage::require_omission(&scope, table)?;
                 listing.warnings.push(format!(
                     "the account may read only some columns of {}; the others are not copied",
                     table.quoted_name()

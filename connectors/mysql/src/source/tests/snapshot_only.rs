@@ -54,3 +54,21 @@ async fn i2_copies_each_row_once_despite_interruptions_and_server_limits() {
         ]
     );
 }
+
+#[tokio::test]
+async fn i12_unreadable_column_must_be_excluded() {
+    let server = SourceServer::start_with(&[]);
+    let db = create_database(&server);
+    server.run(&format!(
+        "USE {db}; CREATE TABLE t (id int PRIMARY KEY, secret int);
+         REVOKE ALL, GRANT OPTION FROM capture; GRANT SELECT (id) ON t TO capture"
+    ));
+
+    let whole = factory(&server, &db, &json!({"snapshot": "only"}));
+    let error = CdcReader::try_open(&whole, None).await.err().unwrap();
+    assert!(error.report().contains("only some columns"), "{error}");
+
+    let config = json!({"snapshot": "only", "exclude_columns": ["t.secret"]});
+    let partial = factory(&server, &db, &config);
+    CdcReader::open(&partial, None).await.close().await;
+}
