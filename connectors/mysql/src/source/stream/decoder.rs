@@ -411,8 +411,12 @@ impl BinlogDecoder {
         let cascades = self.cascade_watches(&table, &event.body);
         let table = if self.should_emit(&table.0, &table.1) {
             let columns = self.read_columns(&table, &event.body)?;
-            self.apply_table_map(&table, &columns);
-            Some(MysqlCapturedTable::new(&table.0, &table.1, columns))
+            if self.settings.is_mariadb && is_sequence(&columns) {
+                None
+            } else {
+                self.apply_table_map(&table, &columns);
+                Some(MysqlCapturedTable::new(&table.0, &table.1, columns))
+            }
         } else {
             None
         };
@@ -571,6 +575,21 @@ impl BinlogDecoder {
             self.has_unsaved_request = false;
         }
     }
+}
+
+/// Returns whether these are the columns of a MariaDB sequence, which is logged like a table.
+fn is_sequence(columns: &[MappedColumn]) -> bool {
+    const NAMES: [&str; 8] = [
+        "next_not_cached_value",
+        "minimum_value",
+        "maximum_value",
+        "start_value",
+        "increment",
+        "cache_size",
+        "cycle_option",
+        "cycle_count",
+    ];
+    columns.iter().map(|column| &*column.name).eq(NAMES)
 }
 
 #[cfg(test)]

@@ -82,3 +82,19 @@ async fn i12_refuses_what_the_binlog_will_not_contain() {
     let error = CdcReader::try_open(&both, None).await.err().unwrap();
     assert!(error.report().contains("log_slave_updates"), "{error}");
 }
+
+#[tokio::test]
+async fn mariadb_sequence_is_not_captured_as_a_table() {
+    let server = SourceServer::shared_mariadb();
+    let db = create_database(server);
+    server.run(&format!(
+        "USE {db}; CREATE SEQUENCE ids NOCACHE; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (0)"
+    ));
+    let factory = factory(server, &db, &json!({}));
+    let mut reader = CdcReader::open(&factory, None).await;
+    reader.read(1).await;
+
+    server.run(&format!("USE {db}; INSERT INTO t VALUES (NEXTVAL(ids))"));
+    assert_eq!(reader.read(1).await[0].table, "t");
+    reader.close().await;
+}
