@@ -239,6 +239,18 @@ async fn i12_mysql_acts_as_a_replica() {
     check_cascades(&mut target).await;
     check_counter(&mut target, "a", "int AUTO_INCREMENT PRIMARY KEY").await;
 
+    if target.sql("SELECT VERSION()").contains("MariaDB") {
+        target.sql("CREATE SEQUENCE ids");
+        for (next, expected) in [(50, "50"), (30, "51")] {
+            let mut sequence = SourceSequence::new("", "ids", next);
+            sequence
+                .columns
+                .push(SequenceColumn::new("shop", "", "ids", ""));
+            assert_eq!(advance(&target, sequence).await, 1);
+            assert_eq!(target.sql("SELECT NEXTVAL(ids)"), expected);
+        }
+    }
+
     target.sql(
         "CREATE TABLE own (id int PRIMARY KEY); INSERT INTO own VALUES (1); \
          CREATE TABLE sales (id int PRIMARY KEY, n int, FOREIGN KEY (n) REFERENCES own (id))",

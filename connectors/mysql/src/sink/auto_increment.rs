@@ -1,9 +1,9 @@
-//! Reads a table's auto-increment counter.
+//! Reads a table's auto-increment counter, and advances MariaDB's sequences.
 
-use hermod_connectors_sql::sink::table::SqlTargetTable;
+use hermod_connectors_sql::{name::SqlTableName, sink::table::SqlTargetTable};
 
 use crate::{
-    client::{MysqlSession, quote_literal},
+    client::{MysqlSession, quote_identifier, quote_literal},
     error::MysqlSessionError,
 };
 
@@ -31,4 +31,31 @@ pub(super) async fn next_value(
         quote_literal(&table.columns[column].spec.name)
     );
     Ok(session.row(&query).await?.and_then(|row| row.number(0)))
+}
+
+/// Makes a sequence continue at `next` or later. Returns whether it exists.
+pub(super) async fn advance_sequence(
+    session: &mut MysqlSession,
+    name: &SqlTableName,
+    next: i128,
+) -> Result<bool, MysqlSessionError> {
+    let schema = name
+        .schema
+        .as_deref()
+        .map_or_else(|| "DATABASE()".to_owned(), quote_literal);
+    let query = format!(
+        "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = {schema} AND TABLE_NAME = {} \
+         AND TABLE_TYPE = 'SEQUENCE'",
+        quote_literal(&name.table)
+    );
+    if session.row(&query).await?.is_none() {
+        return Ok(false);
+    }
+
+    // SETVAL ignores a value that the sequence has passed.
+    let sequence = name.quoted(quote_identifier);
+    session
+        .run(&format!("SELECT SETVAL({sequence}, {next}, 0)"))
+        .await?;
+    Ok(true)
 }

@@ -309,6 +309,14 @@ impl SqlSinkConnection for MysqlSinkConnection {
         Ok(current.is_some())
     }
 
+    async fn advance_sequence(
+        &mut self,
+        name: &SqlTableName,
+        next: i128,
+    ) -> Result<bool, ConnectorError> {
+        Ok(auto_increment::advance_sequence(&mut self.session, name, next).await?)
+    }
+
     async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError> {
         let query = format!("SELECT '' FROM {} LIMIT 1", table.sql);
         Ok(self.query_as_text(&query).await?.is_empty())

@@ -1,14 +1,17 @@
 //! What a target needs before it can replace the source: every committed change, and the counters.
 
-use hermod_sdk::{ConnectorError, Position, SequenceColumn, SourceSequence, scan::SourceWatermark};
+use hermod_sdk::{
+    ConnectorError, ErrorKind, Position, SequenceColumn, SourceSequence, scan::SourceWatermark,
+};
 
 use super::{
     MysqlCdcConfig, MysqlCdcPosition, MysqlSnapshot,
-    catalog::{self, definition::next_auto_increment},
+    catalog::{self, definition::next_auto_increment, scope::MysqlTableFilter},
     codec::value::charset::MysqlCharsets,
     setup,
     stream::replica,
 };
+use crate::client::{MysqlSession, quote_identifier, quote_literal};
 
 /// Returns a watermark that a position reaches once it has every transaction committed so far, and
 /// owes no snapshot, schema change or repair.
@@ -30,7 +33,7 @@ pub(crate) async fn watermark(config: &MysqlCdcConfig) -> Result<SourceWatermark
     }))
 }
 
-/// Reads the auto-increment counters of the captured tables.
+/// Reads the auto-increment counters of the captured tables, and MariaDB's sequences.
 pub(crate) async fn sequences(
     config: &MysqlCdcConfig,
 ) -> Result<Vec<SourceSequence>, ConnectorError> {
@@ -62,6 +65,54 @@ pub(crate) async fn sequences(
             &table.name,
             &row.text(2),
         ));
+        sequences.push(sequence);
+    }
+
+    if session.is_mariadb() {
+        sequences.extend(sequence_objects(&mut session, &scope, &tables).await?);
+    }
+    Ok(sequences)
+}
+
+/// Reads the sequences that are selected, or in the database of a captured table. The server does
+/// not show which cached values it has assigned, so a target continues after all of them.
+async fn sequence_objects(
+    session: &mut MysqlSession,
+    scope: &MysqlTableFilter,
+    tables: &[catalog::MysqlCatalogTable],
+) -> Result<Vec<SourceSequence>, ConnectorError> {
+    // The scope's condition covers whole databases, unless it selects a single table.
+    let sql = format!(
+        "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES \
+         WHERE ({} OR TABLE_SCHEMA = {}) AND TABLE_TYPE = 'SEQUENCE'",
+        scope.catalog_condition(),
+        quote_literal(tables.first().map_or("", |table| table.database.as_str()))
+    );
+
+    let mut sequences = Vec::new();
+    for row in session.rows(&sql).await? {
+        let database = row.text(0);
+        let name = row.text(1);
+        if !scope.contains(&database, &name) && tables.iter().all(|it| it.database != database) {
+            continue;
+        }
+
+        let quoted = format!(
+            "{}.{}",
+            quote_identifier(&database),
+            quote_identifier(&name)
+        );
+        let query = format!("SELECT next_not_cached_value FROM {quoted}");
+        let state = session.row(&query).await?;
+        let Some(next) = state.and_then(|state| state.text(0).parse::<i128>().ok()) else {
+            let message = format!("the sequence {quoted} returned no value");
+            return Err(ConnectorError::new(ErrorKind::Unavailable, message));
+        };
+
+        // An entry without a column tells a target which database the sequence is in.
+        let location = SequenceColumn::new(&database, "", &name, "");
+        let mut sequence = SourceSequence::new("", name, next);
+        sequence.columns.push(location);
         sequences.push(sequence);
     }
     Ok(sequences)

@@ -44,10 +44,12 @@ async fn advance(
     origins: &TableOriginSet,
     sequence: &SourceSequence,
 ) -> Result<bool, ConnectorError> {
-    if sequence.columns.is_empty() {
+    if sequence.columns.iter().all(|it| it.column.is_empty()) {
         // It belongs in the schema that a table of its own schema is written to.
         let neighbor = SequenceColumn::new("", &sequence.schema, &sequence.name, "");
-        let Ok(target) = settings.route.render(&neighbor.table) else {
+        // MariaDB has databases instead, and names it in an entry without a column.
+        let location = sequence.columns.first().unwrap_or(&neighbor);
+        let Ok(target) = settings.route.render(&location.table) else {
             return Ok(false);
         };
         let name = SqlTableName {

@@ -98,3 +98,17 @@ async fn mariadb_sequence_is_not_captured_as_a_table() {
     assert_eq!(reader.read(1).await[0].table, "t");
     reader.close().await;
 }
+
+#[tokio::test]
+async fn mariadb_sequence_is_read_for_a_cutover() {
+    let server = SourceServer::shared_mariadb();
+    let db = create_database(server);
+    server.run(&format!(
+        "USE {db}; CREATE SEQUENCE ids NOCACHE; CREATE TABLE t (id int PRIMARY KEY); DO NEXTVAL(ids)"
+    ));
+
+    let config = json!({"connection_string": server.root_url(), "tables": [format!("{db}.t")]});
+    let config: crate::source::MysqlCdcConfig = serde_json::from_value(config).unwrap();
+    let sequences = crate::source::cutover::sequences(&config).await.unwrap();
+    assert_eq!((&*sequences[0].name, sequences[0].next), ("ids", 2));
+}
