@@ -13,6 +13,11 @@ use crate::tables::{
 
 const REMEDY: &str = "run `hermod verify --repair`, or request a snapshot";
 
+const STEPS_REASON: &str = "the workflow's steps or edges were edited after rows were copied";
+
+/// A repair passes through the steps, so it cannot remove rows that they now filter out.
+const STEPS_REMEDY: &str = "request a snapshot, or run `hermod verify` if the edit affects no row";
+
 const RESTARTED_REASON: &str =
     "the source started over without its position, so rows that were deleted since may remain";
 
@@ -160,7 +165,12 @@ impl TrackerState {
     }
 
     pub(super) fn doubt(&mut self, table: &str, sink: Option<&str>, reason: &str) {
-        let reason = format!("{}; {REMEDY}", shorten(reason));
+        let remedy = if reason == STEPS_REASON {
+            STEPS_REMEDY
+        } else {
+            REMEDY
+        };
+        let reason = format!("{}; {remedy}", shorten(reason));
         let event = CopyEvent::Doubted {
             reason: &reason,
             at_ms: now_ms(),
@@ -229,7 +239,7 @@ fn describe_change(
     if earlier.target != basis.target && has_written {
         Some("the sink's settings were edited after rows were copied")
     } else if earlier.steps != basis.steps {
-        Some("the workflow's steps or edges were edited after rows were copied")
+        Some(STEPS_REASON)
     } else if earlier.selection != basis.selection {
         Some("the source's selection of rows or columns was edited after rows were copied")
     } else {
