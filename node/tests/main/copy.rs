@@ -55,6 +55,16 @@ impl CopyDirectory {
         assert!(printed.contains(expected), "{arguments}: {printed}");
     }
 
+    /// Runs statements in a SQLite file.
+    fn sqlite(&self, name: &str, sql: &str) {
+        let output = Command::new("sqlite3")
+            .arg(self.path(name))
+            .arg(sql)
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
+
     /// Returns a source's rows as JSON lines.
     fn rows(&self, source: &str) -> String {
         text(&self.output(&format!("{source} -"), 0).stdout)
@@ -141,4 +151,24 @@ fn i10_printed_workflow_is_valid_and_has_no_password() {
     directory.write("copy.yaml", &text(&output.stdout));
     let validated = run(directory.0.path(), &["validate", "copy.yaml"]);
     assert!(validated.status.success(), "{validated:?}");
+}
+
+#[test]
+fn resumed_copy_is_verified() {
+    let directory = CopyDirectory::new();
+    directory.sqlite(
+        "a.db",
+        "CREATE TABLE t (id INTEGER PRIMARY KEY); INSERT INTO t VALUES (1), (2)",
+    );
+    directory.copy("a.db b.db", 0, "2 delivered");
+
+    // Marks the copy as interrupted.
+    let mut copies = fs::read_dir(directory.path("state/hermod")).unwrap();
+    let path = copies.next().unwrap().unwrap().path().join("copy.json");
+    let mut record: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    record["is_complete"] = false.into();
+    fs::write(path, record.to_string()).unwrap();
+    directory.sqlite("a.db", "DELETE FROM t WHERE id = 1");
+
+    directory.copy("a.db b.db", 3, "while the copy was stopped");
 }

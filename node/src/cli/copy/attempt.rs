@@ -32,6 +32,7 @@ pub(super) struct CopyAttempt {
     state: CopyState,
     record: CopyRecord,
     tables: Vec<Message>,
+    is_resumed: bool,
 }
 
 impl CopyAttempt {
@@ -73,10 +74,12 @@ impl CopyAttempt {
             request,
             record,
             tables,
+            is_resumed: false,
         };
 
         let earlier = attempt.state.read()?;
-        if !attempt.resume(earlier.as_ref()).await? {
+        attempt.is_resumed = attempt.resume(earlier.as_ref()).await?;
+        if !attempt.is_resumed {
             attempt.begin(earlier.as_ref()).await?;
         }
         Ok(attempt)
@@ -221,6 +224,7 @@ impl CopyAttempt {
             plan: &plan,
             tables: &self.tables,
             directory: &self.config.data_dir,
+            is_resumed: self.is_resumed,
         };
         if record.is_complete {
             note(
@@ -256,7 +260,8 @@ impl CopyAttempt {
 
         // Only a count shows whether rows of the file have overwritten each other.
         let may_have_merged = record.has_target_key && record.rows_before == 0;
-        if has_succeeded && summary.is_complete && (request.arguments.verify || may_have_merged) {
+        let needs_check = request.arguments.verify || may_have_merged || self.is_resumed;
+        if has_succeeded && summary.is_complete && needs_check {
             transfer.verdict = Some(transfer::unless_interrupted(check.run()).await?);
         }
         let verified = report::finish(request, summary, transfer.verdict.as_ref());

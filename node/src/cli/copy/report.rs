@@ -31,7 +31,7 @@ const DIFFERENCES_SHOWN_MAX: usize = 10;
 
 /// The result of comparing the target with the source.
 pub(super) struct CopyVerdict {
-    exit: ProcessExit,
+    pub(super) exit: ProcessExit,
     document: Value,
 }
 
@@ -42,11 +42,16 @@ pub(super) struct CopyCheck<'a> {
     pub(super) plan: &'a WorkflowPlan,
     pub(super) tables: &'a [Message],
     pub(super) directory: &'a Path,
+    /// Whether an earlier run copied some of the rows.
+    pub(super) is_resumed: bool,
 }
 
 impl CopyCheck<'_> {
     /// Compares all rows of two databases, or else the row counts, and prints the result as text.
     pub(super) async fn run(&self) -> Result<CopyVerdict, CommandError> {
+        if self.is_resumed && !self.record.is_complete {
+            note("verifying, because either side may have changed while the copy was stopped");
+        }
         if !self.request.from.is_database() || !self.request.to.is_database() {
             return self.compare_counts().await;
         }

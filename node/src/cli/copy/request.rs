@@ -20,7 +20,7 @@ const AFTER_HELP: &str = "Examples:\n  \
  hermod copy sales.xlsx shop.db --into sales --from-option sheet=2026\n\n\
  Tables are created as needed; a database on a server must exist. A file's columns are typed by\n\
  their contents. A target that already has rows is changed only with --replace or --append.\n\
- To resume an interrupted copy, run the command again.\n\n\
+ To resume an interrupted copy, run the command again; the result is then verified.\n\n\
  Passwords come from the URL, HERMOD_FROM_PASSWORD and HERMOD_TO_PASSWORD, PGPASSWORD or\n\
  MYSQL_PWD, or a prompt.\n\n\
  Exit codes:\n  \

@@ -144,7 +144,28 @@ impl TransferWatch<'_> {
                 }
                 self.is_following = true;
                 note("the existing rows are copied; following changes until Ctrl-C");
+                if self.check.is_resumed && !arguments.verify {
+                    self.verify_resumed().await;
+                }
             }
+        }
+    }
+
+    /// Verifies a resumed copy that follows changes. It keeps following whatever the result.
+    async fn verify_resumed(&mut self) {
+        // The row count of a growing file is ahead of the target's.
+        if !self.check.request.from.is_database() {
+            note("the rows of earlier runs are not checked; `--replace` copies them again");
+            return;
+        }
+
+        match self.check.run().await {
+            Ok(verdict) if verdict.exit == ProcessExit::Different => {
+                tracing::warn!("the target differs; stop, and copy again with `--replace`");
+                self.verdict = Some(verdict);
+            }
+            Ok(_) => {}
+            Err(error) => tracing::warn!("{}", error.message),
         }
     }
 
