@@ -172,3 +172,17 @@ fn resumed_copy_is_verified() {
 
     directory.copy("a.db b.db", 3, "while the copy was stopped");
 }
+
+#[test]
+fn i12_sqlite_text_is_never_taken_for_base64() {
+    let directory = CopyDirectory::new();
+    directory.sqlite(
+        "a.db",
+        "CREATE TABLE mixed (id INTEGER PRIMARY KEY, x, y TEXT); \
+         INSERT INTO mixed VALUES (1, x'00ff', 'a'), (2, 'test', 'b'), (3, NULL, x'00ff'); \
+         CREATE TABLE plain (x); INSERT INTO plain VALUES (NULL), ('not base64')",
+    );
+
+    directory.copy("a.db b.db --tables mixed", 1, "2 rows could not be copied");
+    directory.copy("a.db c.db --tables plain", 0, "2 delivered");
+}

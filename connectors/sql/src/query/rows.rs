@@ -30,8 +30,8 @@ pub struct SqlRowEncoder {
     value_ranges: Vec<Range<usize>>,
     json_nulls: Vec<u16>,
     sort_values: Vec<Option<SqlCursorValue>>,
-    /// The first column of the current row that is not valid UTF-8.
-    invalid_column: Option<Text>,
+    /// The first column of the current row that cannot be read, and why.
+    invalid_column: Option<(Text, &'static str)>,
     rows: Vec<FetchedSqlRow>,
     bytes: usize,
 }
@@ -123,9 +123,14 @@ impl SqlRowEncoder {
     /// Records that the next value is not valid UTF-8, which makes the row a dead letter (I13).
     /// Returns `false` for a sort column, because no position could be stored after such a row.
     pub(crate) fn mark_invalid(&mut self, column: &Column) -> bool {
-        self.invalid_column
-            .get_or_insert_with(|| column.name.clone());
+        self.reject(column, "is not valid UTF-8");
         !self.order.contains(&self.value_ranges.len())
+    }
+
+    /// Makes the current row a dead letter. `problem` follows the column's name in the reason.
+    pub(crate) fn reject(&mut self, column: &Column, problem: &'static str) {
+        self.invalid_column
+            .get_or_insert_with(|| (column.name.clone(), problem));
     }
 
     /// Finishes the current row.
@@ -146,9 +151,9 @@ impl SqlRowEncoder {
             let row = RowMetadata::new(Arc::clone(&self.row_schema));
             message.set_row(Some(row.with_json_nulls(self.json_nulls.drain(..))));
         }
-        if let Some(column) = self.invalid_column.take() {
+        if let Some((column, problem)) = self.invalid_column.take() {
             let reason = format!(
-                "cannot read row `{}`: column `{column}` is not valid UTF-8",
+                "cannot read row `{}`: column `{column}` {problem}",
                 message.id
             );
             message = message.with_unreadable(reason);

@@ -47,6 +47,8 @@ pub struct SqliteReader {
     inode: u64,
     connection: SqliteConnection,
     columns: Vec<Column>,
+    /// Indexes of the columns that had no value from which to infer a kind.
+    undetermined: Vec<usize>,
 }
 
 fn database_path(config: &SqlReaderConfig) -> Result<PathBuf, ConnectorError> {
@@ -167,6 +169,7 @@ impl SqliteReader {
             inode,
             connection: connection.map_err(connector_error)?,
             columns: Vec::new(),
+            undetermined: Vec::new(),
         })
     }
 
@@ -187,31 +190,39 @@ impl SqliteReader {
             .map_err(query_error)
     }
 
-    /// Infers the kinds of computed columns from the first row.
+    /// Infers the kind of each untyped column from its first value. That includes `BLOB` columns,
+    /// because SQLite reports this type for the untyped columns of a view.
     async fn infer_computed_kinds(&mut self) -> Result<(), ConnectorError> {
-        let untyped = self.columns.iter().enumerate();
-        let untyped = untyped.filter(|(_, column)| column.kind == ColumnKind::Other);
-        let untyped: Vec<usize> = untyped.map(|(index, _)| index).collect();
-        if untyped.is_empty() {
-            return Ok(());
-        }
-        let types = untyped
-            .iter()
-            .map(|index| format!("typeof({})", quote_identifier(&self.columns[*index].name)));
-        let types = types.collect::<Vec<_>>().join(", ");
-        let rows = self
-            .rows(format!("SELECT {types} FROM temp.{VIEW} LIMIT 1"))
-            .await?;
-        for (position, index) in untyped.into_iter().enumerate() {
-            let type_name = rows
+        const SAMPLE_ROWS: usize = 10_000;
+
+        self.undetermined.clear();
+        for (index, column) in self.columns.clone().into_iter().enumerate() {
+            if !matches!(column.kind, ColumnKind::Other | ColumnKind::Bytes) {
+                continue;
+            }
+
+            let name = quote_identifier(&column.name);
+            let sql = format!(
+                "SELECT coalesce(\
+                 (SELECT class FROM (SELECT typeof({name}) AS class FROM temp.{VIEW} \
+                 LIMIT {SAMPLE_ROWS}) WHERE class <> 'null' LIMIT 1), \
+                 (SELECT 'beyond the sample' FROM temp.{VIEW} LIMIT 1 OFFSET {SAMPLE_ROWS}), \
+                 'none')"
+            );
+            let rows = self.rows(sql).await?;
+            let class = rows
                 .first()
-                .and_then(|row| row.try_get::<String, _>(position).ok());
-            let column = &mut self.columns[index];
-            column.kind = match type_name.as_deref() {
-                Some("integer") => ColumnKind::Integer,
-                Some("real") => ColumnKind::Float,
-                Some("blob") => ColumnKind::Bytes,
-                _ => ColumnKind::Text,
+                .and_then(|row| row.try_get::<String, _>(0).ok());
+
+            if class.as_deref() == Some("none") {
+                self.undetermined.push(index);
+            }
+            self.columns[index].kind = match (class.as_deref(), column.kind) {
+                (Some("integer"), _) => ColumnKind::Integer,
+                (Some("real"), _) => ColumnKind::Float,
+                (Some("blob"), _) => ColumnKind::Bytes,
+                (Some("text"), _) | (_, ColumnKind::Other) => ColumnKind::Text,
+                (_, declared) => declared,
             };
         }
         Ok(())
@@ -250,6 +261,15 @@ impl SqliteStoredValue {
             Self::Text(text) => SqlCursorValue::from_timestamp(text.clone()),
             Self::Blob(bytes) => SqlCursorValue::from_bytes(bytes),
         })
+    }
+
+    /// Returns whether a sink would misread the value. Only the column's kind tells base64 from text.
+    fn conflicts_with(&self, column: &Column) -> bool {
+        match self {
+            Self::Null => false,
+            Self::Blob(_) => column.kind != ColumnKind::Bytes,
+            _ => column.kind == ColumnKind::Bytes,
+        }
     }
 
     fn write(&self, column: &Column, out: &mut Vec<u8>) {
@@ -398,6 +418,12 @@ impl SqlQueryReader for SqliteReader {
                         .with_source(error)
                         .with_remedy("use a `query` that omits the column or CASTs it to BLOB")
                 })?;
+                if value.conflicts_with(column) && !self.undetermined.contains(&index) {
+                    rows.reject(
+                        column,
+                        "mixes BLOB with another type; CAST it to one type in a `query`",
+                    );
+                }
                 match value.cursor_value() {
                     None => rows.null(),
                     Some(cursor_value) => rows.value(
