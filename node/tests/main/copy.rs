@@ -186,3 +186,17 @@ fn i12_sqlite_text_is_never_taken_for_base64() {
     directory.copy("a.db b.db --tables mixed", 1, "2 rows could not be copied");
     directory.copy("a.db c.db --tables plain", 0, "2 delivered");
 }
+
+#[test]
+fn replace_keeps_the_rows_if_the_file_does_not_fit() {
+    let directory = CopyDirectory::new();
+    directory.write("a.csv", "id,n\n1,10\n");
+    directory.copy("a.csv shop.db", 0, "1 delivered");
+
+    for content in ["id,n\n1,10.5\n", "id,n\n007,10\n"] {
+        directory.write("a.csv", content);
+        directory.copy("a.csv shop.db --replace", 2, "holds integers");
+    }
+
+    assert_eq!(directory.rows("shop.db"), "{\"id\":1,\"n\":10}\n");
+}

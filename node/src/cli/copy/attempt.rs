@@ -148,7 +148,8 @@ impl CopyAttempt {
             && self.target_database_exists()
             && let [table] = &self.tables[..]
         {
-            self.record.has_target_key = target::check_file_fits(&plan, table).await?;
+            self.record.has_target_key =
+                target::check_file_fits(&plan, table, self.request.arguments.replace).await?;
         }
 
         let request = &self.request;

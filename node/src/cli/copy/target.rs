@@ -104,6 +104,7 @@ pub(super) async fn count_up_to(
 pub(super) async fn check_file_fits(
     plan: &WorkflowPlan,
     table: &Message,
+    replaces_rows: bool,
 ) -> Result<bool, CommandError> {
     let Some(scan) = open(plan, table, &[]).await.at_target()?.scan else {
         return Ok(false);
@@ -128,8 +129,23 @@ pub(super) async fn check_file_fits(
                  `date_order=day_first|month_first` or `decimal_comma=true|false`",
             ));
         }
+
+        let holds_integers = matches!(kind, Some(ColumnKind::Integer | ColumnKind::Unsigned));
+        if replaces_rows && holds_integers && (has_text || has_fractions_or_dates(field)) {
+            return Err(refused(
+                format!(
+                    "nothing was changed, because column `{}` of `{}` holds integers, but the file has other values",
+                    field.name, target.name
+                ),
+                "correct the file, alter or drop the table, or use `--into` for a new table",
+            ));
+        }
     }
     Ok(!existing.key.is_empty())
+}
+
+fn has_fractions_or_dates(field: &Column) -> bool {
+    depends_on_notation(field.kind) && field.scale != Some(0)
 }
 
 fn depends_on_notation(kind: ColumnKind) -> bool {
