@@ -5,8 +5,10 @@
 //! - [`target`] finds, counts and deletes the rows that the target has.
 //! - [`state`] is what a copy keeps between runs, and [`attempt`] decides from it what to do.
 //! - [`transfer`] runs the workflow, and [`report`] verifies and prints the result.
+//! - [`caveats`] says what is left out or altered.
 
 mod attempt;
+mod caveats;
 mod document;
 mod endpoint;
 mod error;

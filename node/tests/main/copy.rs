@@ -200,3 +200,17 @@ fn replace_keeps_the_rows_if_the_file_does_not_fit() {
 
     assert_eq!(directory.rows("shop.db"), "{\"id\":1,\"n\":10}\n");
 }
+
+#[test]
+fn copy_says_what_it_leaves_out_or_alters() {
+    let directory = CopyDirectory::new();
+    directory.write("title.csv", "name,,\nann,x,y\nbob,z,w\n");
+    directory.write("bare.csv", "1,ann\n2,bob\n");
+    directory.write("empty.csv", "a,b\n");
+
+    directory.copy("title.csv -", 0, "line 2 is taken as the header");
+    directory.copy("bare.csv a.db", 0, "`1` looks like data");
+    directory.copy("empty.csv a.db", 0, "`empty` was not created");
+    directory.copy("a.db b.db", 0, "not copied: NOT NULL");
+    directory.copy("a.db out.csv", 0, "guard_formulas=false");
+}

@@ -121,7 +121,7 @@ impl TableProfile {
 
         let mut columns = Vec::new();
         let mut notations = Vec::new();
-        let mut warnings = Vec::new();
+        let mut warnings: Vec<_> = self.header_warning().into_iter().collect();
         for (name, profile) in &self.columns {
             let readings = profile.readings;
             let mut column = Column::new(name.as_str(), ColumnKind::Text);
@@ -153,6 +153,19 @@ impl TableProfile {
             warnings,
             notations,
             null_values: self.null_values.clone(),
+        })
+    }
+
+    /// Returns a warning if a column is named like a number or a date.
+    fn header_warning(&self) -> Option<String> {
+        let (name, _) = self.columns.iter().find(|(name, _)| {
+            name.contains(char::is_numeric) && !name.contains(char::is_alphabetic)
+        })?;
+        self.delimiter.is_some().then(|| {
+            format!(
+                "column name `{name}` looks like data; if the file has no header, set \
+                 `has_header` to `false`, or its first row is left out"
+            )
         })
     }
 

@@ -6,7 +6,8 @@ use hermod_engine::WorkflowPlan;
 use hermod_sdk::Message;
 
 use super::{
-    document::{self, ROW_ID, source_of},
+    caveats,
+    document::{self, source_of},
     endpoint::{CopyEndpoint, CopySide, partial_path},
     error::{ConnectorResult, refused},
     preflight,
@@ -142,7 +143,16 @@ impl CopyAttempt {
     async fn begin(&mut self, earlier: Option<&CopyRecord>) -> Result<(), CommandError> {
         let plan = self.plan()?;
         let occupied = self.occupied_tables().await?;
-        self.ensure_may_write(&occupied)?;
+        self.ensure_may_write(&occupied).map_err(|error| {
+            if self.request.loads_file() && earlier.is_some_and(|earlier| !earlier.is_complete) {
+                error.with_hint(
+                    "the file or the options changed, so the unfinished copy cannot resume; add \
+                     `--replace` to delete the table's rows and start over",
+                )
+            } else {
+                error
+            }
+        })?;
         preflight::check_source(&plan).await?;
         if self.request.loads_file()
             && self.target_database_exists()
@@ -156,11 +166,8 @@ impl CopyAttempt {
         release_source(request, earlier).await?;
         self.state.clear()?;
         note(format!("copying {} to {}", request.from, request.to));
-        if request.to.is_database() && !request.sqlite_tables.iter().all(document::has_key) {
-            note(format!(
-                "tables without a primary key get SQLite's `{ROW_ID}` as their key"
-            ));
-        }
+        caveats::print(request);
+        caveats::warn_of_skipped_lines(request, &plan).await?;
 
         let names = target::names(&occupied);
         if let CopyEndpoint::File(path, _) = &request.to {
@@ -271,6 +278,11 @@ impl CopyAttempt {
 
     async fn finish_target(&self, plan: &WorkflowPlan) -> Result<(), CommandError> {
         let CopyEndpoint::File(path, _) = &self.request.to else {
+            if self.request.from.server_kind().is_none() && self.target_database_exists() {
+                for name in target::missing(plan, &self.tables).await? {
+                    note(format!("`{name}` was not created, because it got no rows"));
+                }
+            }
             return hermod_engine::internal::advance_sequences(plan)
                 .await
                 .at_target()

@@ -21,6 +21,8 @@ const AFTER_HELP: &str = "Examples:\n  \
  Tables are created as needed; a database on a server must exist. A file's columns are typed by\n\
  their contents. A target that already has rows is changed only with --replace or --append.\n\
  To resume an interrupted copy, run the command again; the result is then verified.\n\n\
+ NOT NULL, CHECK, foreign keys, enum types, views, triggers and privileges are not copied.\n\
+ To keep them, load a schema dump into the target first.\n\n\
  Passwords come from the URL, HERMOD_FROM_PASSWORD and HERMOD_TO_PASSWORD, PGPASSWORD or\n\
  MYSQL_PWD, or a prompt.\n\n\
  Exit codes:\n  \

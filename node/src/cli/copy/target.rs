@@ -44,6 +44,21 @@ pub(super) async fn occupied(
     Ok(occupied)
 }
 
+/// Returns the names of the targets of `tables` that do not exist.
+pub(super) async fn missing(
+    plan: &WorkflowPlan,
+    tables: &[Message],
+) -> Result<Vec<String>, CommandError> {
+    let mut missing = Vec::new();
+    for source in tables {
+        let target = open(plan, source, &[]).await.at_target()?;
+        if target.scan.is_none() {
+            missing.push(target.name);
+        }
+    }
+    Ok(missing)
+}
+
 /// Returns the number of rows in the targets of `tables`.
 pub(super) async fn count(plan: &WorkflowPlan, tables: &[Message]) -> Result<u64, CommandError> {
     let mut rows = 0;

@@ -1,0 +1,84 @@
+//! Tells the user what a copy leaves out or alters.
+
+use hermod_engine::WorkflowPlan;
+
+use super::{
+    document::{self, ROW_ID, source_of},
+    endpoint::FileLayout,
+    error::ConnectorResult,
+    request::CopyRequest,
+    url::ServerKind,
+};
+use crate::{console::progress::note, error::CommandError};
+
+/// Prints the caveats that follow from the arguments.
+pub(super) fn print(request: &CopyRequest) {
+    let CopyRequest {
+        from,
+        to,
+        arguments,
+        ..
+    } = request;
+
+    if to.is_database() && !request.sqlite_tables.iter().all(document::has_key) {
+        note(format!(
+            "tables without a primary key get SQLite's `{ROW_ID}` as their key"
+        ));
+    }
+
+    if [from, to]
+        .iter()
+        .all(|side| side.is_database() && side.server_kind() != Some(ServerKind::Mongodb))
+    {
+        note(
+            "not copied: NOT NULL, CHECK, foreign keys, enum types, views, triggers and \
+             privileges; to keep them, load a schema dump into the target first",
+        );
+    }
+
+    if to.layout() == Some(FileLayout::Cells) && !is_set(&arguments.to_option, "guard_formulas=") {
+        note(
+            "text that a spreadsheet would run as a formula, such as `=a` or `@a`, gets a leading \
+             `'`; to keep it unchanged, add `--to-option guard_formulas=false`",
+        );
+    }
+
+    let selects_new_tables =
+        arguments.tables.is_empty() || arguments.tables.iter().any(|name| name.contains('*'));
+    if arguments.follow && from.is_database() && selects_new_tables {
+        tracing::warn!(
+            "a table that is created at the source later replaces the rows of a target table \
+             with its name; to prevent that, list the tables in `--tables`"
+        );
+    }
+}
+
+/// Warns if the header of a source file was detected below its first line.
+pub(super) async fn warn_of_skipped_lines(
+    request: &CopyRequest,
+    plan: &WorkflowPlan,
+) -> Result<(), CommandError> {
+    if request.from.layout() != Some(FileLayout::Cells)
+        || is_set(&request.arguments.from_option, "header_line=")
+    {
+        return Ok(());
+    }
+
+    let findings = source_of(plan).0.findings().await.at_source()?;
+    for finding in &findings {
+        if let Some((_, rest)) = finding.rsplit_once("header on line ")
+            && let Some((line, _)) = rest.split_once(' ')
+            && line != "1"
+        {
+            tracing::warn!(
+                "line {line} is taken as the header, and the lines above it are skipped; if that \
+                 is wrong, add `--from-option header_line=1`"
+            );
+        }
+    }
+    Ok(())
+}
+
+fn is_set(options: &[String], prefix: &str) -> bool {
+    options.iter().any(|option| option.starts_with(prefix))
+}
