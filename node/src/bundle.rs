@@ -15,7 +15,7 @@ use std::{
 use hermod_api::ErrorCode;
 use hermod_engine::{
     ConnectorCatalog, ValidatedWorkflow, WorkflowPlan, WorkflowTestResults, check,
-    internal::{PointerMap, expand_short_form, is_short_form},
+    internal::{PointerMap, expand_connections, expand_short_form, is_short_form},
     run_tests,
 };
 use hermod_sdk::{ConfigProblem, ConfigProblems};
@@ -376,6 +376,9 @@ impl ParsedDocument {
     /// Expands a workflow in the short form, which by default is named after its file.
     pub(crate) fn into_long_form(mut self) -> Result<Self, Vec<FileFinding>> {
         if !is_short_form(&self.value) {
+            if self.value.get("workflow").is_none() && self.value["connections"].is_object() {
+                self.locations.origins = expand_connections(&mut self.value);
+            }
             return Ok(self);
         }
 

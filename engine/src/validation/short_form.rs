@@ -51,6 +51,13 @@ pub fn is_short_form(document: &Value) -> bool {
         && (has_identity || omits_ids(&document["sources"]) || omits_ids(&document["sinks"]))
 }
 
+/// Expands only a document's connections, for a file that has no workflow.
+pub fn expand_connections(document: &mut Value) -> PointerMap {
+    let mut origins = PointerMap::default();
+    connection::expand(document, &mut origins);
+    origins
+}
+
 fn omits_ids(connectors: &Value) -> bool {
     match connectors {
         Value::Array(entries) => entries.iter().any(|entry| entry.get("id").is_none()),

@@ -87,3 +87,15 @@ fn file_runs_with_its_connection_and_reports_a_misspelled_one() {
         "{printed}"
     );
 }
+
+#[test]
+fn file_with_only_a_map_of_connections_is_applied() {
+    let fixture = ClientFixture::signed_in();
+    let document = json!({"connections": {"shop": {"type": "sqlite", "path": "shop.db"}}});
+    fixture.write("shop.json", &document);
+
+    fixture.ok(&["apply", "-f", "shop.json"]);
+
+    let connection = fixture.json(&["connection", "show", "shop"]);
+    assert_eq!(connection["config"]["path"], "shop.db");
+}
