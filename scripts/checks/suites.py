@@ -17,6 +17,8 @@ from workspace import CARGO, ROOT, TestBinary
 LOGS = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "test-logs"
 # With two, the cores stay busy while one suite waits for its last test or for a server.
 CONCURRENT_SUITES = 2
+# About three times the longest suite, so that a hung test fails with its log.
+SUITE_TIMEOUT_SECONDS = 30 * 60
 TEST_TIME = re.compile(r"^test (\S+) .*<([\d.]+)s>$", re.MULTILINE)
 
 
@@ -61,14 +63,19 @@ def run_suite(suite: Suite) -> SuiteResult:
     log = LOGS / f"{suite.name.replace('/', '-')}.log"
     start = time.monotonic()
     with log.open("w") as file:
-        status = subprocess.call(
-            suite.command,
-            cwd=suite.directory,
-            env=os.environ | suite.environment,
-            stdin=subprocess.DEVNULL,
-            stdout=file,
-            stderr=file,
-        )
+        try:
+            status = subprocess.call(
+                suite.command,
+                cwd=suite.directory,
+                env=os.environ | suite.environment,
+                stdin=subprocess.DEVNULL,
+                stdout=file,
+                stderr=file,
+                timeout=None if "HERMOD_TEST_LONG" in os.environ else SUITE_TIMEOUT_SECONDS,
+            )
+        except subprocess.TimeoutExpired:
+            file.write("\nfailures:\nthe suite timed out; look for a test that is still running\n")
+            status = 1
 
     result = SuiteResult(suite.name, status == 0, time.monotonic() - start, log.read_text(errors="replace"))
     print(f"--- {suite.name} ({result.seconds:.0f} s)\n{result.output}", flush=True)

@@ -63,7 +63,9 @@ async fn rejects_only_oversized_message_and_reports_both_sizes() {
 #[tokio::test]
 async fn records_round_trip_unchanged() {
     let server = shared();
-    server.create("k9", 1, &[]);
+    // The records are dated in the past, so the broker's next retention check would delete them.
+    let keep_forever = [("retention.ms", "-1")];
+    server.create("k9", 1, &keep_forever);
     let headers: Vec<(String, Option<Vec<u8>>)> = vec![
         ("h".into(), Some(vec![0xff, 0])),
         ("h".into(), None),
@@ -90,7 +92,7 @@ async fn records_round_trip_unchanged() {
     assert_eq!(messages[0].event_time_ms, Some(1_700_000_000_123));
     for compression in ["none", "gzip", "snappy", "lz4", "zstd"] {
         let topic = format!("k9-{compression}");
-        server.create(&topic, 1, &[]);
+        server.create(&topic, 1, &keep_forever);
         let overrides = json!({"compression": compression});
         let mut sink = open(&config(server, &topic, overrides)).await;
         let written = sink.write(&batch(0, messages.clone())).await.unwrap();
