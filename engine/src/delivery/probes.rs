@@ -136,17 +136,20 @@ impl StartupProbes {
         let error = result.err();
         let kind = error.as_ref().map(ConnectorError::kind_name);
         let failure = error.as_ref().map(ConnectorError::report);
-        if let Some(failure) = &failure
-            && let Some(attempts) = retry_log.record(failure)
-        {
-            tracing::warn!(workflow = %self.workflow, kind, attempts, error = format!("{name}: {failure}"), "connection test failed; retrying");
-        }
+
+        // The status comes first, so that whoever reacts to the log line finds the failure there.
         match target {
             StartupProbeTarget::Source(_) => self.status.set_source_failure(failure.clone(), kind),
             StartupProbeTarget::Sink(index, _) => {
                 self.status.set_sink_failure(index, failure.clone(), kind);
             }
         }
+        if let Some(failure) = &failure
+            && let Some(attempts) = retry_log.record(failure)
+        {
+            tracing::warn!(workflow = %self.workflow, kind, attempts, error = format!("{name}: {failure}"), "connection test failed; retrying");
+        }
+
         let mut reason = None;
         self.results.send_modify(|results| {
             match (failure, target) {
