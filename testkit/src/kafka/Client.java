@@ -268,7 +268,7 @@ public class Client {
         @Override
         public void run() {
             Map<String, Object> config = Map.of("group.id", group, "partition.assignment.strategy",
-                    "org.apache.kafka.clients.consumer." + assignor);
+                    "org.apache.kafka.clients.consumer." + assignor, "heartbeat.interval.ms", 500);
             try (KafkaConsumer<byte[], byte[]> consumer = consumer(config)) {
                 consumer.subscribe(List.of(topic));
                 while (!leaves) {

@@ -1,7 +1,7 @@
 //! Consumer group membership and rebalance handling.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap},
     sync::{Arc, Mutex, PoisonError, Weak},
     time::Duration,
 };
@@ -10,8 +10,8 @@ use hermod_sdk::{ConnectorError, ErrorKind, SourceContext};
 use krafka::{
     Kafka, KrafkaError,
     admin::{
-        DeleteConsumerGroupsOptions, ListConsumerGroupOffsetsOptions, ListOffsetsOptions,
-        OffsetSpec,
+        DeleteConsumerGroupsOptions, DescribeConsumerGroupsOptions,
+        ListConsumerGroupOffsetsOptions, ListOffsetsOptions, OffsetSpec,
     },
     consumer::{
         AutoOffsetReset, Consumer, ConsumerRebalanceListener, IsolationLevel, OffsetAndMetadata,
@@ -122,6 +122,37 @@ impl KafkaGroupMember {
 
     pub(crate) fn kafka(&self) -> &Kafka {
         &self.0.kafka
+    }
+
+    /// Returns the partitions that all members together own of the topics in `own`. The result is
+    /// empty if the group cannot be described.
+    pub(crate) async fn group_assignment(
+        &self,
+        own: &HashMap<String, Vec<i32>>,
+    ) -> HashMap<String, Vec<i32>> {
+        let groups = self
+            .0
+            .kafka
+            .admin()
+            .describe_consumer_groups([&*self.0.group], DescribeConsumerGroupsOptions::default())
+            .await
+            .unwrap_or_default();
+        let topics = groups
+            .into_values()
+            .flatten()
+            .flat_map(|group| group.members)
+            .flat_map(|member| member.assignment.unwrap_or_default());
+
+        let mut assignment: HashMap<String, Vec<i32>> = HashMap::new();
+        for topic in topics {
+            if own.contains_key(&topic.topic_name) {
+                assignment
+                    .entry(topic.topic_name)
+                    .or_default()
+                    .extend(topic.partitions);
+            }
+        }
+        assignment
     }
 
     /// Takes the error, if any, that occurred while starting newly assigned partitions.

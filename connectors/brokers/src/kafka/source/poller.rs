@@ -165,7 +165,11 @@ impl KafkaPollTask {
             let assignment = self.consumer.assignment().await;
             if !assignment.is_empty() || started.elapsed() > DISCOVERY_INTERVAL {
                 self.joining_since = None;
-                is_stale |= !self.subscription.is_covered_by(&assignment);
+                if !self.subscription.is_covered_by(&assignment) {
+                    // A rebalance interrupts every member, and is needless if others own the rest.
+                    let shared = self.member.group_assignment(&assignment).await;
+                    is_stale |= !self.subscription.is_covered_by(&shared);
+                }
             }
         }
         if is_stale {
