@@ -1,9 +1,11 @@
 //! Where the source starts and ends, and what counts as a gap (I12).
 
+use std::time::UNIX_EPOCH;
+
 use bson::doc;
 use hermod_connectors::MongodbPosition;
 use hermod_sdk::{ConnectorError, Position, ReadOutcome, SourceFactory, TablePhase};
-use hermod_testkit::MongodbTestServer;
+use hermod_testkit::{MongodbTestServer, wait_for};
 use serde_json::json;
 
 use super::collection::{LIMIT, Mirror, Rows, Shop, context, open, read};
@@ -33,6 +35,11 @@ async fn i12_rebuilt_deployment_is_a_gap_and_a_restart_is_none() {
     let mut source = open(&*factory, None).await;
     shop.put(original, "orders", [1], 1);
     let (_, position) = read(&mut *source, 1).await;
+
+    // Oplog times count whole seconds, and a server can start in less than one.
+    let current_second = || UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let position_second = current_second();
+    wait_for("the next second", || current_second() > position_second);
 
     let mut rebuilt = MongodbTestServer::start();
     shop.put(&rebuilt, "orders", [2], 1);
