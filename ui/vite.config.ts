@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, unlinkSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import react from "@vitejs/plugin-react";
 import postcss from "postcss";
@@ -9,22 +10,21 @@ import { defineConfig } from "vitest/config";
 /** The node that `npm run dev` proxies to. */
 const node = process.env["HERMOD_SERVER"] ?? "http://127.0.0.1:8080";
 
-const PAGE = "dist/index.html";
-
 const PACKED = /\.(br|gz)$/;
 
 /** Matches Mantine's component class names. */
 const CLASSES = /m_[0-9a-f]{7,8}/g;
 
 /** Removes the styles of unused components, which are a third of the total. */
-function prune(): void {
-  const names = readdirSync("dist/assets");
+function prune(directory: string): void {
+  const pagePath = `${directory}/index.html`;
+  const names = readdirSync(`${directory}/assets`);
   const code = names
     .filter((name) => name.endsWith(".js"))
-    .map((name) => readFileSync(`dist/assets/${name}`, "utf8"));
+    .map((name) => readFileSync(`${directory}/assets/${name}`, "utf8"));
   const used = new Set(code.join("\n").match(CLASSES));
   for (const name of names.filter((each) => each.endsWith(".css"))) {
-    const styles = postcss.parse(readFileSync(`dist/assets/${name}`, "utf8"));
+    const styles = postcss.parse(readFileSync(`${directory}/assets/${name}`, "utf8"));
     styles.walkRules((rule) => {
       const isWorn = (one: string) => (one.match(CLASSES) ?? []).every((each) => used.has(each));
       const selectors = rule.selectors.filter(isWorn);
@@ -35,30 +35,40 @@ function prune(): void {
     const text = styles.toString();
     const hash = createHash("sha256").update(text).digest("hex").slice(0, 8);
     const renamed = name.replace(/-[^-]*\.css$/, `-${hash}.css`);
-    unlinkSync(`dist/assets/${name}`);
-    writeFileSync(`dist/assets/${renamed}`, text);
-    const page = readFileSync(PAGE, "utf8");
-    writeFileSync(PAGE, page.replaceAll(name, renamed));
+    unlinkSync(`${directory}/assets/${name}`);
+    writeFileSync(`${directory}/assets/${renamed}`, text);
+    const page = readFileSync(pagePath, "utf8");
+    writeFileSync(pagePath, page.replaceAll(name, renamed));
   }
 }
 
 /** Precompresses every asset, so that the node does not compress while serving. */
+function precompress(directory: string): void {
+  const pagePath = `${directory}/index.html`;
+  const paths = readdirSync(directory, { recursive: true, withFileTypes: true })
+    .filter((each) => each.isFile() && !PACKED.test(each.name))
+    .map((each) => `${each.parentPath}/${each.name}`);
+  // The HTML page is compressed last: `scripts/ui` uses it to detect a finished build.
+  for (const path of [...paths.filter((each) => each !== pagePath), pagePath]) {
+    const bytes = readFileSync(path);
+    writeFileSync(`${path}.br`, brotliCompressSync(bytes));
+    // Browsers do not accept Brotli over plain HTTP.
+    writeFileSync(`${path}.gz`, gzipSync(bytes, { level: 9 }));
+  }
+}
+
+/** Shrinks the finished build. `UI_PRECOMPRESS=0` skips compression, for a build that is not embedded. */
 function packed(): Plugin {
+  let directory = "";
   return {
     name: "packed",
     apply: "build",
-    closeBundle() {
-      prune();
-      const paths = readdirSync("dist", { recursive: true, withFileTypes: true })
-        .filter((each) => each.isFile() && !PACKED.test(each.name))
-        .map((each) => `${each.parentPath}/${each.name}`);
-      // The HTML page is compressed last: `scripts/ui` uses it to detect a finished build.
-      for (const path of [...paths.filter((each) => each !== PAGE), PAGE]) {
-        const bytes = readFileSync(path);
-        writeFileSync(`${path}.br`, brotliCompressSync(bytes));
-        // Browsers do not accept Brotli over plain HTTP.
-        writeFileSync(`${path}.gz`, gzipSync(bytes, { level: 9 }));
-      }
+    configResolved({ root, build }) {
+      directory = resolve(root, build.outDir);
+    },
+    writeBundle() {
+      prune(directory);
+      if (process.env["UI_PRECOMPRESS"] !== "0") precompress(directory);
     },
   };
 }
