@@ -37,6 +37,7 @@ pub(crate) async fn overview(
         },
         sources: names(&context, ObjectKind::Source).await?,
         sinks: names(&context, ObjectKind::Sink).await?,
+        workflows: names(&context, ObjectKind::Workflow).await?,
     };
     Ok(ApiResponse::compressed_json(&request, &overview))
 }

@@ -293,7 +293,7 @@ fn workflows() -> Vec<ApiRoute> {
     vec![
         route(get("/api/tags"), "readTags", VIEWER, "Lists the tags of workflows, sources and sinks, with usage counts", json::<TagCounts>(), by!(label::read_tags)),
         route(get("/api/overview"), "getOverview", VIEWER, "Returns a status summary of all workflows", json::<OverviewResponse>(), by!(overview::overview))
-            .query(&[flag("names", "Whether to return only the names of sources and sinks, without workflows")]),
+            .query(&[flag("names", "Whether to return only names, without statuses")]),
         route(get("/api/workflows"), "listWorkflows", VIEWER, "Lists workflows", json::<PagedList<WorkflowView>>(), by!(workflow::list)).query(PAGE_PARAMETERS).query(WORKFLOW_FILTERS),
         route(post("/api/workflows"), "createWorkflow", EDITOR, "Creates a workflow", created::<WorkflowView>(), by!(workflow::create))
             .body::<WorkflowDraft>().or_short_form(by!(short_form::create)).query(&[MESSAGE]).etag().errors(&[404, 409]),

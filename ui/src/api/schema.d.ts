@@ -2441,6 +2441,10 @@ export interface components {
             sinks: {
                 [key: string]: string;
             };
+            /** @description Workflow names by ID. Unnamed workflows are omitted. */
+            workflows: {
+                [key: string]: string;
+            };
         };
         /** @description A workflow's entry in the overview. */
         WorkflowBrief: {
@@ -11762,7 +11766,7 @@ export interface operations {
     getOverview: {
         parameters: {
             query?: {
-                /** @description Whether to return only the names of sources and sinks, without workflows */
+                /** @description Whether to return only names, without statuses */
                 names?: boolean;
             };
             header?: never;

@@ -154,6 +154,8 @@ pub(crate) struct OverviewResponse {
     pub(crate) sources: BTreeMap<String, String>,
     /// Sink names by ID. Unnamed sinks are omitted.
     pub(crate) sinks: BTreeMap<String, String>,
+    /// Workflow names by ID. Unnamed workflows are omitted.
+    pub(crate) workflows: BTreeMap<String, String>,
 }
 
 /// A workflow's entry in the overview.

@@ -346,6 +346,11 @@ async fn overview_lists_workflow_states_without_documents() {
     );
     assert_eq!(
         api.get(&ann, "/api/overview?names=true").await.json(),
-        json!({"data": [], "sources": {}, "sinks": {"lake": "Big orders"}})
+        json!({
+            "data": [],
+            "sources": {},
+            "sinks": {"lake": "Big orders"},
+            "workflows": {"idle": "Orders", "w": "Orders"},
+        })
     );
 }
