@@ -9,7 +9,7 @@ import { member } from "../../../format/exact";
 import { childPointer } from "../../../format/jsonLocation";
 import { workflowText } from "../../../text/workflows";
 import { templateFields } from "./fields";
-import { HostField } from "./HostField";
+import { HostField } from "../../../forms/HostField";
 import type { ConnectorOptions, SelectedConnector, ConfiguredConnector } from "./templates";
 
 const text = workflowText.template;

@@ -1,7 +1,7 @@
 import { TextInput } from "@mantine/core";
-import { useInput, type FieldProps } from "../../../forms/Field";
-import { scalar, type JsonObject } from "../../../format/exact";
-import { workflowText } from "../../../text/workflows";
+import { useInput, type FieldProps } from "./Field";
+import { scalar, type JsonObject } from "../format/exact";
+import { workflowText } from "../text/workflows";
 import { parseAddress } from "./address";
 
 interface Props extends FieldProps {

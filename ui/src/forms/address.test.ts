@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { printExact } from "../../../format/exact";
+import { printExact } from "../format/exact";
 import { parseAddress } from "./address";
 
 const read = (inputText: string) => {

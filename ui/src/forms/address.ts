@@ -1,5 +1,5 @@
-import { readNumber } from "../../../forms/scalars";
-import type { Json, JsonObject } from "../../../format/exact";
+import { readNumber } from "./scalars";
+import type { Json, JsonObject } from "../format/exact";
 
 const decode = (part: string) => (part === "" ? undefined : decodeURIComponent(part));
 
