@@ -36,6 +36,7 @@ mod options;
 mod overview;
 mod page;
 mod permission;
+mod publication;
 mod pushed;
 mod request;
 mod resources;

@@ -146,10 +146,37 @@ impl AccessPolicy {
             _ => (false, "this resource".to_owned(), "paths"),
         };
         (!is_allowed).then(|| {
+            let allowed = self.describe_allowed(resource, data_dir);
             format!(
-                "the access policy does not allow Editors to use {description}; ask an administrator to allow it under `{list}` or to save this for you"
+                "the access policy does not allow Editors to use {description}; {allowed}; ask an administrator to allow it under `{list}` or to save this for you"
             )
         })
+    }
+
+    /// Says what an Editor can use instead of a resource.
+    fn describe_allowed(&self, resource: &ExternalResource, data_dir: Option<&Path>) -> String {
+        let (noun, rules) = match resource {
+            ExternalResource::Path(..) => ("paths", self.paths.clone()),
+            ExternalResource::SecretFile(_) => ("secret files", self.secret_files.clone()),
+            ExternalResource::TlsFile(_) => {
+                ("paths", [&self.secret_files[..], &self.paths[..]].concat())
+            }
+            ExternalResource::Variable(_) => ("variables", self.variables.clone()),
+            ExternalResource::Address { .. } => (
+                "addresses",
+                self.addresses.iter().cloned().map(String::from).collect(),
+            ),
+            _ => return "it allows credentials that you enter yourself".to_owned(),
+        };
+        if rules.is_empty() {
+            return format!("it allows no {noun}");
+        }
+
+        let mut list = rules.join("`, `");
+        if let Some(data_dir) = data_dir {
+            list = list.replace(DATA_DIR, &real_path(data_dir).to_string_lossy());
+        }
+        format!("it allows only the {noun} `{list}`")
     }
 
     fn allows_variable(&self, name: &str) -> bool {
@@ -244,6 +271,30 @@ mod tests {
                 .await
                 .is_some()
         );
+    }
+
+    #[tokio::test]
+    async fn refusal_says_what_is_allowed() {
+        let policy = AccessPolicy::parse(&json!({"addresses": ["db.test:5432"]})).unwrap();
+        let address = ExternalResource::Address {
+            host: "other.test".into(),
+            port: None,
+        };
+        for (resource, expected) in [
+            (address, "only the addresses `db.test:5432`"),
+            (ExternalResource::Variable("A".into()), "no variables"),
+            (
+                ExternalResource::Path("/other".into(), FileAccess::Read),
+                "only the paths `/hermod-data`, `data`",
+            ),
+        ] {
+            let data_dir = Path::new("/hermod-data");
+            let reason = policy
+                .denial_reason(&resource, Some(data_dir))
+                .await
+                .unwrap();
+            assert!(reason.contains(expected), "{reason}");
+        }
     }
 
     #[test]

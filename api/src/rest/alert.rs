@@ -155,9 +155,18 @@ pub(crate) async fn test(
         .latest(ObjectKind::Setting, NOTIFICATION_SETTING)
         .await?;
     let value = setting.and_then(|setting| setting.document.get("value").cloned());
+    send_test(&context, &request, value).await
+}
+
+/// Sends a test notification over the channels in `value`, whose secrets are encrypted.
+pub(super) async fn send_test(
+    context: &ApiContext,
+    request: &ApiRequest,
+    value: Option<Value>,
+) -> Result<ApiResponse, HttpProblem> {
     let key = ObjectKey::new(ObjectKind::Setting, NOTIFICATION_SETTING);
     let decrypted = match value {
-        Some(value) => context.platform.secrets.decrypt(&key, &value)?,
+        Some(value) => super::secret::decrypt_all(&*context.platform.secrets, &key, &value)?,
         None => Value::Null,
     };
     let entry = request.audit("notification.test").draft(&key);

@@ -13,6 +13,7 @@ use super::{
     connector_kind::{config_schema, object_kind},
     context::ApiContext,
     dependents,
+    draft::StoredDraft,
     dto::DependentWorkflows,
     endpoints,
     error::{conflict, errors_only, invalid, invalid_at, not_found, precondition_failed},
@@ -33,7 +34,7 @@ pub(super) const READ_ONLY_FIELDS: [&str; 3] = ["etag", "created_at", "changed_a
 /// IDs that would collide with API routes.
 pub(crate) const RESERVED_IDS: [&str; 3] = ["test", "import", "validate"];
 
-fn direction_name(direction: ConnectorDirection) -> &'static str {
+pub(super) fn direction_name(direction: ConnectorDirection) -> &'static str {
     match direction {
         ConnectorDirection::Source => "source",
         ConnectorDirection::Sink => "sink",
@@ -345,7 +346,15 @@ async fn prepare_for_test(
     direction: ConnectorDirection,
     audit: AuditAction,
 ) -> Result<Value, HttpProblem> {
-    let document = request.take_object();
+    let mut document = request.take_object();
+    if let Some(workflow) = request.query_param("draft") {
+        let draft = StoredDraft::load(context, request, workflow).await?;
+        let list = format!("{}s", direction_name(direction));
+        draft
+            .secrets(context, &list, direction)
+            .restore(&mut document)?;
+    }
+
     let id = document
         .get("id")
         .and_then(Value::as_str)

@@ -91,20 +91,7 @@ async fn new_errors(
         let is_named_connection = key.kind == ObjectKind::Setting;
         replace(&mut after, key, document, is_named_connection);
     }
-    // A group may reference members that the workflow did not use before.
-    let sinks = after["sinks"].as_array().into_iter().flatten();
-    let members: BTreeSet<ObjectKey> = sinks
-        .filter_map(Value::as_object)
-        .flat_map(members_of)
-        .collect();
-    for member in members {
-        if let Some((_, document)) = changes.iter().find(|(key, _)| **key == member) {
-            replace(&mut after, &member, document, true);
-        } else if let Some(stored) = context.registry.find(ObjectKind::Sink, &member.id).await? {
-            replace(&mut after, &member, &stored.document, true);
-        }
-    }
-    attach_connections(&context.registry, &mut after).await?;
+    add_referenced(context, &mut after, changes).await?;
     let mut errors = errors_only(context.platform.workflows.validate(&after));
     if !errors.is_empty() {
         let existing = errors_only(context.platform.workflows.validate(&before));
@@ -120,6 +107,43 @@ async fn new_errors(
         warning: false,
     };
     Ok(errors.into_iter().map(describe).collect())
+}
+
+/// Returns a workflow's bundle as it will be once some of its sources and sinks are saved.
+pub(super) async fn bundle_with(
+    context: &ApiContext,
+    workflow: &Map<String, Value>,
+    changes: &[ChangedConnection<'_>],
+) -> Result<Value, HttpProblem> {
+    let mut bundle = context.registry.bundle_of(workflow).await?;
+    for (key, document) in changes {
+        replace(&mut bundle, key, document, true);
+    }
+    add_referenced(context, &mut bundle, changes).await?;
+    Ok(bundle)
+}
+
+/// Adds the group members and named connections that a bundle's sources and sinks refer to.
+async fn add_referenced(
+    context: &ApiContext,
+    bundle: &mut Value,
+    changes: &[ChangedConnection<'_>],
+) -> Result<(), HttpProblem> {
+    // A group may reference members that the workflow did not use before.
+    let sinks = bundle["sinks"].as_array().into_iter().flatten();
+    let members: BTreeSet<ObjectKey> = sinks
+        .filter_map(Value::as_object)
+        .flat_map(members_of)
+        .collect();
+    for member in members {
+        if let Some((_, document)) = changes.iter().find(|(key, _)| **key == member) {
+            replace(bundle, &member, document, true);
+        } else if let Some(stored) = context.registry.find(ObjectKind::Sink, &member.id).await? {
+            replace(bundle, &member, &stored.document, true);
+        }
+    }
+    attach_connections(&context.registry, bundle).await?;
+    Ok(())
 }
 
 fn replace(bundle: &mut Value, key: &ObjectKey, document: &Map<String, Value>, may_add: bool) {

@@ -16,9 +16,9 @@ use super::{
     dto::UnpagedList,
     error::{invalid, not_found},
     request::{ApiRequest, ApiResponse},
-    secret::{self, mask_sealed},
+    secret::{DraftSecrets, mask_sealed},
 };
-use crate::http::problem::HttpProblem;
+use crate::{http::problem::HttpProblem, platform::ConnectorDirection};
 
 /// A user's draft of a workflow.
 #[derive(Serialize, JsonSchema)]
@@ -38,10 +38,11 @@ pub(crate) struct DraftView {
 pub(crate) struct DraftBody {
     /// The workflow version that the draft is based on.
     #[serde(default)]
-    base_version: Option<u64>,
+    pub(super) base_version: Option<u64>,
     /// The draft's content, which may be incomplete or invalid. Secrets in its `sources` and
-    /// `sinks` are stored encrypted.
-    document: Map<String, Value>,
+    /// `sinks` are stored encrypted. `{"$secret": "set"}` keeps the draft's secret, and
+    /// `{"$secret": "saved"}` stands for that of the saved source or sink.
+    pub(super) document: Map<String, Value>,
 }
 
 /// A summary of a draft.
@@ -68,60 +69,81 @@ fn content(entity: &RegistryEntity) -> Map<String, Value> {
     document.cloned().unwrap_or_default()
 }
 
-/// Returns the sources or sinks embedded in a draft, which has the layout of a bundle.
-fn embedded_connections<'a>(document: &'a Map<String, Value>, name: &str) -> &'a [Value] {
-    let items = document.get(name).and_then(Value::as_array);
-    items.map_or(&[], Vec::as_slice)
+/// A draft as it is stored, with its secrets encrypted.
+pub(super) struct StoredDraft {
+    key: ObjectKey,
+    document: Map<String, Value>,
 }
 
-/// Encrypts the secrets of a draft's sources and sinks, just as saving them would (I10).
-fn encrypt_secrets(
-    context: &ApiContext,
-    owner: &ObjectKey,
-    document: &mut Map<String, Value>,
-    previous: &Map<String, Value>,
-) -> Result<(), HttpProblem> {
-    let mut errors = Vec::new();
-    for (name, direction) in LISTS_WITH_SECRETS {
-        let Some(Value::Array(items)) = document.get_mut(name) else {
-            continue;
-        };
-        for (index, item) in items.iter_mut().enumerate() {
-            let Value::Object(connection) = item else {
-                continue;
-            };
-            if !connection.contains_key("config") {
-                continue;
-            }
-            let same_id = |old: &&Value| old.get("id") == connection.get("id");
-            let stored = embedded_connections(previous, name).iter().find(same_id);
-            let stored = stored.and_then(Value::as_object);
-            let result = secret::prepare(&context.platform, direction, owner, connection, stored);
-            if let Err(error) = result {
-                let pointer = format!("/document/{name}/{index}");
-                errors.extend(HttpProblem::from(error).into_prefixed_errors(&pointer)?);
-            }
-        }
-    }
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(invalid(errors))
-    }
-}
+impl StoredDraft {
+    /// Loads the caller's draft of a workflow. It is empty if there is none.
+    pub(super) async fn load(
+        context: &ApiContext,
+        request: &ApiRequest,
+        workflow: &str,
+    ) -> Result<Self, HttpProblem> {
+        let caller = request.caller()?;
+        let key = draft_key(&caller.user, workflow);
+        caller.scopes.authorize_object("use", &key)?;
 
-/// Returns a draft's document with its secrets masked (I10).
-fn mask_secrets(context: &ApiContext, mut document: Map<String, Value>) -> Map<String, Value> {
-    for (name, direction) in LISTS_WITH_SECRETS {
-        let items = document.get_mut(name).and_then(Value::as_array_mut);
-        for item in items.into_iter().flatten() {
-            if let Value::Object(connection) = item {
-                *item = secret::masked(&*context.platform.connectors, direction, connection).into();
-            }
+        let entity = context.registry.draft(&caller.user, workflow).await?;
+        Ok(Self {
+            key,
+            document: entity.as_ref().map(content).unwrap_or_default(),
+        })
+    }
+
+    /// Returns the secrets in one of the draft's lists, such as `sinks`.
+    pub(super) fn secrets<'a>(
+        &'a self,
+        context: &'a ApiContext,
+        list: &str,
+        direction: ConnectorDirection,
+    ) -> DraftSecrets<'a> {
+        let items = self.document.get(list).and_then(Value::as_array);
+        DraftSecrets {
+            platform: &context.platform,
+            owner: &self.key,
+            direction,
+            stored: items.map_or(&[][..], Vec::as_slice),
         }
     }
-    document.values_mut().for_each(mask_sealed);
-    document
+
+    /// Encrypts the secrets in the draft's next version (I10).
+    fn seal(&self, context: &ApiContext, next: &mut Map<String, Value>) -> Result<(), HttpProblem> {
+        let mut errors = Vec::new();
+        for (list, direction) in LISTS_WITH_SECRETS {
+            let items = next.get_mut(list).and_then(Value::as_array_mut);
+            for (index, item) in items.into_iter().flatten().enumerate() {
+                if let Value::Object(connector) = item
+                    && let Err(error) = self.secrets(context, list, direction).seal(connector)
+                {
+                    let pointer = format!("/document/{list}/{index}");
+                    errors.extend(HttpProblem::from(error).into_prefixed_errors(&pointer)?);
+                }
+            }
+        }
+        if errors.is_empty() {
+            Ok(())
+        } else {
+            Err(invalid(errors))
+        }
+    }
+
+    /// Returns the document with its secrets masked (I10).
+    fn masked(&self, context: &ApiContext) -> Map<String, Value> {
+        let mut document = self.document.clone();
+        for (list, direction) in LISTS_WITH_SECRETS {
+            let items = document.get_mut(list).and_then(Value::as_array_mut);
+            for item in items.into_iter().flatten() {
+                if let Value::Object(connector) = item {
+                    *item = self.secrets(context, list, direction).mask(connector);
+                }
+            }
+        }
+        document.values_mut().for_each(mask_sealed);
+        document
+    }
 }
 
 pub(crate) async fn read(
@@ -132,9 +154,13 @@ pub(crate) async fn read(
     let Some(entity) = context.registry.draft(user, request.id()).await? else {
         return Err(not_found("you have no draft of this workflow"));
     };
+    let draft = StoredDraft {
+        key: draft_key(user, request.id()),
+        document: content(&entity),
+    };
     Ok(ApiResponse::json(&DraftView {
         base_version: base_version(&entity),
-        document: mask_secrets(&context, content(&entity)),
+        document: draft.masked(&context),
         changed_ms: entity.changed_ms,
     }))
 }
@@ -148,10 +174,9 @@ pub(crate) async fn save(
         mut document,
     } = request.body()?;
     let user = &request.caller()?.user;
-    let previous = context.registry.draft(user, request.id()).await?;
-    let previous = previous.as_ref().map(content).unwrap_or_default();
-    let owner = draft_key(user, request.id());
-    encrypt_secrets(&context, &owner, &mut document, &previous)?;
+    let previous = StoredDraft::load(&context, &request, request.id()).await?;
+    previous.seal(&context, &mut document)?;
+
     let stored = json!({"base_version": base_version, "document": document});
     if let Value::Object(stored) = &stored {
         context

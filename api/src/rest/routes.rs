@@ -32,6 +32,7 @@ use super::{
     messages, named_connection, oidc, overview,
     page::PAGE_PARAMETERS,
     permission::{ADMINISTRATOR, EDITOR, RouteAccess, VIEWER},
+    publication,
     pushed::{self, PublishedMessage, SourceAddress, TestMessage},
     request::{ApiRequest, ApiResponse},
     route::{
@@ -115,6 +116,11 @@ const fn number(name: &'static str, min: u64, max: u64, summary: &'static str) -
         is_required: false,
     }
 }
+
+const DRAFT: QueryParameter = text(
+    "draft",
+    "ID of a workflow; masked secrets are taken from the caller's draft of it",
+);
 
 fn boxed<F>(future: F) -> HandlerFuture
 where
@@ -228,7 +234,7 @@ fn sources() -> Vec<ApiRoute> {
         route(post("/api/sources"), "createSource", EDITOR, "Creates a source", created::<ConnectionView>(), by!(connection::create, ConnectorDirection::Source))
             .body::<ConnectionDraft>().etag().errors(&[404, 409]),
         route(post("/api/sources/test"), "testSource", EDITOR, "Tests an unsaved source", json::<ExtendedConnectionTestResult>(), by!(connection::test, ConnectorDirection::Source))
-            .body::<ConnectionDraft>(),
+            .body::<ConnectionDraft>().query(&[DRAFT]),
         route(get("/api/sources/{id}"), "getSource", VIEWER, "Returns a source", json::<ConnectionView>(), by!(connection::read, ConnectorDirection::Source)).etag(),
         route(put("/api/sources/{id}"), "updateSource", EDITOR, "Updates a source", json::<ConnectionView>(), by!(connection::update, ConnectorDirection::Source))
             .body::<ConnectionDraft>().if_match().etag(),
@@ -250,7 +256,7 @@ fn sinks() -> Vec<ApiRoute> {
         route(post("/api/sinks"), "createSink", EDITOR, "Creates a sink", created::<ConnectionView>(), by!(connection::create, ConnectorDirection::Sink))
             .body::<ConnectionDraft>().etag().errors(&[404, 409]),
         route(post("/api/sinks/test"), "testSink", EDITOR, "Tests an unsaved sink", json::<ExtendedConnectionTestResult>(), by!(connection::test, ConnectorDirection::Sink))
-            .body::<ConnectionDraft>(),
+            .body::<ConnectionDraft>().query(&[DRAFT]),
         route(get("/api/sinks/{id}"), "getSink", VIEWER, "Returns a sink", json::<ConnectionView>(), by!(connection::read, ConnectorDirection::Sink)).etag(),
         route(put("/api/sinks/{id}"), "updateSink", EDITOR, "Updates a sink", json::<ConnectionView>(), by!(connection::update, ConnectorDirection::Sink))
             .body::<ConnectionDraft>().if_match().etag(),
@@ -468,6 +474,11 @@ fn drafts() -> Vec<ApiRoute> {
         route(put("/api/workflows/{id}/draft"), "saveDraft", EDITOR, "Saves the caller's draft of a workflow; drafts are not versioned and never run", json::<DraftView>(), by!(draft::save))
             .body::<DraftBody>().errors(&[409]),
         route(delete("/api/workflows/{id}/draft"), "deleteDraft", EDITOR, "Deletes the caller's draft of a workflow", NO_CONTENT, by!(draft::delete)),
+        route(post("/api/workflows/{id}/draft/validate"), "validateDraft", EDITOR, "Validates a draft with its `sources` and `sinks`; masked secrets are taken from the stored draft", json::<ValidationResponse>(), by!(publication::validate))
+            .body::<DraftBody>().errors(&[409]),
+        route(post("/api/workflows/{id}/draft/publish"), "publishDraft", EDITOR, "Saves a draft as the workflow's next version, atomically with its `sources` and `sinks`: one with an \
+         `etag` is updated, and one without is created under a free ID", json::<WorkflowView>(), by!(publication::publish))
+            .body::<DraftBody>().query(&[MESSAGE]).etag().errors(&[409, 412]),
         route(get("/api/workflows/{id}/drafts"), "listOthersDrafts", EDITOR, "Lists other users' drafts of a workflow", json::<UnpagedList<DraftSummary>>(), by!(draft::others)),
     ]
 }
@@ -561,6 +572,8 @@ fn platform() -> Vec<ApiRoute> {
             .body::<SaveSettingRequest>().if_match().etag(),
         route(post("/api/settings/test"), "testNotifications", ADMINISTRATOR, "Sends a test notification over every channel in `notification_settings`, in order; a \
          slow channel delays the next by at most one second", json::<NotificationTestResponse>(), by!(alert::test)),
+        route(post("/api/settings/notifications/test"), "testUnsavedNotifications", ADMINISTRATOR, "Sends a test notification with an unsaved value of `notification_settings`", json::<NotificationTestResponse>(), by!(setting::test_notifications))
+            .body::<SaveSettingRequest>(),
         route(get("/api/alerts"), "listAlerts", VIEWER, "Lists alerts, firing ones first", json::<UnpagedList<Alert>>(), by!(alert::list)),
         route(get("/api/alerts/rules"), "getAlertRules", VIEWER, "Returns the effective alert rules, which the `alert_rules` setting configures", json::<AlertRules>(), by!(alert::rules)),
         route(post("/api/alerts/{id}/silence"), "silenceAlert", EDITOR, "Silences an alert for a period of time", json::<Alert>(), by!(alert::silence)).body::<SilenceAlertRequest>(),
@@ -568,7 +581,7 @@ fn platform() -> Vec<ApiRoute> {
         route(get("/api/notices"), "listNotices", VIEWER, "Lists recent notifications and their delivery status", json::<UnpagedList<AlertNotification>>(), by!(alert::notices)),
         route(delete("/api/settings/{name}"), "deleteSetting", ADMINISTRATOR, "Resets a setting to its default", NO_CONTENT, by!(setting::delete)).if_match(),
         route(post("/api/connectors/{direction}/discover"), "discover", EDITOR, "Lists the datasets that a source or sink can access, optionally with a sample of one", json::<DiscoveryResponse>(), by!(connection::discover))
-            .body::<ConnectionDraft>().query(&[SAMPLE, MESSAGES, BRIEF]).errors(&[404]),
+            .body::<ConnectionDraft>().query(&[SAMPLE, MESSAGES, BRIEF, DRAFT]).errors(&[404]),
         route(get("/api/config/database"), "getDatabase", ADMINISTRATOR, "Returns the metadata store configuration", json::<StoreConnectionSettings>(), by!(connectors::database)),
         route(put("/api/config/database"), "saveDatabase", ADMINISTRATOR, "Tests a database configuration and saves it to `db_config.yaml` for this node's next start", json::<DatabaseChange>(), by!(database::save))
             .body::<DatabaseDraft>().errors(&[409]),

@@ -6,6 +6,7 @@
 //! unchanged. A stored secret is kept only while its [`SecretDestination`] stays the same.
 
 mod destination;
+mod drafted;
 
 use hermod_storage::ObjectKey;
 use serde_json::{Map, Value, json};
@@ -18,6 +19,7 @@ use crate::{
 };
 
 pub(crate) use destination::SecretDestination;
+pub(crate) use drafted::DraftSecrets;
 
 /// The single key of an encrypted value.
 const SEALED: &str = "$sealed";

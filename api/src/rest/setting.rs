@@ -198,6 +198,29 @@ pub(crate) async fn save(
     read(context, call).await
 }
 
+/// Tests notification channels as saving them would configure them, without saving them.
+pub(crate) async fn test_notifications(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let name = hermod_alerts::NOTIFICATION_SETTING;
+    let body: SaveSettingRequest = request.body()?;
+    alert::validate_setting(&context, name, &body.value).await?;
+
+    let existing = context.registry.latest(ObjectKind::Setting, name).await?;
+    let stored = existing
+        .as_ref()
+        .and_then(|entity| entity.document.get("value"));
+    let owner = ObjectKey::new(ObjectKind::Setting, name);
+    let value = encrypt_secrets(&context, &owner, name, body.value.clone(), stored)?;
+    // I10: a test cannot send a stored secret anywhere that a save could not.
+    if let Some(stored) = stored {
+        destination::check(name, stored, &value, &body.value)?;
+    }
+
+    alert::send_test(&context, &request, Some(value)).await
+}
+
 pub(crate) async fn delete(
     context: Arc<ApiContext>,
     request: ApiRequest,

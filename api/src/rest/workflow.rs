@@ -1,7 +1,7 @@
 //! Handlers for workflows: documents, versions, starting and stopping, and status.
 
 pub(super) mod buffer;
-mod checks;
+pub(super) mod checks;
 pub(super) mod redact;
 
 use std::{

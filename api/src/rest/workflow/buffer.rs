@@ -154,7 +154,7 @@ async fn ensure_empty(context: &ApiContext, id: &str) -> Result<(), HttpProblem>
 
 /// Fails if a move to the cluster buffer would take dead letters away from the backlogs of former
 /// owners, whose messages must wait behind them (I4).
-pub(super) async fn ensure_order_is_kept(
+pub(crate) async fn ensure_order_is_kept(
     context: &ApiContext,
     document: &Map<String, Value>,
 ) -> Result<(), HttpProblem> {

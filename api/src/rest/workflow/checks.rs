@@ -22,11 +22,29 @@ pub(super) async fn findings(
     document: &Map<String, Value>,
 ) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
     let bundle = context.registry.bundle_of(document).await?;
-    let mut diagnostics = dangling_references(document, &bundle);
+    context.platform.cluster.wait_for_new_members().await;
+    Ok(bundle_findings(context, document, &bundle, |_| None))
+}
+
+/// Like [`findings`], for a bundle that is already assembled. `locate` maps a pointer into one of
+/// its sources or sinks to a pointer into the request, if that contains it.
+pub(crate) fn bundle_findings(
+    context: &ApiContext,
+    document: &Map<String, Value>,
+    bundle: &Value,
+    locate: impl Fn(&str) -> Option<String>,
+) -> Vec<DocumentDiagnostic> {
+    let mut diagnostics = dangling_references(document, bundle);
     // Dangling references have already been reported, so skip the validator's duplicates.
     let has_dangling = !diagnostics.is_empty();
-    context.platform.cluster.wait_for_new_members().await;
-    for diagnostic in context.platform.workflows.validate(&bundle) {
+    for diagnostic in context.platform.workflows.validate(bundle) {
+        if let Some(pointer) = locate(&diagnostic.pointer) {
+            diagnostics.push(DocumentDiagnostic {
+                pointer,
+                ..diagnostic
+            });
+            continue;
+        }
         match diagnostic.pointer.strip_prefix("/workflow") {
             Some(pointer)
                 if has_dangling
@@ -39,14 +57,14 @@ pub(super) async fn findings(
                 pointer: String::new(),
                 message: format!(
                     "{}: {}",
-                    describe_connection(&bundle, &diagnostic.pointer),
+                    describe_connection(bundle, &diagnostic.pointer),
                     diagnostic.message
                 ),
                 ..diagnostic
             }),
         }
     }
-    Ok(diagnostics)
+    diagnostics
 }
 
 /// Names the source or sink of a bundle that a pointer refers to.
@@ -135,7 +153,7 @@ pub(super) async fn validate_and_claim(
     claim_endpoints(context, document).await
 }
 
-pub(super) fn reject_errors(findings: Vec<DocumentDiagnostic>) -> Result<(), HttpProblem> {
+pub(crate) fn reject_errors(findings: Vec<DocumentDiagnostic>) -> Result<(), HttpProblem> {
     let errors = errors_only(findings);
     if errors.is_empty() {
         Ok(())

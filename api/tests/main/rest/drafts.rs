@@ -168,3 +168,110 @@ async fn deleting_user_deletes_their_drafts() {
         .unwrap();
     assert!(remaining.is_empty());
 }
+
+const PUBLISH: &str = "/api/workflows/w/draft/publish";
+
+/// A draft of the workflow `w` that writes to `sink`.
+fn draft_with(sink: &Value) -> Value {
+    let mut document = workflow("w");
+    document["nodes"][1]["ref_id"] = sink["id"].clone();
+    document["sinks"] = json!([sink]);
+    json!({"base_version": 1, "document": document})
+}
+
+fn new_sink(url: &str, token: &Value) -> Value {
+    json!({"id": "new", "type": "http", "config": {"url": url, "token": token}})
+}
+
+/// Returns the token that a saved sink connects with.
+async fn token_of(api: &TestApi, caller: &TestCaller, sink: &str) -> Value {
+    api.send(caller, "POST", &format!("/api/sinks/{sink}/test"), "")
+        .await;
+    let tested = api.platform.tested.lock().unwrap().pop().unwrap();
+    tested["config"]["token"].clone()
+}
+
+#[tokio::test]
+async fn publishing_saves_the_drafts_sink_with_its_secret_or_nothing() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    api.create_fixtures(&ann).await;
+    let typed = draft_with(&new_sink("http://a", &json!("hunter2")));
+    let masked = draft_with(&new_sink("http://a", &json!({"$secret": "set"})));
+    api.put(&ann, PATH, &typed).await;
+    api.put(&ann, PATH, &masked).await;
+
+    for (pointer, value, status) in [
+        ("/base_version", json!(7), 412),
+        ("/base_version", Value::Null, 409),
+        ("/document/nodes/0/type", json!("wrong"), 422),
+    ] {
+        let mut rejected = masked.clone();
+        *rejected.pointer_mut(pointer).unwrap() = value;
+        assert_eq!(api.post(&ann, PUBLISH, &rejected).await.status, status);
+        assert_eq!(api.get(&ann, "/api/sinks/w-http").await.status, 404);
+    }
+
+    let published = api.post(&ann, PUBLISH, &masked).await.json();
+    assert_eq!(published["nodes"][1]["ref_id"], "w-http", "{published}");
+    assert!(published.get("sinks").is_none());
+    assert_eq!(token_of(&api, &ann, "w-http").await, "hunter2");
+    assert!(!has_draft(&api, &ann).await);
+    let audit = api.get(&ann, "/api/audit").await.json();
+    assert!(!audit.to_string().contains("hunter2"));
+}
+
+#[tokio::test]
+async fn i10_a_drafts_secret_serves_only_its_author_and_its_address() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    let bob = api.add_and_log_in("bob", AccessRole::Administrator).await;
+    api.create_fixtures(&ann).await;
+    let typed = draft_with(&new_sink("http://a", &json!("hunter2")));
+    api.put(&ann, PATH, &typed).await;
+
+    let test = "/api/sinks/test?draft=w";
+    let same = new_sink("http://a", &json!({"$secret": "set"}));
+    let moved = new_sink("http://b", &json!({"$secret": "set"}));
+    assert_eq!(api.post(&ann, test, &same).await.status, 200);
+    assert_eq!(api.post(&bob, test, &same).await.status, 422);
+    assert_eq!(api.post(&ann, test, &moved).await.status, 422);
+
+    // Saving the new address first does not rebind the secret.
+    assert_eq!(api.put(&ann, PATH, &draft_with(&moved)).await.status, 200);
+    assert_eq!(api.post(&ann, test, &moved).await.status, 422);
+    let rejected = api.post(&ann, PUBLISH, &draft_with(&moved)).await.json();
+    assert_eq!(rejected["errors"][0]["pointer"], "/sinks/0/config/token");
+}
+
+#[tokio::test]
+async fn i10_a_draft_neither_redirects_a_saved_secret_nor_overwrites_a_newer_sink() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    api.create_fixtures(&ann).await;
+    let mut sink = api
+        .post(&ann, "/api/sinks", &new_sink("http://a", &json!("hunter2")))
+        .await
+        .json();
+    sink["name"] = "Renamed".into();
+    sink["config"]["token"] = json!({"$secret": "saved"});
+    let stored = api.put(&ann, PATH, &draft_with(&sink)).await.json();
+    assert_eq!(stored["document"]["sinks"][0], sink);
+
+    for (pointer, value, error) in [
+        ("/config/url", "http://b", "/sinks/0/config/token"),
+        ("/etag", "\"1\"", "/sinks/0"),
+    ] {
+        let mut changed = sink.clone();
+        *changed.pointer_mut(pointer).unwrap() = value.into();
+        let rejected = api.post(&ann, PUBLISH, &draft_with(&changed)).await.json();
+        assert_eq!(rejected["errors"][0]["pointer"], error);
+    }
+
+    assert_eq!(
+        api.post(&ann, PUBLISH, &draft_with(&sink)).await.status,
+        200
+    );
+    assert_eq!(
+        api.get(&ann, "/api/sinks/new").await.json()["name"],
+        "Renamed"
+    );
+    assert_eq!(token_of(&api, &ann, "new").await, "hunter2");
+}

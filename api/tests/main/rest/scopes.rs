@@ -98,6 +98,11 @@ fn request(operation: &str) -> Option<(Value, u16)> {
         "registerSchema" => (changed["schemas"][0].clone(), 201),
         "registerWorker" => (json!({"id": "new"}), 201),
         "saveDraft" => (json!({"document": changed}), 200),
+        "publishDraft" => {
+            let mut document = changed["workflow"].clone();
+            document["sinks"] = json!([sink]);
+            (json!({"document": document}), 403)
+        }
         "saveSetting" => (json!({"value": 1}), 200),
         "updateUser" => (json!({"role": "Editor"}), 200),
         "resetPassword" => (json!({"new": PASSWORD}), 204),

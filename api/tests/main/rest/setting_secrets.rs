@@ -1,5 +1,6 @@
 //! Secrets in settings are bound to the address they were saved for.
 
+use hermod_testkit::MockHttpServer;
 use serde_json::{Value, json};
 
 use super::harness::{TestApi, TestCaller};
@@ -70,4 +71,32 @@ async fn i10_changing_address_requires_reentering_secret() {
         let response = change(&api, &ann, NOTIFICATIONS, &changes).await;
         assert_eq!(response.status, status, "{changes}");
     }
+}
+
+#[tokio::test]
+async fn i10_testing_unsaved_channels_sends_no_stored_secret_to_a_new_address() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    let original = MockHttpServer::start();
+    let other = MockHttpServer::start();
+    let mut channels = json!({
+        "telegram_api_url": original.url(""), "telegram_token": "t", "telegram_chat_id": "1",
+    });
+    let saved = change(&api, &ann, NOTIFICATIONS, &channels).await.json();
+    let path = "/api/settings/notifications/test";
+
+    channels["telegram_token"] = json!({"$secret": "set"});
+    channels["telegram_api_url"] = other.url("").into();
+    let rejected = api
+        .post(&ann, path, &json!({"value": channels}))
+        .await
+        .json();
+    assert_eq!(rejected["errors"][0]["pointer"], "/value/telegram_token");
+    assert!(other.seen().is_empty());
+
+    channels["telegram_api_url"] = original.url("").into();
+    channels["webhook_url"] = other.url("/typed").into();
+    api.post(&ann, path, &json!({"value": channels})).await;
+    assert_eq!(original.seen().len(), 1);
+    assert_eq!(other.seen().len(), 1);
+    assert_eq!(api.get(&ann, NOTIFICATIONS).await.json(), saved);
 }
