@@ -6,7 +6,7 @@ import { WORKFLOWS } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { countingUser } from "./journeys/counting-user.mjs";
 
-const ID = "invoices-to-the-unreachable-service";
+const NAME = "Invoices";
 
 let node, browser, page;
 before(async () => {
@@ -24,8 +24,8 @@ test("a failing sink is named on the dashboard, and its cause is at most two cli
   const user = countingUser(page);
   const attention = page.getByRole("region", { name: "Needs attention" });
   await attention.getByText("“Accounting”").first().waitFor();
-  await user.click(attention.getByRole("link", { name: ID }));
-  await page.getByRole("heading", { name: ID, level: 1 }).waitFor();
+  await user.click(attention.getByRole("link", { name: NAME }));
+  await page.getByRole("heading", { name: NAME, level: 1 }).waitFor();
   await page.getByText("127.0.0.1:9").first().waitFor();
   assert.ok(user.count() <= 2, `${user.count()} interactions`);
 });

@@ -160,6 +160,6 @@ export function routes() {
 
 /** Whether a route matches a URL. */
 export function matchesRoute(route, url) {
-  const pattern = route.replaceAll(/\$\w+/g, "(?!-new)[^/]+");
+  const pattern = route.replaceAll(/\$\w+/g, "(?!-new|import$)[^/]+");
   return new RegExp(`^${pattern}$`).test(url.split("?")[0]);
 }

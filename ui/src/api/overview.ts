@@ -15,7 +15,7 @@ export const overviewQuery = queryOptions({
   refetchInterval: 15_000,
 });
 
-/** Source and sink names, for pages that do not load all workflows. */
+/** Workflow, source and sink names, for pages that do not load all workflows. */
 export const namesQuery = queryOptions({
   queryKey: ["workflows", "names"],
   queryFn: () => data(api.GET("/api/overview", { params: { query: { names: true } } })),

@@ -7,7 +7,6 @@ import {
   Group,
   NavLink,
   Popover,
-  ScrollArea,
   SegmentedControl,
   Text,
   UnstyledButton,
@@ -25,7 +24,7 @@ import { Brand } from "./Brand";
 import { useNow, useZone } from "./clock";
 import { GlobalShortcuts } from "./GlobalShortcuts";
 import { openStream, useLive } from "./live";
-import { PAGES } from "./pages";
+import { navigationSections } from "./pages";
 import { useLogOut, useCan, useMe } from "./session";
 
 /** The layout around every page: navigation, user menu and connection status. */
@@ -63,20 +62,23 @@ export function Shell() {
           </Group>
         </Group>
       </AppShell.Header>
-      <AppShell.Navbar p="xs" aria-label={text.nav.menu}>
-        <ScrollArea>
-          {PAGES.filter((page) => can(page.operation)).map(({ to, label, icon: Icon }) => (
-            <NavLink
-              key={to}
-              component={Link}
-              to={to}
-              label={label}
-              active={to === "/" ? path === "/" : path === to || path.startsWith(`${to}/`)}
-              leftSection={<Icon size={18} stroke={1.6} aria-hidden />}
-              onClick={menu.close}
-            />
-          ))}
-        </ScrollArea>
+      <AppShell.Navbar p="xs" aria-label={text.nav.menu} style={{ overflowY: "auto" }}>
+        {navigationSections(can).map(({ heading, pages }) => (
+          <div key={heading}>
+            {heading !== "" && <div className="nav-section">{heading}</div>}
+            {pages.map(({ to, label, icon: Icon }) => (
+              <NavLink
+                key={to}
+                component={Link}
+                to={to}
+                label={label}
+                active={to === "/" ? path === "/" : path === to || path.startsWith(`${to}/`)}
+                leftSection={<Icon size={18} stroke={1.6} aria-hidden />}
+                onClick={menu.close}
+              />
+            ))}
+          </div>
+        ))}
       </AppShell.Navbar>
       <AppShell.Main id="content" tabIndex={-1}>
         <DisconnectedBanner />

@@ -2,7 +2,7 @@ import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useCallback } from "react";
 import { namesQuery, overviewQuery } from "../api/overview";
 
-/** Returns the display name of a source or sink, falling back to its ID. */
+/** Returns the display name of a workflow, source or sink, falling back to its ID. */
 export type NameOf = (kind: string, id: string) => string;
 
 /** How long names are cached. */
@@ -16,7 +16,13 @@ export function useNameOf(): NameOf {
     staleTime: STALE_TIME_MS,
   });
   return useCallback(
-    (kind, id) => (kind === "sink" ? data?.sinks : kind === "source" ? data?.sources : undefined)?.[id] ?? id,
+    (kind, id) => {
+      const names = { workflow: data?.workflows, source: data?.sources, sink: data?.sinks }[kind] ?? {};
+      return (Object.hasOwn(names, id) && names[id]) || id;
+    },
     [data],
   );
 }
+
+/** A workflow's name, or its ID if it has none. */
+export const displayName = ({ id, name }: { id: string; name?: string | null }) => name || id;

@@ -29,3 +29,21 @@ export const PAGES = [
   { to: "/people", label: text.nav.users, icon: IconUsers, operation: "listUsers" },
   { to: "/settings", label: text.nav.settings, icon: IconSettings, operation: "listSettings" },
 ] as const;
+
+/** The heading of each navigation section, by the path of its first page. */
+const SECTION_STARTS: Readonly<Record<string, string>> = {
+  "/workflows": text.nav.sections.build,
+  "/dead-letters": text.nav.sections.monitor,
+  "/audit": text.nav.sections.manage,
+};
+
+/** The navigation's sections, with the pages that a user can view. The first section has no heading. */
+export function navigationSections(can: (operation: string) => boolean) {
+  const sections = [{ heading: "", pages: [] as (typeof PAGES)[number][] }];
+  for (const page of PAGES) {
+    const heading = SECTION_STARTS[page.to];
+    if (heading !== undefined) sections.push({ heading, pages: [] });
+    if (can(page.operation)) sections.at(-1)?.pages.push(page);
+  }
+  return sections.filter(({ pages }) => pages.length > 0);
+}

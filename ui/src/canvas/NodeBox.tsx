@@ -4,6 +4,7 @@ import { memo, useContext } from "react";
 import { canvasText as text } from "../text/canvas";
 import { CanvasContext } from "./context";
 import { branchHeight, type FlowNode } from "./flow";
+import { KindIcon } from "./KindIcon";
 
 /** A node: icon, name, one-line description and overlays. */
 export const NodeBox = memo(function NodeBox({ id, data }: NodeProps<FlowNode>) {
@@ -15,11 +16,13 @@ export const NodeBox = memo(function NodeBox({ id, data }: NodeProps<FlowNode>) 
     <div className="box" data-type={node.type} data-tone={highlight} data-refused={error}>
       <Handle type="target" position={Position.Left} isConnectableStart={false} />
       <span className="box-icon" aria-hidden>
-        <appearance.icon size={20} stroke={1.6} />
+        <KindIcon type={appearance.icon} size={26} />
       </span>
       <span className="box-text">
-        <span className="box-name">{id}</span>
-        <span className="box-line">{appearance.description || appearance.kind}</span>
+        <span className="box-name" title={appearance.name}>
+          {appearance.name || id}
+        </span>
+        <span className="box-line">{appearance.name ? id : appearance.description || appearance.kind}</span>
         {Metrics && (
           <span className="box-line">
             <Metrics id={id} />

@@ -6,12 +6,15 @@ import { text } from "../text/en";
 export function Page({
   title,
   subtitle = "",
+  labels,
   actions,
   children,
 }: {
   title: string;
   /** A secondary name. */
   subtitle?: string;
+  /** Shown next to the heading. */
+  labels?: ReactNode;
   actions?: ReactNode;
   children: ReactNode;
 }) {
@@ -21,9 +24,12 @@ export function Page({
   return (
     <Stack gap="md">
       <Group justify="space-between" gap="sm">
-        <Group gap="xs" align="baseline">
-          <Title order={1}>{title}</Title>
+        <Group gap="xs" mih={36}>
+          <Title order={1} style={{ overflowWrap: "anywhere" }}>
+            {title}
+          </Title>
           {subtitle !== "" && <Text c="dimmed">{subtitle}</Text>}
+          {labels}
         </Group>
         {actions && <Group gap="xs">{actions}</Group>}
       </Group>

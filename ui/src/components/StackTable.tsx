@@ -32,7 +32,7 @@ export function StackTable<T>({
   const main = columns.find((column) => !column.hideHeader)?.key;
   return (
     <Paper withBorder className="stack-table">
-      <Table role="table" aria-label={label} verticalSpacing={6} highlightOnHover>
+      <Table role="table" aria-label={label} verticalSpacing={8} highlightOnHover>
         <Table.Thead role="rowgroup">
           <Table.Tr role="row">
             {columns.map((column) => (

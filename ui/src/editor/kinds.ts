@@ -1,10 +1,23 @@
 import { documentOf, type Connection, type Connector } from "../api/connections";
 import { namesOf } from "../format/connection";
 import { kindText as text } from "../text/editor";
+import { groupText, SYNONYMS } from "../text/palette";
 import type { NewNode } from "./graph";
 import { STEP_DESCRIPTORS } from "./settings";
 
-export type Group = "source" | "transformation" | "sink" | "saved";
+export type Group = keyof typeof groupText;
+
+/** The groups, in data flow order. */
+const GROUPS = Object.keys(groupText) as Group[];
+
+/** Step types by purpose. All others transform a message. */
+const PURPOSES: Partial<Record<Group, readonly string[]>> = {
+  route: ["filter", "condition", "router", "switch", "deduplicate", "sample", "outbox"],
+  combine: ["aggregate", "collect", "count", "join", "lookup"],
+  control: ["validate", "approve", "wait", "log"],
+};
+
+const purposeOf = (type: string) => GROUPS.find((group) => PURPOSES[group]?.includes(type)) ?? "transform";
 
 /** An item that can be added to a graph. */
 export interface PaletteItem {
@@ -23,7 +36,7 @@ export interface PaletteItem {
 
 const TRANSFORMATIONS = (["mapping", "filter", "condition"] as const).map((type): PaletteItem => ({
   key: type,
-  group: "transformation",
+  group: purposeOf(type),
   ...text[type],
   icon: type,
   node: { type },
@@ -32,7 +45,7 @@ const TRANSFORMATIONS = (["mapping", "filter", "condition"] as const).map((type)
 /** Step types described by the engine. */
 const DESCRIBED_STEPS = STEP_DESCRIPTORS.map(({ type, title, summary }): PaletteItem => ({
   key: type,
-  group: "transformation",
+  group: purposeOf(type),
   title,
   description: summary.replaceAll("`", ""),
   icon: type,
@@ -94,14 +107,40 @@ export function itemsAllowedAt(
   });
 }
 
-/** The items that match every word, with title prefix matches first. */
-export function searchItems(items: readonly PaletteItem[], query: string): readonly PaletteItem[] {
+const COMMON_KEYS = [
+  "source/webhook",
+  "source/file",
+  "source/postgres_cdc",
+  "mapping",
+  "filter",
+  "condition",
+  "sink/file",
+  "sink/http",
+  "sink/postgres",
+];
+
+/** Moves the most common choices into the first group, where a short list shows them without scrolling. */
+export function withCommonGroup(items: readonly PaletteItem[]): readonly PaletteItem[] {
+  return items.map((item) => (COMMON_KEYS.includes(item.key) ? { ...item, group: "common" } : item));
+}
+
+/** How well a word matches an item. Lower is better, and `Infinity` is no match. */
+function matchRank({ title, description, key, icon, group }: PaletteItem, word: string): number {
+  const synonyms = SYNONYMS[icon]?.split(" ") ?? [];
+  if (title.toLowerCase().startsWith(word)) return 0;
+  if (`${title} ${key}`.toLowerCase().includes(word)) return 1;
+  if (synonyms.some((synonym) => synonym.startsWith(word))) return 2;
+  return `${description} ${groupText[group]}`.toLowerCase().includes(word) ? 3 : Infinity;
+}
+
+/** The items that match every word, by group. While searching, the best match comes first. */
+export function searchGroups(items: readonly PaletteItem[], query: string) {
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);
-  const searchText = ({ title, description, key }: PaletteItem) =>
-    `${title} ${key} ${description}`.toLowerCase();
-  const [first = ""] = words;
-  const rank = (item: PaletteItem) => (item.title.toLowerCase().startsWith(first) ? 0 : 1);
-  return items
-    .filter((item) => words.every((word) => searchText(item).includes(word)))
-    .toSorted((a, b) => rank(a) - rank(b));
+  const rank = (item: PaletteItem) => words.reduce((sum, word) => sum + matchRank(item, word), 0);
+  const matches = items.filter((item) => rank(item) < Infinity).sort((a, b) => rank(a) - rank(b));
+
+  const order = words.length === 0 ? GROUPS : [...new Set(matches.map((item) => item.group))];
+  return order
+    .map((group) => ({ group, items: matches.filter((item) => item.group === group) }))
+    .filter((section) => section.items.length > 0);
 }

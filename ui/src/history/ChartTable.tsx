@@ -1,9 +1,9 @@
 import { ScrollArea, Table } from "@mantine/core";
-import { useState } from "react";
 import { useZone } from "../app/clock";
+import { Disclosure } from "../components/Disclosure";
 import { absolute } from "../format/time";
 import { historyText } from "../text/history";
-import type { Curve } from "./curves";
+import type { Panel } from "./curves";
 import { formatValue } from "./formatValue";
 
 const text = historyText.charts;
@@ -13,24 +13,25 @@ const ROWS_MAX = 400;
 
 interface Props {
   readonly times: readonly number[];
-  readonly curves: readonly Curve[];
+  readonly panels: readonly Panel[];
 }
 
 /**
  * The chart data as a table, for screen readers and exact values. Rows are rendered only while it is open.
  */
 export function ChartTable(props: Props) {
-  const [isOpen, setOpen] = useState(false);
   return (
-    <details onToggle={(event) => setOpen(event.currentTarget.open)}>
-      <summary>{text.table}</summary>
-      {isOpen && <Rows {...props} />}
-    </details>
+    <Disclosure label={text.table}>
+      <Rows {...props} />
+    </Disclosure>
   );
 }
 
 /** Newest first. */
-function Rows({ times, curves }: Props) {
+function Rows({ times, panels }: Props) {
+  const curves = panels.flatMap(({ curves, unit, hint }) =>
+    curves.map((curve) => ({ ...curve, unit, hint })),
+  );
   const zone = useZone((state) => state.zone);
   const rowIndexes = times
     .map((_, index) => index)
@@ -44,6 +45,7 @@ function Rows({ times, curves }: Props) {
             {curves.map((curve) => (
               <Table.Th key={curve.key} ta="right">
                 {curve.label}
+                {curve.hint && ` (${curve.hint})`}
               </Table.Th>
             ))}
           </Table.Tr>

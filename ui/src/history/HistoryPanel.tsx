@@ -1,20 +1,20 @@
-import { Group, SegmentedControl, Stack, Text, Title } from "@mantine/core";
+import { Group, Paper, SegmentedControl, Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useNavigate, useSearch } from "@tanstack/react-router";
 import { lazy, Suspense } from "react";
-import { historyQuery, RANGES, timelineQuery, type Range, type HistoryScope } from "../api/history";
+import { RANGES, timelineQuery, type Range, type HistoryScope } from "../api/history";
 import { InView } from "../components/InView";
 import { Loaded } from "../components/Loaded";
 import { historyText as text } from "../text/history";
-import { trimLeadingGap } from "./curves";
 import { EventDetails } from "./EventDetails";
 import type { HistorySearch } from "./range";
 import { Timeline } from "./Timeline";
+import { useChartedHistory } from "./useChartedHistory";
 
 const Charts = lazy(() => import("./Charts").then((module) => ({ default: module.Charts })));
 
 /** Height of a row of charts, in pixels. */
-const CHARTS_HEIGHT = 140;
+const CHARTS_HEIGHT = 250;
 
 /** The selected time range and instant, stored in the current page's URL. */
 export function useHistorySearch(defaultRange: Range) {
@@ -55,7 +55,7 @@ interface Props {
 /** Metrics charts with the events from the same period, for diagnosing incidents. */
 export function HistoryPanel({ scope, defaultRange = "1h", isBelowFold = false }: Props) {
   const { range, atMs, setRange, selectTime } = useHistorySearch(defaultRange);
-  const history = useQuery(historyQuery(scope, range));
+  const history = useChartedHistory(scope, range);
   const timeline = useQuery(timelineQuery(scope.workflow, range));
   const part = scope.source ?? scope.sink;
   const all = timeline.data?.data ?? [];
@@ -73,7 +73,7 @@ export function HistoryPanel({ scope, defaultRange = "1h", isBelowFold = false }
         {(data) => (
           <InView height={CHARTS_HEIGHT} eager={!isBelowFold}>
             <Suspense fallback={<Text size="sm">&nbsp;</Text>}>
-              <Charts history={trimLeadingGap(data)} events={events} onPick={selectTime} />
+              <Charts history={data} withDetails events={events} onPick={selectTime} />
             </Suspense>
           </InView>
         )}
@@ -87,7 +87,11 @@ export function HistoryPanel({ scope, defaultRange = "1h", isBelowFold = false }
         />
       )}
       <Loaded query={timeline}>
-        {({ nodes }) => <Timeline events={events} nodes={nodes} onPick={selectTime} />}
+        {({ nodes }) => (
+          <Paper withBorder p="sm">
+            <Timeline events={events} nodes={nodes} onPick={selectTime} />
+          </Paper>
+        )}
       </Loaded>
     </Stack>
   );

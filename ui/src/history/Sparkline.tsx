@@ -21,7 +21,7 @@ export const Sparkline = memo(function Sparkline({ values }: { values: readonly 
       <path
         d={path}
         fill="none"
-        stroke="var(--mantine-color-anchor)"
+        stroke="var(--mantine-color-indigo-5)"
         strokeWidth={1.5}
         vectorEffect="non-scaling-stroke"
       />

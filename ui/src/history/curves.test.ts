@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { History } from "../api/history";
-import { trimLeadingGap, curvesOf, rates, timesOf } from "./curves";
+import { trimLeadingGap, detailPanels, mainPanels, rates, timesOf } from "./curves";
 
 const zeros = [0, 0, null, 0];
 const series = {
@@ -31,14 +31,16 @@ test("trims most of the range before the first data point", () => {
   const late = (values: (number | null)[]) => [...Array<null>(100).fill(null), ...values];
   const whole = Object.fromEntries(Object.entries(series).map(([name, values]) => [name, late(values)]));
   const shown = trimLeadingGap({ ...history, whole: whole as typeof series, sinks: {} });
-  expect(shown.whole.taken).toHaveLength(30);
-  expect(shown.from_ms).toBe(60_000 + 74 * 60_000);
+  expect(shown.whole.taken).toHaveLength(6);
+  expect(shown.from_ms).toBe(60_000 + 98 * 60_000);
   expect(trimLeadingGap(history)).toBe(history);
 });
 
-test("an all-zero series gets a note instead of a chart", () => {
-  const { curves, emptyNotes } = curvesOf(history, (_, id) => id);
-  expect(curves.map(({ key }) => key)).toEqual(["in", "out pg", "waiting", "lag", "latency", "dead"]);
-  expect(emptyNotes).toEqual(["No errors."]);
-  expect(curves[4]?.values[0]).toBe(1.5);
+test("throughput, lag and errors are charted even if they are zero", () => {
+  const keys = mainPanels(history, (_, id) => id).map(({ curves }) => curves.map(({ key }) => key));
+  expect(keys).toEqual([["in", "out pg"], ["lag"], ["errors", "dead"]]);
+});
+
+test("latency is charted in milliseconds", () => {
+  expect(detailPanels(history)[1]?.curves[0]?.values).toEqual([1.5, 0, null, 0]);
 });

@@ -1,5 +1,6 @@
 import type { History } from "../api/history";
 import type { Schemas } from "../api/client";
+import { formatDuration } from "../format/time";
 import { historyText } from "../text/history";
 
 type Series = Schemas["Series"];
@@ -11,14 +12,26 @@ export type Unit = "rate" | "count" | "span" | "bytes";
 export interface Curve {
   readonly key: string;
   readonly label: string;
-  readonly unit: Unit;
+  /** A theme color. Red and orange are for failures only. */
+  readonly color: string;
   readonly values: readonly (number | null)[];
+}
+
+/** One chart: series that share a unit. */
+export interface Panel {
+  readonly title: string;
+  /** Explains the unit. */
+  readonly hint?: string;
+  readonly unit: Unit;
+  readonly curves: readonly Curve[];
 }
 
 const text = historyText.charts;
 
-/** Maximum sinks charted. The rest appear only in the table. */
-export const SINKS_MAX = 4;
+const SINK_COLORS = ["cyan", "grape", "gray", "blue"];
+
+/** Maximum sinks charted. */
+export const SINKS_MAX = SINK_COLORS.length;
 
 /** The start of each interval, in Unix seconds. */
 export function timesOf({ from_ms: fromMs, step_ms: stepMs, whole }: History): number[] {
@@ -26,7 +39,7 @@ export function timesOf({ from_ms: fromMs, step_ms: stepMs, whole }: History): n
 }
 
 /** Minimum number of intervals drawn. */
-const STEPS_MIN = 30;
+const STEPS_MIN = 6;
 
 /** Trims the range before the first data point, so that a new workflow does not show an empty month. */
 export function trimLeadingGap(history: History): History {
@@ -61,45 +74,60 @@ export function rates(history: History, counts: Series["taken"]): (number | null
   });
 }
 
-const hasNonZero = (values: Series["taken"]) => values.some((value) => value);
+const curve = (key: string, label: string, color: string, values: Curve["values"]): Curve => ({
+  key,
+  label,
+  color,
+  values,
+});
 
-/** The series that have data, and notes for those that are all zero. */
-export function curvesOf(
-  history: History,
-  nameOf: (kind: string, id: string) => string,
-): { curves: Curve[]; emptyNotes: string[] } {
+/** The charts of throughput, lag and errors. */
+export function mainPanels(history: History, nameOf: (kind: string, id: string) => string): Panel[] {
   const { whole, sinks = {} } = history;
-  const withNulls = (values: Series["taken"]) => values.map((value) => value ?? null);
-  const chartedSinks = Object.entries(sinks).slice(0, SINKS_MAX);
-  const out = (id: string, label: string, series: Series): Curve => ({
-    key: `out ${id}`,
-    label,
-    unit: "rate",
-    values: rates(history, series.delivered),
-  });
-  const curves: Curve[] = [
-    { key: "in", label: text.in, unit: "rate", values: rates(history, whole.taken) },
-    ...(chartedSinks.length === 0
-      ? [out("", text.outAll, whole)]
-      : chartedSinks.map(([id, series]) => out(id, text.out(nameOf("sink", id)), series))),
-    { key: "waiting", label: text.backlog, unit: "count", values: withNulls(whole.waiting) },
-    { key: "lag", label: text.lag, unit: "span", values: withNulls(whole.lag_ms) },
+  const outputs = Object.entries(sinks)
+    .slice(0, SINKS_MAX)
+    .map(([id, { delivered }], index) =>
+      curve(
+        `out ${id}`,
+        text.out(nameOf("sink", id)),
+        SINK_COLORS[index] ?? "gray",
+        rates(history, delivered),
+      ),
+    );
+  if (outputs.length === 0) outputs.push(curve("out", text.outAll, "cyan", rates(history, whole.delivered)));
+
+  return [
     {
-      key: "latency",
-      label: text.latency,
-      unit: "span",
-      values: withNulls(whole.latency_us).map((value) => (value === null ? null : value / 1000)),
+      title: text.throughput,
+      hint: text.perSecond,
+      unit: "rate",
+      curves: [curve("in", text.in, "indigo", rates(history, whole.taken)), ...outputs],
+    },
+    { title: text.lag, unit: "span", curves: [curve("lag", text.oldest, "violet", whole.lag_ms)] },
+    {
+      title: text.errors,
+      hint: text.per(formatDuration(history.step_ms)),
+      unit: "count",
+      curves: [
+        curve("errors", text.errors, "red", whole.errors),
+        curve("dead", text.deadLetters, "orange", whole.dead_letters),
+      ],
     },
   ];
-  const emptyNotes: string[] = [];
-  for (const [key, label, none, values] of [
-    ["errors", text.errors, text.noErrors, whole.errors],
-    ["dead", text.deadLetters, text.noDeadLetters, whole.dead_letters],
-  ] as const) {
-    if (hasNonZero(values)) curves.push({ key, label, unit: "count", values: withNulls(values) });
-    else emptyNotes.push(none);
-  }
+}
+
+/** The charts of backlog, latency and, for nodes, disk space. */
+export function detailPanels({ whole }: History): Panel[] {
+  const latencyMs = whole.latency_us.map((value) => (value === null ? null : value / 1000));
+  const panels: Panel[] = [
+    { title: text.backlog, unit: "count", curves: [curve("waiting", text.pending, "indigo", whole.waiting)] },
+    { title: text.latency, unit: "span", curves: [curve("latency", text.endToEnd, "violet", latencyMs)] },
+  ];
   if (whole.free_bytes)
-    curves.push({ key: "free", label: text.free, unit: "bytes", values: withNulls(whole.free_bytes) });
-  return { curves, emptyNotes };
+    panels.push({
+      title: text.disk,
+      unit: "bytes",
+      curves: [curve("free", text.free, "indigo", whole.free_bytes)],
+    });
+  return panels;
 }

@@ -10,9 +10,8 @@ export const HealthBadge = memo(function HealthBadge({ health }: { health: Healt
     <Badge
       color={style.color}
       data-standing={health}
-      variant={style.filled ? "filled" : "outline"}
+      variant={style.filled ? "light" : "outline"}
       leftSection={<span aria-hidden>{style.shape}</span>}
-      tt="none"
       style={{ flexShrink: 0 }}
     >
       {HEALTH_LABELS[health]}

@@ -5,10 +5,10 @@ export const dashboardText = {
   columns: {
     workflow: "Workflow",
     status: "Status",
-    in: "in",
-    out: "out",
-    backlog: "backlog",
-    deadLetters: "dead letters",
+    in: "In",
+    out: "Out",
+    backlog: "Backlog",
+    deadLetters: "Dead letters",
   },
   overall: {
     health: {

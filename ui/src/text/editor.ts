@@ -122,13 +122,7 @@ export const optionText = {
 
 /** Step types, as shown in the picker. */
 export const kindText = {
-  groups: {
-    source: "Sources",
-    transformation: "Processing",
-    sink: "Sinks",
-    saved: "Saved",
-    connect: "Connect to an existing step",
-  },
+  connect: "Connect to an existing step",
   filter: { title: "Filter", description: "Keeps matching messages. Drops and counts the rest." },
   condition: { title: "Condition", description: "Routes messages to a true or false branch." },
   mapping: { title: "Set fields", description: "Sets values in the payload and leaves the rest unchanged." },

@@ -18,7 +18,9 @@ export const text = {
     profile: "Profile",
     logOut: "Log out",
     menu: "Menu",
+    sections: { build: "Build", monitor: "Monitor", manage: "Manage" },
   },
+  details: "Details",
   theme: { light: "Light", dark: "Dark", auto: "System", label: "Theme" },
   zone: { local: "Local time", UTC: "UTC", label: "Time zone" },
   live: {

@@ -240,6 +240,7 @@ export const workflowText = {
     liveNone: "none",
     differs: "The saved version is not live yet.",
     owner: "Node",
+    id: "ID",
     epoch: "Epoch",
     lease: "Lease expires",
     reported: "Last report",

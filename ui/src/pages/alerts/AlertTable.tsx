@@ -69,14 +69,15 @@ export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {
 }
 
 function AlertLink({ alert }: { alert: Alert }) {
+  const color = alert.solved_ms == null ? "var(--mantine-color-red-text)" : "dimmed";
   if (NODE_ALERT_KINDS.includes(alert.kind))
     return (
-      <LinkAnchor to="/cluster">
+      <LinkAnchor to="/cluster" size="sm" c={color}>
         <ServerMessage>{alert.text}</ServerMessage>
       </LinkAnchor>
     );
   return (
-    <LinkAnchor to="/workflows/$id" params={{ id: alert.subject }}>
+    <LinkAnchor to="/workflows/$id" params={{ id: alert.subject }} size="sm" c={color}>
       <ServerMessage>{alert.text}</ServerMessage>
     </LinkAnchor>
   );

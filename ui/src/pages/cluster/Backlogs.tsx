@@ -6,9 +6,10 @@ import { useState } from "react";
 import { declareLost, type Backlog } from "../../api/cluster";
 import { grouped } from "../../format/numbers";
 import { Confirm } from "../../components/Confirm";
+import { Disclosure } from "../../components/Disclosure";
 import { Empty } from "../../components/Empty";
 import { ActionButton } from "../../components/Action";
-import { LinkAnchor } from "../../components/LinkAnchor";
+import { WorkflowLink } from "../../components/WorkflowLink";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
 import { cluster as strings } from "../../text/cluster";
@@ -39,11 +40,7 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
     {
       key: "workflow",
       label: strings.workflow,
-      cell: (backlog) => (
-        <LinkAnchor to="/workflows/$id" params={{ id: backlog.workflow }} fw={600} size="sm">
-          {backlog.workflow}
-        </LinkAnchor>
-      ),
+      cell: (backlog) => <WorkflowLink id={backlog.workflow} fw={600} size="sm" />,
     },
     { key: "state", label: strings.state, cell: (backlog) => <BacklogBadge backlog={backlog} /> },
     { key: "node", label: strings.owner, cell: (backlog) => backlog.node },
@@ -57,7 +54,11 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
     {
       key: "stream",
       label: strings.stream,
-      cell: (backlog) => <Code style={{ overflowWrap: "anywhere" }}>{backlog.stream}</Code>,
+      cell: (backlog) => (
+        <Disclosure>
+          <Code>{backlog.stream}</Code>
+        </Disclosure>
+      ),
     },
     {
       key: "actions",

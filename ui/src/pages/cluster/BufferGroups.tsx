@@ -1,6 +1,6 @@
 import { Badge, Group, Stack, Text } from "@mantine/core";
 import type { BufferGroup } from "../../api/cluster";
-import { LinkAnchor } from "../../components/LinkAnchor";
+import { WorkflowLink } from "../../components/WorkflowLink";
 import { ServerMessage } from "../../components/ServerMessage";
 import { StackTable, type Column } from "../../components/StackTable";
 import { cluster as strings } from "../../text/cluster";
@@ -68,9 +68,7 @@ function Workflows({ ids }: { ids: readonly string[] }) {
   return (
     <Group gap="xs">
       {ids.slice(0, WORKFLOWS_SHOWN).map((id) => (
-        <LinkAnchor key={id} to="/workflows/$id" params={{ id }} size="sm">
-          {id}
-        </LinkAnchor>
+        <WorkflowLink key={id} id={id} size="sm" />
       ))}
       {ids.length > WORKFLOWS_SHOWN && (
         <Text size="sm" c="dimmed">

@@ -1,6 +1,7 @@
 import { Alert, Stack, Text, Title } from "@mantine/core";
 import { IconAlertTriangle, IconPlugConnectedX } from "@tabler/icons-react";
 import { useQuery } from "@tanstack/react-query";
+import { useSearch } from "@tanstack/react-router";
 import type { ReactNode } from "react";
 import {
   backlogsQuery,
@@ -11,6 +12,7 @@ import {
 } from "../../api/cluster";
 import { useNow } from "../../app/clock";
 import { formatDuration } from "../../format/time";
+import { Disclosure } from "../../components/Disclosure";
 import { Loaded } from "../../components/Loaded";
 import { Page } from "../../components/Page";
 import { cluster as strings } from "../../text/cluster";
@@ -26,6 +28,7 @@ import { clusterWarnings, describeQuorum } from "./status";
 /** Cluster nodes, their leases and backlogs, and the remaining fault tolerance. */
 export function ClusterPage() {
   const cluster = useQuery(clusterQuery);
+  const search = useSearch({ from: "/inside/cluster" });
   const workers = useQuery(workersQuery);
   const backlogs = useQuery(backlogsQuery);
   const bufferGroups = useQuery(bufferGroupsQuery).data?.data ?? [];
@@ -70,12 +73,19 @@ export function ClusterPage() {
         <Section title={strings.workers}>
           <Loaded query={hideError(workers)}>{(data) => <Workers workers={data.data} />}</Loaded>
         </Section>
-        <Section title={strings.leases}>
-          <Leases hideError={hideError} />
-        </Section>
         <Section title={strings.backlogs}>
           <Loaded query={hideError(backlogs)}>{(data) => <Backlogs backlogs={data.data} />}</Loaded>
         </Section>
+        <Disclosure defaultOpen={search.leases !== undefined}>
+          {cluster.data?.term != null && (
+            <Text size="sm" mb="sm">
+              {strings.term(cluster.data.term)}
+            </Text>
+          )}
+          <Section title={strings.leases}>
+            <Leases hideError={hideError} />
+          </Section>
+        </Disclosure>
       </Stack>
     </Page>
   );
@@ -102,7 +112,7 @@ function UnresponsiveAlert({ sinceMs }: { sinceMs: number }) {
 function Quorum({ cluster }: { cluster: Cluster }) {
   const facts = [
     // A store without terms has no leader.
-    ...(cluster.term == null ? [] : [strings.leader(cluster.leader), strings.term(cluster.term)]),
+    ...(cluster.term == null ? [] : [strings.leader(cluster.leader)]),
     strings.reportedBy(cluster.node),
   ].join(" ");
   if (!cluster.writable)

@@ -4,7 +4,7 @@ import { useNavigate, useSearch } from "@tanstack/react-router";
 import { leasesQuery } from "../../api/cluster";
 import type { Schemas } from "../../api/client";
 import { Empty } from "../../components/Empty";
-import { LinkAnchor } from "../../components/LinkAnchor";
+import { WorkflowLink } from "../../components/WorkflowLink";
 import { Loaded } from "../../components/Loaded";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Timestamp } from "../../components/Time";
@@ -19,11 +19,7 @@ const COLUMNS: readonly Column<Workflow>[] = [
   {
     key: "workflow",
     label: strings.workflow,
-    cell: (workflow) => (
-      <LinkAnchor to="/workflows/$id" params={{ id: workflow.id }} fw={600} size="sm">
-        {workflow.id}
-      </LinkAnchor>
-    ),
+    cell: (workflow) => <WorkflowLink id={workflow.id} fw={600} size="sm" />,
   },
   {
     key: "owner",

@@ -1,7 +1,7 @@
 import { Group, List, Stack, Text } from "@mantine/core";
 import { useNow } from "../../app/clock";
 import { formatDuration } from "../../format/time";
-import { LinkAnchor } from "../../components/LinkAnchor";
+import { WorkflowLink } from "../../components/WorkflowLink";
 import { ServerMessage } from "../../components/ServerMessage";
 import type { ConnectionUsage } from "../../status/connectionUsage";
 import { HealthBadge } from "../../status/HealthBadge";
@@ -67,9 +67,7 @@ export function UsageList({
             <List.Item key={workflow} data-workflow={workflow}>
               <Group gap="xs">
                 {usage && <HealthBadge health={usage.health} />}
-                <LinkAnchor to="/workflows/$id" params={{ id: workflow }}>
-                  {workflow}
-                </LinkAnchor>
+                <WorkflowLink id={workflow} />
               </Group>
               {usage && <ConnectionError usage={usage} />}
             </List.Item>

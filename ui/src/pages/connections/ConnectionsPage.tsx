@@ -1,4 +1,4 @@
-import { Button, Text, Tooltip } from "@mantine/core";
+import { Button, Group, Text, Tooltip } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import {
@@ -11,6 +11,7 @@ import {
 } from "../../api/connections";
 import { useCan } from "../../app/session";
 import { useConnectionUsage } from "../../app/connectionUsage";
+import { KindIcon } from "../../canvas/KindIcon";
 import { pageOf, type FilterSearch } from "../../forms/list-search";
 import { namesOf } from "../../format/connection";
 import { Empty } from "../../components/Empty";
@@ -74,7 +75,13 @@ function Name({ side, row }: { side: Side; row: Connection }) {
   const { title, subtitle } = namesOf(documentOf(row));
   return (
     <div>
-      <LinkAnchor to={`/${side}/$id`} params={{ id: row.id }} size="sm" fw={600}>
+      <LinkAnchor
+        to={`/${side}/$id`}
+        params={{ id: row.id }}
+        size="sm"
+        fw={600}
+        c="var(--mantine-color-text)"
+      >
         {title}
       </LinkAnchor>
       <Text size="xs" c="dimmed" style={{ overflowWrap: "anywhere" }}>
@@ -112,7 +119,16 @@ function Rows({ side, rows, filters, selected, onSelect }: RowsProps) {
         </LabeledName>
       ),
     },
-    { key: "kind", label: text.column.type, cell: (row) => kind(row.type) },
+    {
+      key: "kind",
+      label: text.column.type,
+      cell: (row) => (
+        <Group gap={8} wrap="nowrap">
+          <KindIcon type={row.type} size={20} />
+          {kind(row.type)}
+        </Group>
+      ),
+    },
     {
       key: "state",
       label: text.column.state,

@@ -2,6 +2,7 @@ import { Badge, Card, Group, SimpleGrid, Stack, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { connectorsQuery, type Connector, type Side } from "../../api/connections";
+import { KindTile } from "../../canvas/KindIcon";
 import { Loaded } from "../../components/Loaded";
 import { Page } from "../../components/Page";
 import { ServerMessage } from "../../components/ServerMessage";
@@ -58,7 +59,8 @@ function ConnectorGrid({
             p="sm"
             onClick={() => onChoose(connector.type)}
           >
-            <Group justify="space-between" gap="xs">
+            <Group gap="xs" mb={6}>
+              <KindTile type={connector.type} />
               <Text fw={600}>{connector.title}</Text>
               {connector.stability !== "stable" && (
                 <Badge variant="outline" color="gray" tt="none">

@@ -1,4 +1,4 @@
-import { Anchor, Button, Stack, Text, Title } from "@mantine/core";
+import { Anchor, Button, Paper, Stack, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { memo, type ReactNode } from "react";
@@ -6,7 +6,7 @@ import { overviewQuery, type WorkflowBrief } from "../../api/overview";
 import { useCan } from "../../app/session";
 import { useSummarized, type SummarizedWorkflow } from "../../app/summaries";
 import { count } from "../../format/numbers";
-import { useHistorySearch } from "../../history/HistoryPanel";
+import { RangeSelect, useHistorySearch } from "../../history/HistoryPanel";
 import { Empty } from "../../components/Empty";
 import { Loaded } from "../../components/Loaded";
 import { Page } from "../../components/Page";
@@ -18,6 +18,7 @@ import { RecentEvents } from "./RecentEvents";
 import { KeyMetrics } from "./KeyMetrics";
 import { groupWorkflows } from "./order";
 import { OverallStatus } from "./OverallStatus";
+import { Trends } from "./Trends";
 import { WorkflowCard } from "./WorkflowCard";
 
 /** Maximum workflows shown per group. Those that need attention get the higher limit. */
@@ -26,8 +27,13 @@ const MAX_SHOWN = { attention: 200, other: 50 };
 /** A one-line summary of each workflow, with problems first. */
 export function DashboardPage() {
   const query = useQuery(overviewQuery);
+  const { range, setRange } = useHistorySearch("12h");
+  const hasWorkflows = Boolean(query.data?.data.length);
   return (
-    <Page title={text.nav.dashboard}>
+    <Page
+      title={text.nav.dashboard}
+      actions={hasWorkflows && <RangeSelect range={range} onChange={setRange} />}
+    >
       <Loaded query={query}>{({ data }) => <Overview workflows={data} />}</Loaded>
     </Page>
   );
@@ -46,14 +52,18 @@ function Overview({ workflows }: { workflows: readonly WorkflowBrief[] }) {
   const { attention, healthy, notRunning } = groupWorkflows(summarized);
   return (
     <>
-      <Text fw={600} size="lg" role="status" data-testid="summary">
-        {dashboardText.summary(attention.length, summarized.length)}
-      </Text>
       <OverallStatus attention={attention} all={summarized} />
       <Nodes />
       <KeyMetrics summarized={summarized} range={range} />
+      <Trends />
       <Section title={dashboardText.attention} summarized={attention} limit={MAX_SHOWN.attention}>
-        {(shown) => shown.map((item) => <WorkflowCard key={item.workflow.id} {...item} />)}
+        {(shown) => (
+          <Paper withBorder>
+            {shown.map((item) => (
+              <WorkflowCard key={item.workflow.id} {...item} />
+            ))}
+          </Paper>
+        )}
       </Section>
       <RecentEvents />
       {[[dashboardText.healthy, healthy] as const, [dashboardText.notRunning, notRunning] as const].map(

@@ -2,12 +2,13 @@ import { Card, Group, SimpleGrid, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { memo, useMemo, type ReactNode } from "react";
 import { clusterQuery, type Cluster } from "../../api/cluster";
-import { historyQuery, type History, type Range } from "../../api/history";
+import { type History, type Range } from "../../api/history";
 import type { SummarizedWorkflow } from "../../app/summaries";
 import { bytes, count, rate } from "../../format/numbers";
 import { formatDuration } from "../../format/time";
-import { trimLeadingGap, rates } from "../../history/curves";
+import { rates } from "../../history/curves";
 import { Sparkline } from "../../history/Sparkline";
+import { useChartedHistory } from "../../history/useChartedHistory";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { dashboardText } from "../../text/dashboard";
 import { byFreeSpace, totals } from "./order";
@@ -45,12 +46,12 @@ export function KeyMetrics({
   summarized: readonly SummarizedWorkflow[];
   range: Range;
 }) {
-  const { data: history } = useQuery({ ...historyQuery({}, range), select: trimLeadingGap });
+  const { data: history } = useChartedHistory({}, range);
   const { data: fullest } = useQuery({ ...clusterQuery, select: fullestDisk });
   const lines = useMemo(() => history && sparklinesOf(history), [history]);
   const current = totals(summarized);
   return (
-    <SimpleGrid cols={{ base: 2, md: 4 }} spacing="xs" component="section" aria-label={strings.title}>
+    <SimpleGrid cols={{ base: 2, md: 4 }} spacing="sm" component="section" aria-label={strings.title}>
       <Metric name={strings.in} value={rate(current.inRate)} values={lines?.taken}>
         {strings.out(rate(current.outRate))}
       </Metric>

@@ -1,6 +1,6 @@
-import { Card, Stack, Text } from "@mantine/core";
+import { Stack, Text } from "@mantine/core";
 import { memo, type ReactNode } from "react";
-import { useNameOf } from "../../app/names";
+import { displayName, useNameOf } from "../../app/names";
 import type { SummarizedWorkflow } from "../../app/summaries";
 import { count, rate } from "../../format/numbers";
 import { LinkAnchor } from "../../components/LinkAnchor";
@@ -19,29 +19,27 @@ export function WorkflowCard(summarized: SummarizedWorkflow) {
   const lagging = status?.sinks.filter((sink) => sink.lagging && sink.blocked == null) ?? [];
   const strings = dashboardText.columns;
   return (
-    <Card withBorder p="sm">
-      <div className={classes["card"]}>
-        <Stack gap={4} className={classes["words"] ?? ""}>
-          <WorkflowName id={workflow.id} health={statusSummary.health} />
-          {statusSummary.detail && (
-            <Text size="sm" className={classes["name"] ?? ""}>
-              <ServerMessage>{statusSummary.detail}</ServerMessage>
-            </Text>
-          )}
-          {lagging.length > 0 && (
-            <Text size="sm">
-              {dashboardText.lagging(lagging.map(({ id }) => nameOf("sink", id)).join(", "))}
-            </Text>
-          )}
-        </Stack>
-        <dl className={classes["figures"]}>
-          <Metric name={strings.in}>{rate(metrics?.inRate)}</Metric>
-          <Metric name={strings.out}>{rate(slowest(metrics?.outRates))}</Metric>
-          <Metric name={strings.backlog}>{count(status ? waitingMessages(status) : null)}</Metric>
-          <DeadLetterMetric workflow={workflow.id} deadLetters={status?.dead_letters} />
-        </dl>
-      </div>
-    </Card>
+    <div className={classes["card"]}>
+      <Stack gap={4} className={classes["words"] ?? ""}>
+        <WorkflowName id={workflow.id} name={displayName(workflow)} health={statusSummary.health} />
+        {statusSummary.detail && (
+          <Text size="sm" className={classes["name"] ?? ""}>
+            <ServerMessage>{statusSummary.detail}</ServerMessage>
+          </Text>
+        )}
+        {lagging.length > 0 && (
+          <Text size="sm">
+            {dashboardText.lagging(lagging.map(({ id }) => nameOf("sink", id)).join(", "))}
+          </Text>
+        )}
+      </Stack>
+      <dl className={classes["figures"]}>
+        <Metric name={strings.in}>{rate(metrics?.inRate)}</Metric>
+        <Metric name={strings.out}>{rate(slowest(metrics?.outRates))}</Metric>
+        <Metric name={strings.backlog}>{count(status ? waitingMessages(status) : null)}</Metric>
+        <DeadLetterMetric workflow={workflow.id} deadLetters={status?.dead_letters} />
+      </dl>
+    </div>
   );
 }
 
@@ -57,7 +55,7 @@ const DeadLetterMetric = memo(function DeadLetterMetric({
       {deadLetters == null || deadLetters === 0 ? (
         count(deadLetters)
       ) : (
-        <LinkAnchor to="/dead-letters" search={{ workflow }} inherit>
+        <LinkAnchor to="/dead-letters" search={{ workflow }} inherit c="var(--mantine-color-red-text)">
           {dashboardText.deadLetters(count(deadLetters))}
         </LinkAnchor>
       )}

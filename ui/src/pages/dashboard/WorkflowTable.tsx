@@ -1,5 +1,6 @@
 import { Text } from "@mantine/core";
 import type { SummarizedWorkflow } from "../../app/summaries";
+import { displayName } from "../../app/names";
 import { rate } from "../../format/numbers";
 import { ServerMessage } from "../../components/ServerMessage";
 import { StackTable, type Column } from "../../components/StackTable";
@@ -13,7 +14,9 @@ const COLUMNS: readonly Column<SummarizedWorkflow>[] = [
   {
     key: "workflow",
     label: strings.workflow,
-    cell: ({ workflow, statusSummary }) => <WorkflowName id={workflow.id} health={statusSummary.health} />,
+    cell: ({ workflow, statusSummary }) => (
+      <WorkflowName id={workflow.id} name={displayName(workflow)} health={statusSummary.health} />
+    ),
   },
   {
     key: "says",

@@ -5,6 +5,7 @@ import { useNameOf } from "../../app/names";
 import { count } from "../../format/numbers";
 import { ActionButton } from "../../components/Action";
 import { LinkAnchor } from "../../components/LinkAnchor";
+import { WorkflowLink } from "../../components/WorkflowLink";
 import { ServerMessage } from "../../components/ServerMessage";
 import { Ago } from "../../components/Time";
 import { deadLetterText as strings } from "../../text/deadLetters";
@@ -63,14 +64,15 @@ function CauseCard({ cause, showWorkflow, onAction }: CardProps) {
   return (
     <Card withBorder p="sm" data-cause={reason}>
       <div className={classes["cause"]}>
-        <Text className={classes["count"] ?? ""} fw={700}>
+        <Text className={classes["count"] ?? ""} fw={700} c="var(--mantine-color-red-text)">
           {count(cause.count)}
         </Text>
         <Stack gap={4} className={classes["what"] ?? ""}>
           <LinkAnchor
             to="/dead-letters"
             search={{ workflow, ...filterOfCause(cause) }}
-            fw={600}
+            c="var(--mantine-color-text)"
+            fw={500}
             lineClamp={3}
             className={classes["reason"] ?? ""}
           >
@@ -151,10 +153,7 @@ function FailureLocation({ cause, showWorkflow }: { cause: Cause; showWorkflow: 
       {showWorkflow && (
         <>
           {" "}
-          {strings.inWorkflow}{" "}
-          <LinkAnchor to="/workflows/$id" params={{ id: cause.workflow }} inherit underline="always">
-            {cause.workflow}
-          </LinkAnchor>
+          {strings.inWorkflow} <WorkflowLink id={cause.workflow} inherit underline="always" />
         </>
       )}
     </Text>

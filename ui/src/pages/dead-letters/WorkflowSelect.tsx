@@ -3,6 +3,7 @@ import { useDebouncedValue } from "@mantine/hooks";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { workflowsQuery } from "../../api/queries";
+import { useNameOf } from "../../app/names";
 import { deadLetterText as strings } from "../../text/deadLetters";
 import type { UpdateSearch } from "./DeadLettersPage";
 
@@ -19,7 +20,9 @@ export function WorkflowSelect({
 }) {
   const [searchText, setSearchText] = useState("");
   const [debounced] = useDebouncedValue(searchText.trim(), 200);
-  const search = debounced === "" || debounced === value ? {} : { search: debounced };
+  const nameOf = useNameOf();
+  const selectedName = value && nameOf("workflow", value);
+  const search = debounced === "" || debounced === selectedName ? {} : { search: debounced };
   const { data: list } = useQuery(workflowsQuery({ limit: OPTIONS_LIMIT, ...search }));
   const ids = new Set(list?.data.map((workflow) => workflow.id));
   if (value !== undefined) ids.add(value);
@@ -27,7 +30,9 @@ export function WorkflowSelect({
     <Select
       aria-label={strings.workflow}
       placeholder={strings.allWorkflows}
-      data={[...ids]}
+      data={[...ids].map((id) => ({ value: id, label: nameOf("workflow", id) }))}
+      // The server has already searched both names and IDs.
+      filter={({ options }) => options}
       value={value ?? null}
       searchable
       clearable

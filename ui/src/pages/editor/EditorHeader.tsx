@@ -7,7 +7,7 @@ import { useNow, useZone } from "../../app/clock";
 import { useCan } from "../../app/session";
 import { useSummarized } from "../../app/summaries";
 import { ago, clock } from "../../format/time";
-import { LinkAnchor } from "../../components/LinkAnchor";
+import { WorkflowLink } from "../../components/WorkflowLink";
 import { HealthBadge } from "../../status/HealthBadge";
 import { editorText } from "../../text/editor";
 import { text as base } from "../../text/en";
@@ -40,13 +40,7 @@ export function EditorHeader({
   return (
     <header className="workbench-head">
       <Title order={1} fz="lg" style={{ overflowWrap: "anywhere" }}>
-        {loaded ? (
-          <LinkAnchor to="/workflows/$id" params={{ id }} c="inherit" fz="inherit" fw={600} underline="hover">
-            {id}
-          </LinkAnchor>
-        ) : (
-          id
-        )}
+        {loaded ? <WorkflowLink id={id} c="inherit" inherit fw={600} underline="hover" /> : id}
       </Title>
       <div className="workbench-facts" data-testid="facts">
         <DraftStatus session={session} isDirty={isDirty} />

@@ -1,24 +1,24 @@
-import {
-  ActionIcon,
-  Group,
-  ScrollArea,
-  Stack,
-  Text,
-  TextInput,
-  Tooltip,
-  UnstyledButton,
-} from "@mantine/core";
+import { ActionIcon, Group, Text, TextInput, Tooltip, UnstyledButton } from "@mantine/core";
 import { useHotkeys, useLocalStorage } from "@mantine/hooks";
-import { IconLayoutSidebarLeftCollapse, IconLayoutSidebarLeftExpand, IconSearch } from "@tabler/icons-react";
+import {
+  IconChevronRight,
+  IconLayoutSidebarLeftCollapse,
+  IconLayoutSidebarLeftExpand,
+  IconSearch,
+} from "@tabler/icons-react";
 import { memo, useRef, useState } from "react";
 import { KindIcon } from "../../canvas/KindIcon";
-import { searchItems, type PaletteItem } from "../../editor/kinds";
-import { editorText, kindText } from "../../text/editor";
+import { searchGroups, type Group as ItemGroup, type PaletteItem } from "../../editor/kinds";
+import { editorText } from "../../text/editor";
+import { groupText } from "../../text/palette";
 
 const text = editorText.tool;
 
 /** The data transfer type for dragging a palette item. */
 export const DRAG_TYPE = "application/x-hermod-kind";
+
+/** These groups start collapsed, so that every heading fits on a laptop screen. */
+const COLLAPSED: readonly ItemGroup[] = ["source", "combine", "control", "sink"];
 
 /** The step palette. Click to add a step after the selection, or drag to place it anywhere. */
 export const Palette = memo(function Palette({
@@ -52,7 +52,8 @@ export const Palette = memo(function Palette({
       </div>
     );
   }
-  const shown = searchItems(items, inputText);
+  const groups = searchGroups(items, inputText);
+  const isSearching = inputText.trim() !== "";
   return (
     <section className="palette" aria-label={text.palette}>
       <Group gap={4} wrap="nowrap" p="xs">
@@ -71,42 +72,59 @@ export const Palette = memo(function Palette({
           <IconLayoutSidebarLeftCollapse size={18} />
         </ActionIcon>
       </Group>
-      <ScrollArea style={{ flex: 1 }} viewportProps={{ tabIndex: -1 }}>
-        {(["source", "transformation", "sink"] as const).map((group) => {
-          const groupItems = shown.filter((item) => item.group === group);
-          return groupItems.length === 0 ? null : (
-            <Stack key={group} gap={0} px="xs" pb="sm">
-              <Text size="xs" fw={600} c="dimmed" pb={4}>
-                {kindText.groups[group]}
-              </Text>
-              {groupItems.map((item) => (
-                <Item key={item.key} kind={item} onAdd={onAdd} />
-              ))}
-            </Stack>
-          );
-        })}
-      </ScrollArea>
+      <div className="palette-groups" key={String(isSearching)}>
+        {groups.map(({ group, items }) => (
+          <Section
+            key={group}
+            group={group}
+            items={items}
+            defaultOpen={isSearching || !COLLAPSED.includes(group)}
+            onAdd={onAdd}
+          />
+        ))}
+        {groups.length === 0 && (
+          <Text size="sm" c="dimmed" p={6}>
+            {editorText.add.noResults}
+          </Text>
+        )}
+      </div>
     </section>
   );
 });
 
-function Item({ kind: item, onAdd }: { kind: PaletteItem; onAdd: (item: PaletteItem) => void }) {
+interface SectionProps {
+  readonly group: ItemGroup;
+  readonly items: readonly PaletteItem[];
+  readonly defaultOpen: boolean;
+  readonly onAdd: (item: PaletteItem) => void;
+}
+
+function Section({ group, items, defaultOpen, onAdd }: SectionProps) {
+  const [isOpen, setOpen] = useState(defaultOpen);
   return (
-    <UnstyledButton
-      className="palette-item"
-      draggable
-      onDragStart={(event) => event.dataTransfer.setData(DRAG_TYPE, item.key)}
-      onClick={() => onAdd(item)}
-    >
-      <KindIcon type={item.icon} />
-      <span>
-        <Text span size="sm" display="block">
-          {item.title}
-        </Text>
-        <Text span size="xs" c="dimmed" display="block">
-          {item.description}
-        </Text>
-      </span>
-    </UnstyledButton>
+    <div>
+      <UnstyledButton className="palette-heading" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+        <IconChevronRight size={14} aria-hidden />
+        {groupText[group]}
+        <span aria-hidden>{items.length}</span>
+      </UnstyledButton>
+      {isOpen && items.map((item) => <Item key={item.key} item={item} onAdd={onAdd} />)}
+    </div>
+  );
+}
+
+function Item({ item, onAdd }: { item: PaletteItem; onAdd: (item: PaletteItem) => void }) {
+  return (
+    <Tooltip label={item.description} position="right" multiline maw={300} openDelay={300}>
+      <UnstyledButton
+        className="palette-item"
+        draggable
+        onDragStart={(event) => event.dataTransfer.setData(DRAG_TYPE, item.key)}
+        onClick={() => onAdd(item)}
+      >
+        <KindIcon type={item.icon} />
+        {item.title}
+      </UnstyledButton>
+    </Tooltip>
   );
 }

@@ -1,9 +1,10 @@
-import { Combobox, Group, Popover, Stack, Text, TextInput, useCombobox } from "@mantine/core";
+import { Combobox, Popover, Text, TextInput, useCombobox } from "@mantine/core";
 import { useWindowEvent } from "@mantine/hooks";
 import { useEffect, useRef, useState } from "react";
 import { KindIcon } from "../../canvas/KindIcon";
-import { searchItems, type Group as KindGroup, type PaletteItem } from "../../editor/kinds";
+import { searchGroups, withCommonGroup, type PaletteItem } from "../../editor/kinds";
 import { editorText, kindText } from "../../text/editor";
+import { groupText } from "../../text/palette";
 
 const text = editorText.add;
 
@@ -13,8 +14,6 @@ export interface Target {
   readonly type: string;
   readonly description: string;
 }
-
-const GROUPS: readonly KindGroup[] = ["source", "transformation", "sink", "saved"];
 
 interface Props {
   /** The screen position to anchor to. */
@@ -40,7 +39,7 @@ export function Picker({ anchor, title, hint, onClose, ...choices }: Props) {
     <Popover
       opened
       position="bottom-start"
-      width={320}
+      width={460}
       closeOnClickOutside={false}
       withinPortal
       onClose={onClose}
@@ -58,7 +57,7 @@ export function Picker({ anchor, title, hint, onClose, ...choices }: Props) {
           }}
         />
       </Popover.Target>
-      <Popover.Dropdown className="picker" p="xs" aria-label={title}>
+      <Popover.Dropdown className="picker" p="xs" maw="calc(100vw - 16px)" aria-label={title}>
         <Text size="sm" fw={600} mb={6}>
           {title}
         </Text>
@@ -86,9 +85,7 @@ export function Choices({
   const combobox = useCombobox({ opened: true });
   const { selectFirstOption } = combobox;
   const input = useRef<HTMLInputElement>(null);
-  const shown = searchItems(items, inputText);
-  // While searching, order the groups by best match.
-  const groups = inputText.trim() === "" ? GROUPS : [...new Set(shown.map((item) => item.group))];
+  const groups = searchGroups(inputText === "" ? withCommonGroup(items) : items, inputText);
   const matchingTargets = targets.filter(({ id, description }) =>
     `${id} ${description}`.toLowerCase().includes(inputText.toLowerCase()),
   );
@@ -122,25 +119,22 @@ export function Choices({
           }}
         />
       </Combobox.EventsTarget>
-      <Combobox.Options aria-label={label} mah={360} mt={6} style={{ overflowY: "auto" }}>
-        {groups.map((group) => {
-          const groupItems = shown.filter((item) => item.group === group);
-          return groupItems.length === 0 ? null : (
-            <Combobox.Group key={group} label={kindText.groups[group]}>
-              {groupItems.map(({ key, icon, title, description }) => (
-                <Choice key={key} value={key} icon={icon} title={title} description={description} />
-              ))}
-            </Combobox.Group>
-          );
-        })}
+      <Combobox.Options aria-label={label} mah={400} mt={6} style={{ overflowY: "auto" }}>
+        {groups.map(({ group, items }) => (
+          <Combobox.Group key={group} label={groupText[group]}>
+            {items.map(({ key, icon, title, description }) => (
+              <Choice key={key} value={key} icon={icon} title={title} description={description} />
+            ))}
+          </Combobox.Group>
+        ))}
         {matchingTargets.length > 0 && (
-          <Combobox.Group label={kindText.groups.connect}>
+          <Combobox.Group label={kindText.connect}>
             {matchingTargets.map(({ id, type, description }) => (
               <Choice key={id} value={`→${id}`} icon={type} title={id} description={description} />
             ))}
           </Combobox.Group>
         )}
-        {shown.length + matchingTargets.length === 0 && <Combobox.Empty>{text.noResults}</Combobox.Empty>}
+        {groups.length + matchingTargets.length === 0 && <Combobox.Empty>{text.noResults}</Combobox.Empty>}
       </Combobox.Options>
     </Combobox>
   );
@@ -149,16 +143,9 @@ export function Choices({
 function Choice(props: { value: string; icon: string; title: string; description: string }) {
   const { value, icon, title, description } = props;
   return (
-    <Combobox.Option value={value}>
-      <Group gap="xs" wrap="nowrap" align="flex-start">
-        <KindIcon type={icon} />
-        <Stack gap={0} style={{ minWidth: 0 }}>
-          <Text size="sm">{title}</Text>
-          <Text size="xs" className="picker-sentence">
-            {description}
-          </Text>
-        </Stack>
-      </Group>
+    <Combobox.Option value={value} className="picker-option" title={description}>
+      <KindIcon type={icon} />
+      <span className="picker-title">{title}</span> <span className="picker-sentence">{description}</span>
     </Combobox.Option>
   );
 }

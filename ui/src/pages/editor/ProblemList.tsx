@@ -22,7 +22,7 @@ export function ProblemList({
       <Popover.Target>
         <Button
           variant="light"
-          color={hasErrors ? "yellow" : "gray"}
+          color={hasErrors ? "red" : "yellow"}
           aria-expanded={isOpen}
           data-testid="problems"
           onClick={toggle}

@@ -105,7 +105,7 @@ function Versions({ versions }: { versions: readonly SchemaVersion[] }) {
           <Ago ms={shown.registered_at} /> {text.by(shown.author)}
         </Text>
       </Group>
-      <Code block tabIndex={0}>
+      <Code block bg="var(--mantine-color-body)" tabIndex={0}>
         {readable(shown.schema)}
       </Code>
       <Title order={2}>{text.changes(shown.version)}</Title>

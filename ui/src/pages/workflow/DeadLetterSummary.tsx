@@ -23,7 +23,13 @@ export function DeadLetterSummary({ workflow, deadLetters }: { workflow: string;
   const nameOf = useNameOf();
   return (
     <Stack gap={4} data-testid="undelivered">
-      <LinkAnchor size="sm" to="/dead-letters" search={{ workflow }}>
+      <LinkAnchor
+        size="sm"
+        fw={600}
+        c="var(--mantine-color-red-text)"
+        to="/dead-letters"
+        search={{ workflow }}
+      >
         {text.deadLetters(deadLetters)}
       </LinkAnchor>
       {data && data.groups.length > 0 && (

@@ -4,6 +4,7 @@ import { memo, type ReactNode } from "react";
 import { versionsQuery, type LoadedWorkflow } from "../../api/workflows";
 import { useLive } from "../../app/live";
 import { count, rate } from "../../format/numbers";
+import { Disclosure } from "../../components/Disclosure";
 import { Ago, Timestamp } from "../../components/Time";
 import { workflowText } from "../../text/workflows";
 import { BufferFact } from "./BufferFact";
@@ -11,7 +12,7 @@ import classes from "./live.module.css";
 
 const text = workflowText.facts;
 
-/** The saved version, live version and owner, laid out compactly. */
+/** A workflow's versions and current load. Its lease and other internals are under "Details". */
 export function Facts({ loaded }: { loaded: LoadedWorkflow }) {
   const { view } = loaded;
   const metrics = useLive((live) => live.metricsByWorkflow[view.id]);
@@ -27,29 +28,41 @@ export function Facts({ loaded }: { loaded: LoadedWorkflow }) {
         v{view.version} {saved && text.savedBy(saved.author)} {saved && <Ago ms={saved.saved_at} />}
       </>,
     ],
+    [text.in, rate(metrics?.inRate)],
+    [text.buffered, count(status?.buffered)],
+    [text.buffer, <BufferFact key="buffer" loaded={loaded} />],
+  ];
+  const internals: [string, ReactNode][] = [
+    [text.id, view.id],
     [text.owner, view.owner ?? view.owner_id ?? "–"],
     [text.epoch, view.epoch ?? "–"],
     [text.lease, <Timestamp key="lease" ms={view.lease_until} />],
-    [text.in, rate(metrics?.inRate)],
-    [text.buffer, <BufferFact key="buffer" loaded={loaded} />],
-    [text.buffered, count(status?.buffered)],
     [text.reported, <Ago key="reported" ms={status?.at_ms} />],
   ];
   return (
-    <section aria-label={text.title}>
-      <dl className={classes["facts"]}>
-        {facts.map(([name, value]) => (
-          <Fact key={name} name={name}>
-            {value}
-          </Fact>
-        ))}
-      </dl>
+    <section aria-label={text.title} className={classes["summary"]}>
+      <FactList facts={facts} />
       {liveVersion != null && liveVersion !== view.version && (
         <Text size="sm" fw={600}>
           {text.differs}
         </Text>
       )}
+      <Disclosure>
+        <FactList facts={internals} />
+      </Disclosure>
     </section>
+  );
+}
+
+function FactList({ facts }: { facts: readonly [string, ReactNode][] }) {
+  return (
+    <dl className={classes["facts"]}>
+      {facts.map(([name, value]) => (
+        <Fact key={name} name={name}>
+          {value}
+        </Fact>
+      ))}
+    </dl>
   );
 }
 

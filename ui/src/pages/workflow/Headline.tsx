@@ -1,4 +1,5 @@
 import { Group, Paper, Stack, Text } from "@mantine/core";
+import type { ReactNode } from "react";
 import type { Workflow } from "../../api/workflows";
 import { useSummarized } from "../../app/summaries";
 import type { Graph } from "../../editor/graph";
@@ -12,8 +13,16 @@ import { Causes } from "./Causes";
 import { DeadLetterSummary } from "./DeadLetterSummary";
 import { useWorkflowNavigation } from "./useWorkflowNavigation";
 
-/** The workflow's status summary, followed by its current errors. */
-export function Headline({ workflow, graph }: { workflow: Workflow; graph: Graph }) {
+/** The workflow's status summary, followed by its current errors and `children`. */
+export function Headline({
+  workflow,
+  graph,
+  children,
+}: {
+  workflow: Workflow;
+  graph: Graph;
+  children: ReactNode;
+}) {
   const [summarized] = useSummarized([workflow]);
   const { open } = useWorkflowNavigation(workflow.id);
   if (!summarized) return null;
@@ -24,8 +33,8 @@ export function Headline({ workflow, graph }: { workflow: Workflow; graph: Graph
     if (node) open({ node: node.id });
   };
   return (
-    <Paper withBorder p="sm" data-standing={statusSummary.health} data-testid="headline">
-      <Stack gap="xs">
+    <Paper withBorder>
+      <Stack gap="xs" p="sm" data-standing={statusSummary.health} data-testid="headline">
         <Group gap="xs">
           {/* Only the status is announced, because the adjacent metrics change constantly. */}
           <span role="status">
@@ -50,6 +59,7 @@ export function Headline({ workflow, graph }: { workflow: Workflow; graph: Graph
           <DeadLetterSummary workflow={workflow.id} deadLetters={status.dead_letters} />
         ) : null}
       </Stack>
+      {children}
     </Paper>
   );
 }

@@ -38,8 +38,8 @@ export function WorkflowPage() {
   const name = scalar(member(query.data?.document, "name"));
   return (
     <Page
-      title={id}
-      subtitle={name === id ? "" : name}
+      title={name || id}
+      labels={query.data && <Labels kind="workflows" id={id} document={query.data.document} />}
       actions={query.data && <Actions workflow={query.data.view} />}
     >
       <Loaded query={query}>
@@ -65,9 +65,9 @@ function WorkflowDetails({ loaded, search }: { loaded: LoadedWorkflow; search: W
     });
   return (
     <>
-      <Labels kind="workflows" id={id} document={loaded.document} />
-      <Headline workflow={loaded.view} graph={graph} />
-      <Facts loaded={loaded} />
+      <Headline workflow={loaded.view} graph={graph}>
+        <Facts loaded={loaded} />
+      </Headline>
       <SnapshotStatus workflow={loaded.view} graph={graph} />
       <Tabs
         value={tab}

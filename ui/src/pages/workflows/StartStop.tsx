@@ -4,6 +4,7 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { startWorkflow, stopWorkflow, type Workflow } from "../../api/workflows";
 import { useLive } from "../../app/live";
+import { displayName } from "../../app/names";
 import { ActionButton } from "../../components/Action";
 import { Confirm } from "../../components/Confirm";
 import { ErrorAlert } from "../../components/ErrorAlert";
@@ -26,7 +27,7 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
     mutationFn: () => (active ? stopWorkflow(id, drain) : startWorkflow(id)),
     onSuccess: async () => {
       setConfirming(false);
-      notifications.show({ message: strings.done(id) });
+      notifications.show({ message: strings.done(displayName(workflow)) });
       await Promise.all([
         client.invalidateQueries({ queryKey: ["workflows"] }),
         client.invalidateQueries({ queryKey: ["workflow", id] }),
@@ -53,7 +54,7 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
       </ActionButton>
       {isConfirming && (
         <Confirm
-          title={strings.title(id)}
+          title={strings.title(displayName(workflow))}
           submit={label}
           pending={change.isPending}
           error={change.error}

@@ -1,11 +1,13 @@
 import { Button, Card, Group, Modal, SimpleGrid, Stack, Text, TextInput } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
+import { IconArrowRight, IconPlus } from "@tabler/icons-react";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
-import { useState } from "react";
+import { useState, type ReactNode } from "react";
 import { asProblem } from "../../api/problem";
 import { importBundle, startWorkflow } from "../../api/workflows";
 import { useCan } from "../../app/session";
+import { KindTile } from "../../canvas/KindIcon";
 import { NewId } from "../../forms/NewId";
 import { freeId, idOf } from "../../format/id";
 import { ErrorAlert } from "../../components/ErrorAlert";
@@ -25,7 +27,7 @@ export const GALLERY = [...TEMPLATES, ...WIZARD_TEMPLATES, ...BRANCHING_TEMPLATE
 export function Templates({ onChoose }: { onChoose: (template: Template | WizardTemplate) => void }) {
   const navigate = useNavigate();
   const can = useCan()("importBundle");
-  const card = (key: string, title: string, hint: string, onClick: () => void) => (
+  const card = (key: string, icons: ReactNode, title: string, hint: string, onClick: () => void) => (
     <Card
       key={key}
       component="button"
@@ -36,6 +38,9 @@ export function Templates({ onChoose }: { onChoose: (template: Template | Wizard
       disabled={!can}
       onClick={onClick}
     >
+      <Group gap={6} mb={8}>
+        {icons}
+      </Group>
       <Text fw={600}>{title}</Text>
       <Text size="sm" c="dimmed">
         {hint}
@@ -49,14 +54,38 @@ export function Templates({ onChoose }: { onChoose: (template: Template | Wizard
   );
   return (
     <SimpleGrid cols={{ base: 1, sm: 2, lg: 3 }} w="100%" maw={1080}>
-      {GALLERY.map((item) => card(item.key, item.title, item.hint, () => onChoose(item)))}
+      {GALLERY.map((item) =>
+        card(item.key, <Systems template={item} />, item.title, item.hint, () => onChoose(item)),
+      )}
       {card(
         "scratch",
+        <span className="icon-tile">
+          <IconPlus size={22} stroke={1.6} aria-hidden />
+        </span>,
         workflowText.scratch,
         workflowText.scratchHint,
         () => void navigate({ to: "/workflows/-new" }),
       )}
     </SimpleGrid>
+  );
+}
+
+/** The connector types that a template reads from and writes to by default. */
+function endsOf(template: Template | WizardTemplate) {
+  if ("source" in template) return [template.source.types[0], template.sink.types[0]];
+  const example = template.bundle({ id: template.name, name: template.name }, "");
+  const { sources, sinks } = example as Record<"sources" | "sinks", { type: string }[]>;
+  return [sources[0]?.type, sinks[0]?.type];
+}
+
+function Systems({ template }: { template: Template | WizardTemplate }) {
+  const [source = "source", sink = "sink"] = endsOf(template);
+  return (
+    <>
+      <KindTile type={source} />
+      <IconArrowRight size={14} aria-hidden />
+      <KindTile type={sink} />
+    </>
   );
 }
 

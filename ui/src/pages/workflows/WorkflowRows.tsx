@@ -4,6 +4,7 @@ import { useNavigate } from "@tanstack/react-router";
 import { memo, useState } from "react";
 import type { Workflow } from "../../api/workflows";
 import { useSummarized, type SummarizedWorkflow } from "../../app/summaries";
+import { displayName } from "../../app/names";
 import type { FilterSearch } from "../../forms/list-search";
 import { ActionItem, DANGER } from "../../components/Action";
 import { count, rate } from "../../format/numbers";
@@ -96,9 +97,9 @@ const COLUMNS: readonly Column<SummarizedWorkflow<Workflow>>[] = [
       <>
         <Ago ms={workflow.changed_at} />{" "}
         {workflow.changed_by && (
-          <span style={{ display: "inline-block", overflowWrap: "anywhere" }}>
+          <Text size="xs" c="dimmed" style={{ overflowWrap: "anywhere" }}>
             {text.column.by(workflow.changed_by)}
-          </span>
+          </Text>
         )}
       </>
     ),
@@ -116,9 +117,9 @@ const COLUMNS: readonly Column<SummarizedWorkflow<Workflow>>[] = [
 function Name({ workflow, statusSummary }: SummarizedWorkflow<Workflow>) {
   return (
     <Stack gap={2}>
-      <WorkflowName id={workflow.id} health={statusSummary.health} />
+      <WorkflowName id={workflow.id} name={displayName(workflow)} health={statusSummary.health} />
       {statusSummary.detail && (
-        <Text size="sm" c="dimmed" style={{ overflowWrap: "anywhere" }}>
+        <Text size="xs" c="dimmed" style={{ overflowWrap: "anywhere" }}>
           <ServerMessage>{statusSummary.detail}</ServerMessage>
         </Text>
       )}

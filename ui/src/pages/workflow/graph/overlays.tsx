@@ -13,10 +13,15 @@ const text = liveText.graph;
 function Badge({ id }: { id: string }) {
   const value = useNodeValue(id);
   if (!value) return null;
-  const { shape } = HEALTH_STYLES[value.health];
+  const { shape, color } = HEALTH_STYLES[value.health];
   return (
-    <span className={classes["badge"]} data-standing={value.health} title={HEALTH_LABELS[value.health]}>
-      <span aria-hidden>{shape}</span>
+    <span
+      className={classes["badge"]}
+      data-standing={value.health}
+      data-errors={value.errors > 0 || undefined}
+      title={HEALTH_LABELS[value.health]}
+    >
+      <span aria-hidden>{value.errors > 0 && color === "teal" ? "!" : shape}</span>
       {value.errors > 0 && <span title={text.errors(count(value.errors))}> {count(value.errors)}</span>}
     </span>
   );
