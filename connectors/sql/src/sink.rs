@@ -11,8 +11,7 @@
 //! - [`rejection`]: finds the rows that the database rejects.
 //! - [`write`](mod@write): the sink itself.
 //!
-//! The modules that the databases need are exported here. The `postgres` sink has its own write path
-//! for a single table with a fixed column list, which shares the search for rejected rows.
+//! The modules that the databases need are exported here.
 
 mod backend;
 mod model;
@@ -26,10 +25,9 @@ pub use backend::{offset_table, origins, read_back, store};
 pub use config::{SqlDelete, SqlMapping, SqlNewColumn, SqlUnsupportedValue};
 pub use history::SqlHistory;
 pub use model::{
-    alteration, config, epoch, error, history, notices, replica, step, table, timestamp, value,
+    alteration, config, configured, epoch, error, history, notices, replica, step, table,
+    timestamp, value,
 };
-pub use rejection::{bisect, fault, search};
 pub use replica::SqlApplyMode;
-pub use rows::documents;
 pub use schema::naming;
-pub use write::{batch_limit, fast_path, table_sink};
+pub use write::table_sink;

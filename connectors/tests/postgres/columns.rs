@@ -410,11 +410,94 @@ async fn binary_source_columns_are_written_as_bytes() {
     let outcomes = write(&mut sink, &batch(1, messages)).await;
     assert_eq!(outcome_codes(&outcomes), "wwwwx");
     let reason = format!("{:?}", outcomes[4]);
-    assert!(reason.contains("`raw` is not base64"), "{reason}");
+    assert!(reason.contains("`raw` is not valid base64"), "{reason}");
     let rows = shared().psql(&format!("SELECT * FROM {table} ORDER BY id"));
     let expected = [
         r#"\x00ff|\xdeadbeef|{"\\x01",NULL}|3q2+7w==|\x41513d3d"#,
         r"\x4150383d|\x4150383d||AP8=|",
     ];
     assert_eq!(rows, expected.join("\n"));
+}
+
+#[tokio::test]
+async fn i4_changes_apply_in_order_to_keys_that_only_the_server_finds_equal() {
+    let table = format!("{}.t", create_schema());
+    shared().psql(&format!(
+        "CREATE TABLE {table} (day date PRIMARY KEY, a int, b int)"
+    ));
+    let mut sink = open(&config(
+        shared(),
+        &table,
+        json!({"columns": columns(&["day", "a", "b"])}),
+    ))
+    .await;
+
+    let messages = [
+        message("x", r#"{"day": "2026-01-01T09:00", "a": 1, "b": 1}"#),
+        message("x", r#"{"day": "2026-01-01T08:00"}"#).with_operation(Operation::Delete),
+        message("x", r#"{"day": "2026-01-02T09:00", "a": 1, "b": 1}"#),
+        message("x", r#"{"day": "2026-01-02T08:00", "a": 2}"#),
+        message("x", r#"{"day": "2026-01-02T07:00", "b": 3}"#),
+    ];
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, messages)).await),
+        "wwwww"
+    );
+    assert_eq!(shared().psql(&format!("TABLE {table}")), "2026-01-02|2|3");
+}
+
+#[tokio::test]
+async fn offset_stays_next_to_a_table_that_is_later_in_the_search_path() {
+    let first = create_schema();
+    let second = create_schema();
+    shared().psql(&format!(
+        "CREATE ROLE {first}_user LOGIN SUPERUSER; ALTER ROLE {first}_user SET search_path = {first}, {second}; \
+         CREATE TABLE {second}.t (id varchar(1) PRIMARY KEY, data json)"
+    ));
+    let url = shared()
+        .url()
+        .replace("postgres@", &format!("{first}_user@"));
+    let mut sink = open(&json!({"connection_string": url, "table": "t"})).await;
+
+    // A column that is widened takes longer values without a restart.
+    shared().psql(&format!("ALTER TABLE {second}.t ALTER id TYPE text"));
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, [message("long", " {}")])).await),
+        "w"
+    );
+    assert_eq!(super::rows(&format!("{second}.t")), "long= {}");
+    assert_eq!(super::committed_offsets(&second), "n1/1|1|1");
+}
+
+#[tokio::test]
+async fn key_comes_from_the_before_image_and_a_change_without_one_is_rejected() {
+    let table = format!("{}.t", create_schema());
+    let mut sink = open(&config(
+        shared(),
+        &table,
+        json!({"columns": columns(&["id", "note"])}),
+    ))
+    .await;
+
+    let mut delete = super::delete("x");
+    delete.before = Some(r#"{"id": 1}"#.into());
+    let messages = [
+        message("x", r#"{"id": 1}"#),
+        message("x", r#"{"id": 2}"#),
+        delete,
+    ];
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, messages)).await),
+        "www"
+    );
+
+    for operation in [Operation::Update, Operation::Delete] {
+        let keyless = message("x", r#"{"note": "a"}"#).with_operation(operation);
+        let outcomes = format!("{:?}", write(&mut sink, &batch(4, [keyless])).await);
+        assert!(
+            outcomes.contains("no value for key column `id`"),
+            "{outcomes}"
+        );
+    }
+    assert_eq!(shared().psql(&format!("TABLE {table}")), "2|");
 }

@@ -224,7 +224,7 @@ async fn missing_column_pauses_without_dead_letters() {
 }
 
 #[tokio::test]
-async fn row_level_security_uses_staging_table() {
+async fn writes_without_copy_under_row_level_security() {
     let schema = create_schema();
     let table = format!("{schema}.t");
     shared().psql(&format!(

@@ -13,7 +13,7 @@ use tokio_postgres::Client;
 
 use super::{
     PostgresMissing, PostgresOptions,
-    store::{describe, replica},
+    store::{configured, describe, replica},
 };
 use crate::{
     client::{PgClientHandle, connect},
@@ -46,6 +46,18 @@ pub(crate) async fn probe(
             .with_remedy("create it, or set `create_table`"));
     }
     Ok(())
+}
+
+/// Like [`probe`], but also checks that the table has the configured columns.
+pub(crate) async fn probe_configured(
+    settings: &PgConnectSettings,
+    options: &PostgresOptions,
+) -> Result<(), ConnectorError> {
+    let (client, _connection) = connect(settings, options.timeout_ms).await?;
+    timeout(options.timeout(), configured::find(&client, options))
+        .await
+        .map_err(|_| timed_out("inspecting the target table", options.timeout()))?
+        .map(drop)
 }
 
 /// Returns the findings for the sink's configuration.

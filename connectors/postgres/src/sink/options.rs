@@ -1,6 +1,6 @@
 //! Configuration of the `postgres` sink.
 
-use std::{collections::HashSet, path::PathBuf};
+use std::{collections::HashSet, path::PathBuf, time::Duration};
 
 use hermod_connectors_kit::connection::{
     access::TlsSettings, identity::IdentitySettings, proxy::ProxySettings,
@@ -21,10 +21,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
-use super::{
-    PostgresColumn, PostgresDataType, PostgresOperationMode,
-    target::{IS_DELETE, NUMBER, PRESENT},
-};
+use super::{PostgresColumn, PostgresDataType, PostgresOperationMode};
 use crate::{
     config::{
         PgConnectionFields, default_application_name, default_connect_timeout_ms, default_port,
@@ -256,8 +253,8 @@ impl PostgresOptions {
         }
     }
 
-    /// Returns the rules for the shared SQL sink, used when messages select their tables or fill
-    /// columns by name. Returns `None` for a single table with fixed columns.
+    /// Returns the write settings if messages select their tables or fill columns by name, and
+    /// `None` for a single table with configured columns.
     pub(crate) fn write_settings(&self) -> Option<SqlWriteSettings> {
         let route = TableNameTemplate::parse(&self.table).ok()?;
         let is_single_table =
@@ -294,6 +291,10 @@ impl PostgresOptions {
             insert_only: self.operation_mode == PostgresOperationMode::Insert,
             history: self.history.clone(),
         }
+    }
+
+    pub(crate) fn timeout(&self) -> Duration {
+        Duration::from_millis(self.timeout_ms)
     }
 
     /// Returns the connection settings.
@@ -400,8 +401,7 @@ fn check_column(column: &PostgresColumn, index: usize, problems: &mut ConfigProb
         problems.add(format!("/columns/{index}/source_field"), message);
     }
     let name = &column.target_column;
-    let is_reserved = [NUMBER, IS_DELETE, PRESENT].contains(&name.as_str());
-    if name.is_empty() || name.contains('\0') || is_reserved {
+    if name.is_empty() || name.contains('\0') {
         let message = "is not a valid column name";
         problems.add(format!("/columns/{index}/target_column"), message);
     }

@@ -1,7 +1,8 @@
-//! The PostgreSQL backend of the shared SQL sink, in which messages select their target tables.
+//! The PostgreSQL backend of the shared SQL sink.
 
 mod alter;
 mod column_type;
+pub(super) mod configured;
 mod ddl;
 pub(crate) mod describe;
 mod encoding;
@@ -11,7 +12,7 @@ mod sequence;
 mod statement;
 mod steps;
 
-use std::{collections::HashMap, pin::Pin, time::Duration};
+use std::{collections::HashMap, pin::Pin, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -21,6 +22,7 @@ use hermod_connectors_sql::{
     sink::{
         alteration::{TableAlteration, rename_columns_sql},
         config::SqlWriteSettings,
+        configured::ConfiguredTable,
         error::SqlTransactionError,
         origins::{OtherWriter, TableOriginSet},
         step::SqlWriteStep,
@@ -43,13 +45,16 @@ use super::{
 use crate::{
     client::{PgClient, connect},
     config::address::PgConnectSettings,
-    error::{connector_error, ddl_error, transaction_error},
+    error::{connector_error, ddl_error, timed_out, transaction_error},
     name::{check_length, quoted},
 };
 use ddl::run_ddl;
 
 /// Timeout for closing a connection gracefully.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A COPY that awaits more rows. Dropping it aborts it.
+type OpenCopy = Pin<Box<CopyInSink<Bytes>>>;
 
 /// Connection settings and the location of the offset table.
 pub(crate) struct PgSinkBackend {
@@ -58,6 +63,9 @@ pub(crate) struct PgSinkBackend {
     /// Schema of the offset table. Defaults to the first schema in the search path.
     pub(crate) schema: Option<String>,
     pub(crate) creates_tables: bool,
+    /// The sink's options, if it has one table with configured columns. The offset table is then in
+    /// that table's schema, wherever in the search path it is.
+    pub(crate) configured: Option<PostgresOptions>,
     is_replica: bool,
     /// Whether the server is YugabyteDB. If so, COPY never replaces an upsert, and locks are
     /// neither taken nor inspected.
@@ -75,8 +83,30 @@ impl PgSinkBackend {
             schema: write_settings.route.schema().map(str::to_owned),
             creates_tables: options.create_table,
             is_replica: write_settings.is_replica(),
+            configured: None,
             is_yugabyte: false,
         })
+    }
+
+    async fn open_configured(
+        &self,
+        client: &Client,
+    ) -> Result<Option<Arc<ConfiguredTable>>, ConnectorError> {
+        let Some(options) = &self.configured else {
+            return Ok(None);
+        };
+
+        let fsync = client
+            .query_one("SELECT current_setting('fsync') = 'off'", &[])
+            .await
+            .map_err(connector_error)?;
+        if fsync.get(0) {
+            tracing::warn!(
+                database = %self.settings.display_name,
+                "PostgreSQL runs with `fsync = off`, so a host crash can lose committed writes"
+            );
+        }
+        Ok(Some(Arc::new(configured::ensure(client, options).await?)))
     }
 }
 
@@ -89,8 +119,8 @@ pub(crate) struct PgStoreConnection {
     offset_table: String,
     offset_statements: PgOffsetStatements,
     statements: HashMap<String, Statement>,
-    /// A COPY that awaits more rows. Dropping it aborts it.
-    open_copy: Option<Pin<Box<CopyInSink<Bytes>>>>,
+    open_copy: Option<OpenCopy>,
+    configured: Option<Arc<ConfiguredTable>>,
     driver: JoinSet<()>,
     /// Whether the sink acts as a replica, and its user is allowed to.
     sets_role: bool,
@@ -103,17 +133,34 @@ impl SqlSinkDatabase for PgSinkBackend {
 
     async fn connect(&self) -> Result<PgStoreConnection, ConnectorError> {
         let timeout_ms = self.timeout.as_millis() as u64;
-        let (mut client, connection) = connect(&self.settings, timeout_ms).await?;
+        let (client, driver) = connect(&self.settings, timeout_ms).await?;
+        timeout(self.timeout, Box::pin(self.prepare(client, driver)))
+            .await
+            .map_err(|_| timed_out("inspecting the target tables", self.timeout))?
+    }
+}
+
+impl PgSinkBackend {
+    async fn prepare(
+        &self,
+        mut client: PgClient,
+        driver: JoinSet<()>,
+    ) -> Result<PgStoreConnection, ConnectorError> {
         // Replan every time, so that rows are looked up by key even if the table was empty when the
         // statement was prepared.
         client
             .configure(&[("plan_cache_mode", "force_custom_plan")])
             .await
             .map_err(connector_error)?;
+
+        let configured = self.open_configured(&client).await?;
+        let schema = configured
+            .as_ref()
+            .map_or(&self.schema, |configured| &configured.table.name.schema);
         let row = client
             .query_one(
                 "SELECT COALESCE($1, current_schema(), 'public'), quote_ident(current_user)",
-                &[&self.schema],
+                &[schema],
             )
             .await
             .map_err(connector_error)?;
@@ -134,7 +181,8 @@ impl SqlSinkDatabase for PgSinkBackend {
             offset_table,
             statements: HashMap::new(),
             open_copy: None,
-            driver: connection,
+            configured,
+            driver,
             is_yugabyte: self.is_yugabyte,
         })
     }
@@ -192,6 +240,10 @@ impl PgStoreConnection {
 impl SqlSinkConnection for PgStoreConnection {
     fn quoted(&self, name: &str) -> String {
         quoted(name)
+    }
+
+    fn configured_table(&self) -> Option<Arc<ConfiguredTable>> {
+        self.configured.clone()
     }
 
     async fn describe(
@@ -373,15 +425,12 @@ impl SqlSinkConnection for PgStoreConnection {
             && !columns.any(|column| column.has_copied_sequence)
     }
 
-    async fn stream_insert(
-        &mut self,
-        part: &SqlWriteStep<'_>,
-        is_last: bool,
-    ) -> Result<(), SqlTransactionError> {
+    async fn stream_insert(&mut self, part: &SqlWriteStep<'_>) -> Result<(), SqlTransactionError> {
         if self.sets_role && self.open_copy.is_none() {
             self.execute(replica::set_role_sql(part.as_replica)).await?;
         }
-        self.copy(part, is_last).await
+        self.open_copy = Some(self.copy(part).await?);
+        Ok(())
     }
 
     fn abort_stream(&mut self) {
@@ -408,10 +457,17 @@ impl SqlSinkConnection for PgStoreConnection {
         position: Option<&Position>,
     ) -> Result<(), SqlTransactionError> {
         let owner = (&*cx.workflow, &*cx.sink);
-        let offset_statements = &self.offset_statements;
-        offset_statements
-            .commit(&self.client, owner, batch, last, position)
-            .await
+        let commit = self
+            .offset_statements
+            .commit(&self.client, owner, batch, last, position);
+        let Some(mut copy) = self.open_copy.take() else {
+            return commit.await;
+        };
+
+        // Pipelined. If the COPY fails, the commit becomes a rollback.
+        let (copied, committed) = tokio::join!(biased; copy.as_mut().finish(), commit);
+        copied.map_err(transaction_error)?;
+        committed
     }
 
     fn is_closed(&self) -> bool {

@@ -12,10 +12,7 @@ use hermod_sdk::{
     SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice,
 };
 
-use super::{
-    PostgresOptions, check, session::PgSinkSession, single_table::PgSingleTableSink,
-    store::PgSinkBackend,
-};
+use super::{PostgresOptions, check, store::PgSinkBackend};
 use crate::config::address::PgConnectSettings;
 
 /// Writes messages to PostgreSQL tables.
@@ -28,22 +25,12 @@ use crate::config::address::PgConnectSettings;
 /// # Cancel safety
 /// Dropping a `write` future closes its connection. The next write uses the committed offset to
 /// determine whether the transaction committed.
-pub struct PostgresTable(PgSinkMode);
-
-enum PgSinkMode {
-    /// A single table with fixed columns.
-    SingleTable(Box<PgSingleTableSink>),
-    /// Tables that are selected by messages, or whose columns are filled by name.
-    Routed(Box<SqlTableSink<PgSinkBackend>>),
-}
+pub struct PostgresTable(SqlTableSink<PgSinkBackend>);
 
 #[async_trait]
 impl Sink for PostgresTable {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        match &mut self.0 {
-            PgSinkMode::SingleTable(table) => table.write(batch).await,
-            PgSinkMode::Routed(tables) => tables.write(batch).await,
-        }
+        self.0.write(batch).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
@@ -52,32 +39,20 @@ impl Sink for PostgresTable {
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        match &mut self.0 {
-            PgSinkMode::SingleTable(table) => table.close().await,
-            PgSinkMode::Routed(tables) => tables.close().await,
-        }
+        self.0.close().await;
         Ok(())
     }
 
     fn take_notices(&mut self) -> Vec<TableNotice> {
-        match &mut self.0 {
-            PgSinkMode::SingleTable(table) => table.take_notices(),
-            PgSinkMode::Routed(tables) => tables.take_notices(),
-        }
+        self.0.take_notices()
     }
 
     fn committed(&self) -> &[CommittedOffset] {
-        match &self.0 {
-            PgSinkMode::SingleTable(table) => table.committed(),
-            PgSinkMode::Routed(tables) => tables.committed(),
-        }
+        self.0.committed()
     }
 
     async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
-        match &mut self.0 {
-            PgSinkMode::SingleTable(table) => table.rewind(last).await,
-            PgSinkMode::Routed(tables) => tables.rewind(last).await,
-        }
+        self.0.rewind(last).await
     }
 }
 
@@ -99,20 +74,24 @@ impl SinkConnector for PostgresTable {
     type Config = PostgresOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let Some(write_settings) = options.write_settings() else {
-            let table = PgSingleTableSink::open(options, cx).await?;
-            return Ok(Self(PgSinkMode::SingleTable(Box::new(table))));
-        };
-        let timeout = Duration::from_millis(options.timeout_ms);
-        let backend = PgSinkBackend::from_options(&options, &write_settings)?;
-        let tables = SqlTableSink::open(backend, write_settings, cx, timeout).await?;
-        Ok(Self(PgSinkMode::Routed(Box::new(tables))))
+        let mut write_settings = options.table_write_settings()?;
+        let is_configured = options.write_settings().is_none();
+        if is_configured {
+            write_settings.apply_as = None;
+        }
+
+        let timeout = options.timeout();
+        let mut backend = PgSinkBackend::from_options(&options, &write_settings)?;
+        backend.configured = is_configured.then_some(options);
+        SqlTableSink::open(backend, write_settings, cx, timeout)
+            .await
+            .map(Self)
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
         let settings = PgConnectSettings::resolve(&options.connection_fields())?;
         match options.write_settings() {
-            None => PgSinkSession::probe(&settings, options).await,
+            None => check::probe_configured(&settings, options).await,
             Some(write_settings) => check::probe(&settings, options, &write_settings).await,
         }
     }

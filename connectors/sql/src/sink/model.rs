@@ -2,6 +2,7 @@
 
 pub mod alteration;
 pub mod config;
+pub mod configured;
 pub mod epoch;
 pub mod error;
 pub mod history;

@@ -1,8 +1,8 @@
 //! Finds the rows that the database rejects, and decides whether they or their table are at fault.
 
-pub mod bisect;
+pub(crate) mod bisect;
 pub(crate) mod deferred;
-pub mod fault;
-pub mod search;
+pub(crate) mod fault;
+pub(crate) mod search;
 pub(crate) mod streak;
 pub(crate) mod transaction;

@@ -3,10 +3,11 @@
 pub(crate) mod apply;
 pub(crate) mod change;
 pub(crate) mod coalesce;
-pub mod documents;
+pub(crate) mod documents;
 pub(crate) mod key_change;
 mod key_normalization;
 pub(crate) mod mapping;
 mod payload;
 pub(crate) mod rewrite;
+pub(crate) mod selection;
 pub(crate) mod unmatched;

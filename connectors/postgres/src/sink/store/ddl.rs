@@ -6,10 +6,10 @@ use hermod_connectors_sql::name::SqlTableName;
 use hermod_sdk::ConnectorError;
 use tokio_postgres::{Client, Error, error::SqlState};
 
-use crate::{
-    error::{connector_error, ddl_error},
-    sink::target::CREATION_LOCK,
-};
+use crate::error::{connector_error, ddl_error};
+
+/// Key of the advisory lock that serializes table creation: "hermod" in ASCII.
+const CREATION_LOCK: i64 = 0x6865_726d_6f64;
 
 /// Returns the settings that let a transaction rewrite a large table, but not wait long for a lock.
 pub(crate) fn lift_timeout_sql(lock_timeout: Duration) -> String {

@@ -1,5 +1,7 @@
 //! Encodes values in PostgreSQL's text input format.
 
+mod array;
+
 use std::{borrow::Cow, ops::Range};
 
 use bytes::Bytes;
@@ -11,23 +13,22 @@ use hermod_connectors_sql::sink::{
 };
 use hermod_sdk::ColumnKind;
 
-use crate::{
-    name::quoted,
-    sink::{
-        row::{array, escape},
-        target::PgInputEncoding,
-    },
-};
+use crate::name::quoted;
 
-/// Returns some of a write step's rows in COPY text format.
-pub(crate) fn copy_rows(step: &SqlWriteStep<'_>, rows: Range<usize>) -> Result<Bytes, String> {
+/// Returns some of a write step's rows in COPY text format. Without `checks_length`, text that is
+/// too long is left for the server to reject.
+pub(crate) fn copy_rows(
+    step: &SqlWriteStep<'_>,
+    rows: Range<usize>,
+    checks_length: bool,
+) -> Result<Bytes, String> {
     let mut text = Vec::with_capacity(rows.len() * 256);
     for row in step.rows.iter().take(rows.end).skip(rows.start) {
         for (position, index) in step.columns.iter().enumerate() {
             if position > 0 {
                 text.push(b'\t');
             }
-            match encode_cell(row[*index], step.table, *index)? {
+            match encode_value(row[*index], step.table, *index, checks_length)? {
                 Some(value) => escape(value.as_bytes(), &mut text),
                 None => text.extend_from_slice(b"\\N"),
             }
@@ -59,6 +60,15 @@ pub(super) fn encode_cell<'a>(
     table: &SqlTargetTable,
     index: usize,
 ) -> Result<Option<Cow<'a, str>>, String> {
+    encode_value(cell, table, index, true)
+}
+
+fn encode_value<'a>(
+    cell: SqlRowCell<'a>,
+    table: &SqlTargetTable,
+    index: usize,
+    checks_length: bool,
+) -> Result<Option<Cow<'a, str>>, String> {
     let column = &table.columns[index];
     let (name, kind) = (&column.spec.name, column.spec.kind);
     if let (true, SqlRowCell::Json(text) | SqlRowCell::Base64(text) | SqlRowCell::Document(text)) =
@@ -70,7 +80,7 @@ pub(super) fn encode_cell<'a>(
         if matches!(cell, SqlRowCell::Base64(_)) {
             return Ok(Some(array::bytea_array_literal(&items, name)?.into()));
         }
-        let literal = array::array_literal(&items, element_encoding(kind));
+        let literal = array::array_literal(&items, kind);
         let literal = literal.map_err(|error| format!("{error} (column `{name}`)"))?;
         if column.type_name == "pg_catalog._box" {
             // The only built-in type whose elements are separated by semicolons.
@@ -86,10 +96,7 @@ pub(super) fn encode_cell<'a>(
     {
         return Ok(Some(literal.into()));
     }
-    let is_time = matches!(
-        kind,
-        ColumnKind::Date | ColumnKind::DateTime | ColumnKind::Instant
-    );
+    let is_time = array::has_date(kind);
     Ok(Some(match cell.value(column)? {
         SqlParameterValue::Null => return Ok(None),
         SqlParameterValue::Boolean(value) => if value { "true" } else { "false" }.into(),
@@ -108,7 +115,7 @@ pub(super) fn encode_cell<'a>(
                 "the value for the column `{name}` contains a null byte; use a column of type `bytea`"
             ));
         }
-        SqlParameterValue::Text(text) => {
+        SqlParameterValue::Text(text) if checks_length => {
             check_length(&text, column).map_err(|(reason, _)| {
                 // Suggest `text`: the next value may be longer still, and it uses no extra space.
                 format!(
@@ -119,17 +126,45 @@ pub(super) fn encode_cell<'a>(
             })?;
             text
         }
-        SqlParameterValue::Json(text) => text,
+        SqlParameterValue::Text(text) | SqlParameterValue::Json(text) => text,
         SqlParameterValue::Bytes(bytes) => array::bytea_hex(&bytes).into(),
     }))
 }
 
-fn element_encoding(kind: ColumnKind) -> PgInputEncoding {
-    match kind {
-        ColumnKind::Json => PgInputEncoding::Json,
-        ColumnKind::Bytes => PgInputEncoding::Bytes,
-        ColumnKind::Date | ColumnKind::DateTime | ColumnKind::Instant => PgInputEncoding::Time,
-        ColumnKind::Integer => PgInputEncoding::Integer,
-        _ => PgInputEncoding::Text,
+/// Writes text, escaping backslashes and the column and row delimiters.
+///
+/// Source: PostgreSQL manual, COPY, "Text Format".
+fn escape(value: &[u8], text: &mut Vec<u8>) {
+    let mut rest = value;
+    while let Some(offset) = find_escape(rest) {
+        let escape_code = match rest[offset] {
+            b'\n' => b'n',
+            b'\r' => b'r',
+            b'\t' => b't',
+            other => other,
+        };
+        text.extend_from_slice(&rest[..offset]);
+        text.extend_from_slice(&[b'\\', escape_code]);
+        rest = &rest[offset + 1..];
     }
+    text.extend_from_slice(rest);
+}
+
+/// Finds the first byte that needs escaping. Scans whole blocks first, which the compiler can
+/// vectorize.
+fn find_escape(value: &[u8]) -> Option<usize> {
+    const BLOCK: usize = 64;
+    let is_escaped = |byte: u8| matches!(byte, b'\\' | b'\n' | b'\r' | b'\t');
+    let needs_escape = |block: &[u8]| {
+        block
+            .iter()
+            .fold(false, |any, byte| any | is_escaped(*byte))
+    };
+    let clean_blocks = value.chunks(BLOCK).take_while(|block| !needs_escape(block));
+    let start = BLOCK * clean_blocks.count();
+    let offset = value
+        .get(start..)?
+        .iter()
+        .position(|byte| is_escaped(*byte));
+    offset.map(|offset| start + offset)
 }

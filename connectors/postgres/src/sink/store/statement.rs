@@ -1,5 +1,7 @@
 //! Set-based statements that apply a whole write step, with one array parameter per column.
 
+pub(super) mod sparse;
+
 use std::error::Error;
 
 use bytes::BytesMut;
@@ -66,6 +68,21 @@ impl ToSql for PgTextParam {
 pub(crate) fn copy_sql(step: &SqlWriteStep<'_>) -> String {
     let names = names(step, |_| true);
     format!("COPY {} ({names}) FROM STDIN", step.table.sql)
+}
+
+/// Returns an upsert of no rows, which the server can plan only if the key has a unique index.
+pub(super) fn empty_upsert_sql(table: &SqlTargetTable) -> String {
+    let key: Vec<_> = table
+        .key
+        .iter()
+        .map(|index| quoted(&table.columns[*index].spec.name))
+        .collect();
+    format!(
+        "INSERT INTO {0} ({1}) OVERRIDING SYSTEM VALUE SELECT {1} FROM {0} WHERE false \
+         ON CONFLICT ({1}) DO NOTHING",
+        table.sql,
+        key.join(", ")
+    )
 }
 
 /// Names a step's table in a statement on existing rows. A source captures the tables that inherit
@@ -139,7 +156,10 @@ pub(crate) fn step_statements<'a>(
         format!("t.{name} = {}", value(step, index))
     });
     let set = join_columns(step, ", ", is_updatable, |index, name, _| {
-        format!("{name} = {}", value(step, index))
+        format!(
+            "{name} = {}",
+            sparse::value_or(step, index, &format!("t.{name}"))
+        )
     });
     let update = format!("UPDATE {table} t SET {set} FROM {from} WHERE {join_condition}");
     let insert = insert(step, &from);
@@ -251,7 +271,10 @@ fn bind<'a>(
                 .columns
                 .iter()
                 .map(|index| column_array(step, *index).map(PgTextParam));
-            let values = values.collect::<Result<_, String>>()?;
+            let mut values = values.collect::<Result<Vec<_>, String>>()?;
+            if sparse::is_sparse(step) {
+                values.push(sparse::presence_array(step));
+            }
             let target = Some((step.table, &step.columns[..]));
             Ok(PgBoundStatement {
                 sql,
@@ -323,7 +346,15 @@ fn overriding(step: &SqlWriteStep<'_>) -> &'static str {
 
 fn insert(step: &SqlWriteStep<'_>, from: &str) -> String {
     let overriding = overriding(step);
-    let values = join_columns(step, ", ", |_| true, |index, _, _| value(step, index));
+    let values = join_columns(
+        step,
+        ", ",
+        |_| true,
+        |index, _, column| match &column.default_sql {
+            Some(default) => sparse::value_or(step, index, default),
+            None => value(step, index),
+        },
+    );
     format!(
         "INSERT INTO {} ({}){overriding} SELECT {values} FROM {from}",
         step.table.sql,
@@ -342,12 +373,16 @@ fn unnest_sql(step: &SqlWriteStep<'_>) -> String {
         };
         format!("${}::{type_name}[]", position + 1)
     };
-    let parameters: Vec<_> = step.columns.iter().enumerate().map(parameter).collect();
-    let names: Vec<_> = step
+    let mut parameters: Vec<_> = step.columns.iter().enumerate().map(parameter).collect();
+    let mut names: Vec<_> = step
         .columns
         .iter()
         .map(|index| format!("c{index}"))
         .collect();
+    if sparse::is_sparse(step) {
+        parameters.push(format!("${}::pg_catalog.varbit[]", parameters.len() + 1));
+        names.push("present".to_owned());
+    }
     format!(
         "unnest({}) AS s ({})",
         parameters.join(", "),

@@ -1,5 +1,6 @@
 //! Runs write steps in the open transaction.
 
+use bytes::Bytes;
 use futures_util::{SinkExt as _, future::join_all};
 use hermod_connectors_sql::sink::{
     error::SqlTransactionError,
@@ -12,16 +13,16 @@ use tokio::task::yield_now;
 use tokio_postgres::{Statement, error::SqlState};
 
 use super::{
-    PgStoreConnection,
+    OpenCopy, PgStoreConnection,
     ddl::lift_timeout_sql,
     encoding,
     replica::set_role_sql,
-    statement::{self, PgBoundStatement},
+    statement::{self, PgBoundStatement, sparse::needs_defaults},
 };
-use crate::{
-    error::{connector_error, transaction_error, write_error},
-    sink::load::transaction::send_copy_data,
-};
+use crate::error::{connector_error, transaction_error, write_error};
+
+/// Maximum size of a message of a COPY. The server reads all of one before it loads any row of it.
+const COPY_MESSAGE_BYTES: usize = 256 << 10;
 
 /// Number of rows of a COPY that are encoded at a time.
 const COPY_CHUNK_ROWS: usize = 500;
@@ -56,9 +57,14 @@ impl PgStoreConnection {
                 self.truncate(&steps[..truncates]).await?;
             } else if statement::action(step) == SqlStatementKind::Insert
                 && step.table.allows_bulk_load
+                && !needs_defaults(step)
             {
                 self.run(&mut pending).await?;
-                self.copy(step, true).await?;
+                let mut copy = self.copy(step).await?;
+                copy.as_mut()
+                    .finish()
+                    .await
+                    .map_err(|error| write_error(error, step.table, &step.columns))?;
             } else {
                 if step.action == SqlStatementKind::Fill {
                     self.execute(&lift_timeout_sql(self.timeout)).await?;
@@ -110,36 +116,53 @@ impl PgStoreConnection {
         Ok(statement)
     }
 
-    /// Sends rows with COPY, continuing the open one if there is one.
+    /// Sends rows with COPY, continuing the open one if there is one. Returns the unfinished COPY.
     pub(super) async fn copy(
         &mut self,
         step: &SqlWriteStep<'_>,
-        is_last: bool,
-    ) -> Result<(), SqlTransactionError> {
+    ) -> Result<OpenCopy, SqlTransactionError> {
         let open_copy = self.open_copy.take();
-        let encode = |first| encoding::copy_rows(step, first..first + COPY_CHUNK_ROWS);
-        let mut text = encode(0).map_err(SqlTransactionError::rejected)?;
-        let mut copy = if let Some(copy) = open_copy {
-            copy
-        } else {
-            let statement = self.prepared(&statement::copy_sql(step)).await?;
-            let started = self.client.copy_in(&statement).await;
-            Box::pin(started.map_err(|error| self.copy_start_error(error, step))?)
+        if needs_defaults(step) {
+            return Err(SqlTransactionError::NeedsFallback);
+        }
+
+        // A configured table is described only once, and may have been widened since.
+        let checks_length = self.configured.is_none();
+        let encode = |first| {
+            encoding::copy_rows(step, first..first + COPY_CHUNK_ROWS, checks_length)
+                .map_err(SqlTransactionError::rejected)
         };
+        let first_chunk = encode(0)?;
+        let mut copy = match open_copy {
+            Some(copy) => copy,
+            None => {
+                self.start_copy(&statement::copy_sql(step), step.table)
+                    .await?
+            }
+        };
+
         let failed = |error| write_error(error, step.table, &step.columns);
+        send_copy_data(&mut copy, first_chunk)
+            .await
+            .map_err(failed)?;
         for first in (COPY_CHUNK_ROWS..step.rows.len()).step_by(COPY_CHUNK_ROWS) {
-            copy.send(text).await.map_err(failed)?;
-            // Lets the driver send the chunk, so that the server loads it meanwhile.
-            yield_now().await;
-            text = encode(first).map_err(SqlTransactionError::rejected)?;
+            send_copy_data(&mut copy, encode(first)?)
+                .await
+                .map_err(failed)?;
         }
-        if is_last {
-            return send_copy_data(copy.as_mut(), text).await.map_err(failed);
+        Ok(copy)
+    }
+
+    pub(super) async fn start_copy(
+        &mut self,
+        sql: &str,
+        table: &SqlTargetTable,
+    ) -> Result<OpenCopy, SqlTransactionError> {
+        let statement = self.prepared(sql).await?;
+        match self.client.copy_in(&statement).await {
+            Ok(copy) => Ok(Box::pin(copy)),
+            Err(error) => Err(self.copy_start_error(error, table).into()),
         }
-        copy.send(text).await.map_err(failed)?;
-        yield_now().await;
-        self.open_copy = Some(copy);
-        Ok(())
     }
 
     /// Converts the error of a COPY that failed to start. No row has been sent yet, so it concerns
@@ -148,14 +171,14 @@ impl PgStoreConnection {
     fn copy_start_error(
         &self,
         error: tokio_postgres::Error,
-        step: &SqlWriteStep<'_>,
+        table: &SqlTargetTable,
     ) -> ConnectorError {
         let lacks_privilege = error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE);
         let error = connector_error(error);
         if !lacks_privilege {
             return error;
         }
-        error.with_remedy(grant_sql(step.table, &self.user))
+        error.with_remedy(grant_sql(table, &self.user))
     }
 
     /// Pipelines statements. If one fails, the rest fail too.
@@ -186,6 +209,19 @@ impl PgStoreConnection {
         }
         Ok(())
     }
+}
+
+pub(super) async fn send_copy_data(
+    copy: &mut OpenCopy,
+    mut data: Bytes,
+) -> Result<(), tokio_postgres::Error> {
+    while !data.is_empty() {
+        copy.send(data.split_to(data.len().min(COPY_MESSAGE_BYTES)))
+            .await?;
+    }
+    // Lets the driver send the data, so that the server loads it while more is encoded.
+    yield_now().await;
+    Ok(())
 }
 
 fn grant_sql(table: &SqlTargetTable, user: &str) -> String {

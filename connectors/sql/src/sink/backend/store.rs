@@ -1,5 +1,7 @@
 //! The database-specific operations that the SQL sinks need.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use hermod_connectors_kit::offset::LockedSqlOffset;
 use hermod_sdk::{Batch, CommittedOffset, ConnectorError, IndexDefinition, Position, SinkContext};
@@ -8,8 +10,8 @@ use super::origins::{OtherWriter, TableOriginSet};
 use crate::{
     name::SqlTableName,
     sink::model::{
-        alteration::TableAlteration, error::SqlTransactionError, replica::triggers_error,
-        step::SqlWriteStep, table::SqlTargetTable,
+        alteration::TableAlteration, configured::ConfiguredTable, error::SqlTransactionError,
+        replica::triggers_error, step::SqlWriteStep, table::SqlTargetTable,
     },
 };
 
@@ -28,6 +30,11 @@ pub trait SqlSinkDatabase: Send + Sync + 'static {
 pub trait SqlSinkConnection: Send + 'static {
     /// Quotes an identifier.
     fn quoted(&self, name: &str) -> String;
+
+    /// Returns the sink's only table, as it was on connecting, if its columns are configured.
+    fn configured_table(&self) -> Option<Arc<ConfiguredTable>> {
+        None
+    }
 
     /// Describes a table. Returns `None` if it does not exist.
     async fn describe(
@@ -200,16 +207,12 @@ pub trait SqlSinkConnection: Send + 'static {
     }
 
     /// Sends one part of a plain insert; all parts have the same table and columns. A rejection may
-    /// be reported with any later part.
-    async fn stream_insert(
-        &mut self,
-        part: &SqlWriteStep<'_>,
-        _is_last: bool,
-    ) -> Result<(), SqlTransactionError> {
+    /// be reported with any later part, or by the commit that must follow the last.
+    async fn stream_insert(&mut self, part: &SqlWriteStep<'_>) -> Result<(), SqlTransactionError> {
         self.apply(std::slice::from_ref(part)).await
     }
 
-    /// Abandons an insert before its last part. The transaction must then be rolled back.
+    /// Abandons an insert before its commit. The transaction must then be rolled back.
     fn abort_stream(&mut self) {}
 
     /// Runs a statement in the open transaction.

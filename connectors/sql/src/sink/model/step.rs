@@ -50,7 +50,8 @@ pub struct SqlWriteStep<'a> {
     pub action: SqlStatementKind,
     /// Whether foreign keys and, where the database allows it, triggers are skipped.
     pub as_replica: bool,
-    /// Indexes of the columns that the rows have values for.
+    /// Indexes of the columns that the rows have values for. For a configured table, a row of an
+    /// `Insert` or a `Patch` may lack some of them.
     pub columns: Vec<usize>,
     /// Indexes of the columns that a new version inherits from the previous one.
     pub(crate) inherited: Vec<usize>,

@@ -18,6 +18,8 @@ pub struct SqlTableColumn {
     pub is_nested: bool,
     /// Whether the database supplies a value when a row omits the column.
     pub has_default: bool,
+    /// The expression for that value. It is read only for a configured table.
+    pub default_sql: Option<String>,
     /// Whether the sink may write to the column.
     pub writability: ColumnWritability,
     /// Whether the column has a sequence that the sink keeps ahead of the values it writes.
@@ -43,6 +45,7 @@ impl SqlTableColumn {
             type_name,
             is_nested: false,
             has_default: false,
+            default_sql: None,
             writability: ColumnWritability::Always,
             has_copied_sequence: false,
         }

@@ -18,7 +18,7 @@ const LOOK_AHEAD: usize = 8;
 
 /// A batch's open transaction, in which rows are written one range at a time.
 #[async_trait]
-pub trait BisectTransaction: Send {
+pub(crate) trait BisectTransaction: Send {
     /// Returns the number of rows.
     fn row_count(&self) -> usize;
 
@@ -26,24 +26,16 @@ pub trait BisectTransaction: Send {
     async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError>;
 
     /// Creates a named savepoint.
-    async fn savepoint(&mut self, name: &'static str) -> Result<(), SqlTransactionError> {
-        self.execute(&format!("SAVEPOINT {name}")).await
-    }
+    async fn savepoint(&mut self, name: &'static str) -> Result<(), SqlTransactionError>;
 
     /// Releases a savepoint, keeping the changes made since.
-    async fn release_savepoint(&mut self, name: &'static str) -> Result<(), SqlTransactionError> {
-        self.execute(&format!("RELEASE SAVEPOINT {name}")).await
-    }
+    async fn release_savepoint(&mut self, name: &'static str) -> Result<(), SqlTransactionError>;
 
     /// Rolls back to a savepoint and releases it.
     async fn rollback_to_savepoint(
         &mut self,
         name: &'static str,
-    ) -> Result<(), SqlTransactionError> {
-        let rollback = format!("ROLLBACK TO SAVEPOINT {name}");
-        self.execute(&rollback).await?;
-        self.release_savepoint(name).await
-    }
+    ) -> Result<(), SqlTransactionError>;
 
     /// Writes a range of rows.
     async fn write_range(&mut self, part: Range<usize>) -> Result<(), SqlTransactionError>;
@@ -63,10 +55,7 @@ pub trait BisectTransaction: Send {
         &mut self,
         row: usize,
         fault: TableWriteFault,
-    ) -> Result<(), SqlTransactionError> {
-        let _ = row;
-        Err(fault.error.into())
-    }
+    ) -> Result<(), SqlTransactionError>;
 }
 
 /// Writes all rows before the sequence number of the first rejected row. Returns `None` if no row
@@ -75,7 +64,7 @@ pub trait BisectTransaction: Send {
 /// Bisects the suspect range. A half that succeeds is kept, so each row is sent only a few times,
 /// and the transaction ends up holding the rows before the rejected one. Records that share a
 /// sequence number are never split.
-pub async fn bisect(
+pub(crate) async fn bisect(
     transaction: &mut dyn BisectTransaction,
     records: &[&SinkRecord],
     attribution: &mut FaultAttribution,

@@ -28,7 +28,7 @@ const BLOCK_TIMEOUT: Duration = Duration::from_mins(15);
 
 /// Tracks recent failures in order to attribute the next one to the row or the table.
 #[derive(Debug, Default)]
-pub struct FaultAttribution {
+pub(crate) struct FaultAttribution {
     /// Number of row-level rejections since the last successful row.
     row_rejections: u32,
     /// The last row found at fault. The engine retries it before making it a dead letter.
@@ -39,7 +39,7 @@ pub struct FaultAttribution {
 
 impl FaultAttribution {
     /// Records that the table accepted a row.
-    pub fn record_success(&mut self) {
+    pub(crate) fn record_success(&mut self) {
         self.row_rejections = 0;
         self.blocked = None;
     }

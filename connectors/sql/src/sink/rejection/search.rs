@@ -11,11 +11,11 @@ const DENSE_FROM: u32 = 2;
 
 /// How many writes of the current batch have ended at a rejected row.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct RejectionSearch(u32);
+pub(crate) struct RejectionSearch(u32);
 
 impl RejectionSearch {
     /// Records the result of a write.
-    pub fn record(&mut self, result: &SinkWriteResult) {
+    pub(crate) fn record(&mut self, result: &SinkWriteResult) {
         let outcomes = match result {
             SinkWriteResult::All => &[][..],
             SinkWriteResult::Each(outcomes) => &outcomes[..],
@@ -35,7 +35,7 @@ impl RejectionSearch {
     }
 
     /// Returns whether to start with one row and double from there, instead of sending all rows.
-    pub fn is_dense(self) -> bool {
+    pub(crate) fn is_dense(self) -> bool {
         self.0 >= DENSE_FROM
     }
 }

@@ -30,7 +30,8 @@ pub(crate) fn plain_insert<'a>(
 ) -> Option<SqlWriteStep<'a>> {
     let first = changes.first()?.as_ref()?;
     let table: &SqlTargetTable = &first.mapping.table;
-    let has_value = |cell: &SqlRowCell<'_>| !matches!(cell, SqlRowCell::Absent);
+    let is_configured = first.mapping.configured.is_some();
+    let has_value = |cell: &SqlRowCell<'_>| is_configured || !matches!(cell, SqlRowCell::Absent);
     let mut expected = first.mapping.expected.iter().zip(&first.cells);
     if !expected.all(|(is_expected, cell)| !is_expected || has_value(cell)) {
         return None;
@@ -51,10 +52,20 @@ pub(crate) fn plain_insert<'a>(
         as_replica: first.role == ApplyRole::Replica,
         table,
         action: SqlStatementKind::Insert,
-        columns: present_columns(&first.cells),
+        columns: step_columns(first.mapping, &first.cells).collect(),
         inherited: Vec::new(),
         rows,
     })
+}
+
+/// Returns the columns of the step that writes a row. The rows of a configured table share a step
+/// whichever values they lack, which also keeps inserts in order.
+fn step_columns(
+    mapping: &SqlTableMapping,
+    cells: &[SqlRowCell<'_>],
+) -> impl Iterator<Item = usize> {
+    let is_configured = mapping.configured.is_some();
+    (0..cells.len()).filter(move |index| is_configured || cells[*index] != SqlRowCell::Absent)
 }
 
 /// Returns the indexes of the columns that a row has values for.
@@ -216,9 +227,25 @@ impl<'a> TableChangeGroup<'a> {
         if self.removes_first() && (change.old_row.is_some() || !self.removals.is_empty()) {
             return true;
         }
+        if change.mapping.has_opaque_key() && !self.is_uniform_with(change) {
+            return true;
+        }
         let existing = self.index_by_key.get(&key.normalized);
         let keeps_history = self.table.versions.is_some();
         existing.is_some_and(|index| keeps_history || self.rows[*index].key != key.exact)
+    }
+
+    /// Returns whether a change can join the group even if its key equals another one unnoticed:
+    /// deletes commute, and the database rejects an upsert that affects a row twice.
+    fn is_uniform_with(&self, change: &SqlRowChange<'_>) -> bool {
+        self.rows.last().is_none_or(|last| {
+            if change.operation == RowOperation::Delete {
+                return last.is_deleted;
+            }
+            !last.is_deleted
+                && !last.cells.contains(&SqlRowCell::Absent)
+                && !change.cells.contains(&SqlRowCell::Absent)
+        })
     }
 
     /// Returns whether a row's old and new values cannot coexist. Changes without a key are then
@@ -353,19 +380,18 @@ impl<'a> TableChangeGroup<'a> {
             let is_compatible = |step: &&mut SqlWriteStep<'_>| {
                 step.action == action
                     && step.inherited == inherited
-                    && (0..row.cells.len())
-                        .filter(|index| has_value(*index))
-                        .eq(step.columns.iter().copied())
+                    && step_columns(row.mapping, &row.cells).eq(step.columns.iter().copied())
             };
             if let Some(step) = steps[first_step..].iter_mut().find(is_compatible) {
                 step.rows.push(row.cells);
                 continue;
             }
+            let columns = step_columns(row.mapping, &row.cells).collect();
             steps.push(SqlWriteStep {
                 as_replica: false,
                 table: self.table,
                 action,
-                columns: present_columns(&row.cells),
+                columns,
                 inherited,
                 rows: vec![row.cells],
             });

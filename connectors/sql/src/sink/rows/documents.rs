@@ -60,7 +60,7 @@ fn document_id(message: &Message) -> Option<String> {
 /// All changes to a MongoDB document get the same ID, so that they replace and delete its row. Other
 /// changes each have their own ID, so their deletes have no effect, which is reported (I12). A table
 /// that stores whole messages is a log of changes, and keeps their IDs.
-pub fn identify_documents<'a>(
+pub(crate) fn identify_documents<'a>(
     batch: &'a Batch,
     format: OutputFormat,
     notices: &mut TableNotices,

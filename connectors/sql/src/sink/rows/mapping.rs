@@ -1,11 +1,12 @@
 //! Maps message fields to table columns.
 
+pub(crate) mod body;
+mod configured;
 mod conform;
 mod role;
 
 use std::{borrow::Cow, sync::Arc};
 
-use bytes::Bytes;
 use hermod_sdk::{
     Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, TableEvent, Text,
 };
@@ -24,6 +25,7 @@ use crate::{
                 SOFT_DELETE_COLUMN, SqlDelete, SqlDialect, SqlMapping, SqlNewColumn,
                 SqlUnsupportedValue, SqlWriteSettings,
             },
+            configured::ConfiguredTable,
             history,
             notices::TableNotices,
             replica::is_captured,
@@ -49,6 +51,8 @@ pub(crate) struct SqlTableMapping {
     pub(crate) table: Arc<SqlTargetTable>,
     /// The name under which the table was looked up.
     pub(crate) target_name: SqlTableName,
+    /// Set if the configuration says which part of a message fills each column.
+    pub(crate) configured: Option<Arc<ConfiguredTable>>,
     fields: Vec<MappedField>,
     /// For each table column, whether a complete row has a value for it.
     pub(crate) expected: Vec<bool>,
@@ -198,6 +202,7 @@ impl SqlTableMapping {
             (settings.on_delete == SqlDelete::Mark).then(|| table.column_index(SOFT_DELETE_COLUMN));
         Self {
             target_name: known.name.clone(),
+            configured: None,
             fields,
             expected,
             checks,
@@ -251,23 +256,7 @@ impl SqlTableMapping {
         self.fields.iter().any(|field| field.column == Some(index))
     }
 
-    /// Returns the part of a message that holds the row. For a delete, this may be the before
-    /// image.
-    pub(crate) fn body(&self, message: &Message) -> Bytes {
-        match &message.before {
-            _ if self.kind == SqlMapping::Document => self.format.body(message),
-            Some(before)
-                if message.operation == Operation::Delete && message.payload.is_empty() =>
-            {
-                before.clone()
-            }
-            _ => message.payload.bytes(),
-        }
-    }
-
-    /// Converts a message into a row change, or `None` if it has no effect. The error is the reason
-    /// for rejecting the message. If needs are found, the change must not be written.
-    pub(crate) fn decode_change<'a>(
+    fn parse_change<'a>(
         &'a self,
         message: &'a Message,
         body: &'a [u8],

@@ -21,7 +21,7 @@ use crate::{
             origins::{OtherWriter, TableOrigin, TableOriginSet, origin},
             store::SqlSinkConnection,
         },
-        model::config::SqlMapping,
+        model::config::{SqlMapping, SqlWriteSettings},
         rows::{documents::is_document, mapping::SqlTableMapping},
         schema::{
             naming::{find_target, table_candidates},
@@ -42,6 +42,8 @@ type MappingKey = (Text, Text, Text, Option<Text>, u64);
 /// Per-connection cache of the target's tables.
 #[derive(Default)]
 pub(crate) struct SqlTableCatalog {
+    /// The mapping of all messages, if the sink has a configured table.
+    pub(crate) configured: Option<Arc<SqlTableMapping>>,
     pub(crate) tables: HashMap<SqlTableName, KnownTable>,
     /// The tables that were described during the current write.
     pub(crate) current: HashSet<SqlTableName>,
@@ -82,6 +84,15 @@ impl From<ConnectorError> for TableResolveError {
 }
 
 impl SqlTableCatalog {
+    pub(crate) fn new(store: &impl SqlSinkConnection, settings: &SqlWriteSettings) -> Self {
+        Self {
+            configured: store
+                .configured_table()
+                .map(|table| Arc::new(SqlTableMapping::for_configured(table, settings))),
+            ..Self::default()
+        }
+    }
+
     /// Stores a table, and invalidates the mappings to its earlier version.
     pub(crate) fn update(&mut self, known: &KnownTable) {
         if self.forget(&known.name) {

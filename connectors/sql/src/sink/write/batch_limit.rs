@@ -10,23 +10,23 @@ use hermod_sdk::{Batch, RecordOutcome, SinkWriteResult};
 
 /// Maximum number of records to write at once, if limited.
 #[derive(Debug, Default)]
-pub struct AdaptiveBatchLimit(Option<usize>);
+pub(crate) struct AdaptiveBatchLimit(Option<usize>);
 
 impl AdaptiveBatchLimit {
     /// Records that a batch timed out.
-    pub fn halve(&mut self, records: usize) {
+    pub(crate) fn halve(&mut self, records: usize) {
         let tried = self.0.map_or(records, |limit| limit.min(records));
         self.0 = Some((tried / 2).max(1));
     }
 
     /// Records that this many records were written in time.
-    pub fn grow(&mut self, records: usize) {
+    pub(crate) fn grow(&mut self, records: usize) {
         self.0 = self.0.map(|limit| limit.max(2 * records));
     }
 
     /// Returns the prefix of a batch to write, if the batch exceeds the limit. Records that share a
     /// sequence number are never split.
-    pub fn prefix(&self, batch: &Batch) -> Option<Batch> {
+    pub(crate) fn prefix(&self, batch: &Batch) -> Option<Batch> {
         let limit = self.0.filter(|limit| *limit < batch.records.len())?;
         let records: Vec<_> = batch.records.iter().collect();
         let records = &batch.records[..seq_group_end(&records, limit - 1)];
@@ -53,7 +53,7 @@ pub(crate) fn part(batch: &Batch, range: Range<usize>) -> Cow<'_, Batch> {
 }
 
 /// Returns outcomes for `total` records when only a prefix of them was written.
-pub fn pad_outcomes(
+pub(crate) fn pad_outcomes(
     prefix_result: SinkWriteResult,
     written: usize,
     total: usize,

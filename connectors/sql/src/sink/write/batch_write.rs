@@ -130,6 +130,14 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
 
     async fn write_all(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let total = batch.records.len();
+        if let Some(mapping) = self.catalog.configured.clone() {
+            // There is no table to look up or alter, so the batch is a single segment.
+            let result = self
+                .write_rows(batch, &vec![Ok(Some(mapping)); total])
+                .await?;
+            return result.ok_or_else(|| unavailable("the table changed during the write"));
+        }
+
         let mut start = self.count_committed(batch).await?;
         loop {
             let notice_position = self.state.notices.position();
@@ -305,7 +313,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 return Ok(None);
             }
             strategy = match (strategy, rejection) {
-                (SqlWriteStrategy::Streamed, None) => SqlWriteStrategy::Direct,
+                (SqlWriteStrategy::Streamed, None) => self.strategy_after_streaming(),
                 (SqlWriteStrategy::Rewrite, None) => SqlWriteStrategy::Bisect,
                 (_, None) if deadlocks == DEADLOCK_RETRIES_MAX => {
                     return Err(unavailable("the transaction deadlocked repeatedly"));
@@ -350,9 +358,21 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             SqlWriteStrategy::Coalesced
         } else if self.can_stream(batch, mappings) {
             SqlWriteStrategy::Streamed
+        } else if self.catalog.configured.is_some() {
+            SqlWriteStrategy::Coalesced
         } else {
             SqlWriteStrategy::Direct
         }
+    }
+
+    /// Returns the strategy for rows that turned out not to be streamable. For a configured table,
+    /// the usual cause is a missing field, which the next batches will lack too.
+    fn strategy_after_streaming(&mut self) -> SqlWriteStrategy {
+        if self.catalog.configured.is_none() {
+            return SqlWriteStrategy::Direct;
+        }
+        self.state.fast_path.record_failure();
+        SqlWriteStrategy::Coalesced
     }
 
     async fn attempt(

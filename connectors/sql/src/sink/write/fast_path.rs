@@ -5,27 +5,27 @@ const SKIP_MAX: u32 = 255;
 
 /// Decides when to try the fast path. Each failure doubles the number of batches that skip it.
 #[derive(Debug, Default)]
-pub struct FastPathBackoff {
+pub(crate) struct FastPathBackoff {
     skip: u32,
     remaining: u32,
 }
 
 impl FastPathBackoff {
     /// Returns whether to try the fast path this time.
-    pub fn should_try(&mut self) -> bool {
+    pub(crate) fn should_try(&mut self) -> bool {
         let is_ready = self.remaining == 0;
         self.remaining = self.remaining.saturating_sub(1);
         is_ready
     }
 
     /// Records that the fast path failed, so that it is skipped for a while.
-    pub fn record_failure(&mut self) {
+    pub(crate) fn record_failure(&mut self) {
         self.skip = (2 * self.skip + 1).min(SKIP_MAX);
         self.remaining = self.skip;
     }
 
     /// Records that the fast path succeeded.
-    pub fn record_success(&mut self) {
+    pub(crate) fn record_success(&mut self) {
         self.skip = 0;
     }
 }

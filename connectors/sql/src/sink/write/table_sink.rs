@@ -48,10 +48,10 @@ struct SqlSinkSession<S> {
 }
 
 impl<S: SqlSinkConnection> SqlSinkSession<S> {
-    fn new(store: S) -> Self {
+    fn new(store: S, settings: &SqlWriteSettings) -> Self {
         Self {
+            catalog: SqlTableCatalog::new(&store, settings),
             store,
-            catalog: SqlTableCatalog::default(),
             highest_seq: None,
             last_used: Instant::now(),
         }
@@ -82,12 +82,13 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         let acquired = timeout(limit, store.acquire_offsets(&cx)).await;
         let committed =
             acquired.map_err(|_| timed_out("acquiring the sink's offsets", limit))??;
+        let session = SqlSinkSession::new(store, &settings);
         Ok(Self {
             database,
             settings,
             cx,
             timeout: limit,
-            session: Some(SqlSinkSession::new(store)),
+            session: Some(session),
             state: SqlSinkState::default(),
             key_changes: KeyChanges::default(),
             committed,
@@ -107,7 +108,7 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         released.map_err(|_| {
             timed_out("releasing stale locks on the sink's offsets", self.timeout)
         })??;
-        Ok(SqlSinkSession::new(store))
+        Ok(SqlSinkSession::new(store, &self.settings))
     }
 
     /// Writes a batch and its committed offset in one transaction, or in several if it contains a
@@ -116,7 +117,11 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         let mut session = self.take_session().await?;
         session.catalog.expire();
         let settings = &self.settings;
-        let batch = if settings.mapping == SqlMapping::Document && !settings.insert_only {
+        let replaces_documents = match session.store.configured_table() {
+            Some(table) => table.replaces_documents,
+            None => settings.mapping == SqlMapping::Document && !settings.insert_only,
+        };
+        let batch = if replaces_documents {
             identify_documents(batch, settings.format, &mut self.state.notices)
         } else if settings.is_replica() {
             self.key_changes.join(batch)

@@ -6,15 +6,18 @@ use hermod_sdk::SinkRecord;
 
 use super::SqlSinkState;
 use crate::sink::{
-    rows::{change::SqlRowChange, mapping::DecodeFindings},
+    rows::{
+        change::SqlRowChange,
+        mapping::{DecodeFindings, body::RowBody},
+    },
     tables::{catalog::ResolvedTableMapping, evolution::TableNeed},
 };
 
 /// Returns the part of each record that holds its row.
-pub(super) fn bodies(records: &[&SinkRecord], mappings: &[ResolvedTableMapping]) -> Vec<Bytes> {
+pub(super) fn bodies(records: &[&SinkRecord], mappings: &[ResolvedTableMapping]) -> Vec<RowBody> {
     let body = |(record, mapping): (&&SinkRecord, &ResolvedTableMapping)| match mapping {
         Ok(Some(mapping)) => mapping.body(&record.message),
-        _ => Bytes::new(),
+        _ => RowBody::Encoded(Bytes::new()),
     };
     records.iter().zip(mappings).map(body).collect()
 }
@@ -23,7 +26,7 @@ pub(super) fn bodies(records: &[&SinkRecord], mappings: &[ResolvedTableMapping])
 pub(super) fn decode_changes<'a>(
     unwritten: &[&'a SinkRecord],
     mappings: &'a [ResolvedTableMapping],
-    bodies: &'a [Bytes],
+    bodies: &'a [RowBody],
     needs: &mut Vec<TableNeed>,
     state: &mut SqlSinkState,
 ) -> (Vec<Option<SqlRowChange<'a>>>, Option<RejectedSqlRecord>) {

@@ -1,4 +1,4 @@
-//! Loads a snapshot's rows in parts, so that the server inserts one while the next is decoded.
+//! Loads new rows in parts, so that the server inserts one while the next is decoded.
 
 use std::sync::Arc;
 
@@ -19,11 +19,20 @@ use crate::sink::{
 const PART_ROWS: usize = 500;
 
 impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
-    /// Returns whether a batch consists of several parts of one table's snapshot.
+    /// Returns whether a batch consists of several parts of one table's snapshot, or of new rows
+    /// for a configured table.
     pub(super) fn can_stream(&self, batch: &Batch, mappings: &[ResolvedTableMapping]) -> bool {
         let Some(Ok(Some(first))) = mappings.first() else {
             return false;
         };
+        if first.configured.is_some() {
+            return self.store.can_stream_into(&first.table)
+                && batch
+                    .records
+                    .iter()
+                    .all(|record| first.adds_row(&record.message));
+        }
+
         let is_same = |mapping: &ResolvedTableMapping| matches!(mapping, Ok(Some(other)) if Arc::ptr_eq(first, other));
         mappings.len() > PART_ROWS
             && self.store.can_stream_into(&first.table)
@@ -60,7 +69,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         records: &[&SinkRecord],
         mappings: &[ResolvedTableMapping],
     ) -> Result<(), SqlTransactionError> {
-        let (mut columns, mut remaining) = (None, records.len());
+        let mut columns = None;
         for (records, mappings) in records.chunks(PART_ROWS).zip(mappings.chunks(PART_ROWS)) {
             let bodies = bodies(records, mappings);
             let (changes, rejected) =
@@ -74,8 +83,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 self.store.abort_stream();
                 return Err(SqlTransactionError::NeedsFallback);
             };
-            remaining -= records.len();
-            self.store.stream_insert(&part, remaining == 0).await?;
+            self.store.stream_insert(&part).await?;
         }
         Ok(())
     }

@@ -2,14 +2,21 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use hermod_connectors_sql::sink::{epoch, value::integer_literal};
+use hermod_sdk::ColumnKind;
 use serde_json::Value;
 
-use crate::sink::target::PgInputEncoding;
+/// Returns whether a number in a column of this kind is a Unix timestamp.
+pub(super) fn has_date(kind: ColumnKind) -> bool {
+    matches!(
+        kind,
+        ColumnKind::Date | ColumnKind::DateTime | ColumnKind::Instant
+    )
+}
 
 /// Formats an array literal such as `{1,NULL,"two"}`.
 ///
 /// Source: PostgreSQL manual, "Array Input and Output Syntax".
-pub(crate) fn array_literal(items: &[Value], element: PgInputEncoding) -> Result<String, String> {
+pub(crate) fn array_literal(items: &[Value], element: ColumnKind) -> Result<String, String> {
     let mut text = String::from("{");
     for (index, item) in items.iter().enumerate() {
         if index > 0 {
@@ -17,20 +24,19 @@ pub(crate) fn array_literal(items: &[Value], element: PgInputEncoding) -> Result
         }
         match item {
             Value::Null => text.push_str("NULL"),
-            _ if element == PgInputEncoding::Json => quote(&item.to_string(), &mut text),
+            _ if element == ColumnKind::Json => quote(&item.to_string(), &mut text),
             Value::Array(inner) => text.push_str(&array_literal(inner, element)?),
-            Value::Number(number) if element == PgInputEncoding::Time => {
+            Value::Number(number) if has_date(element) => {
                 quote(&epoch::format_number(number.as_str())?, &mut text);
             }
-            Value::Number(number) if element == PgInputEncoding::Integer => {
+            Value::Number(number) if element == ColumnKind::Integer => {
                 text.push_str(&integer_literal(number.as_str()));
             }
-            Value::String(item) if element == PgInputEncoding::Bytes => {
+            Value::String(item) if element == ColumnKind::Bytes => {
                 quote(&bytea_hex(item.as_bytes()), &mut text);
             }
             Value::String(item) => {
-                let time =
-                    (element == PgInputEncoding::Time).then(|| epoch::format_numeric_text(item));
+                let time = has_date(element).then(|| epoch::format_numeric_text(item));
                 quote(&time.flatten().unwrap_or_else(|| item.clone()), &mut text);
             }
             other => quote(&other.to_string(), &mut text),
@@ -95,31 +101,27 @@ mod tests {
     #[test]
     fn formats_array_literals() {
         for (items, element, expected) in [
-            (json!([]), PgInputEncoding::Text, "{}"),
+            (json!([]), ColumnKind::Text, "{}"),
             (
                 json!(["a,b", "\"\\", "NULL", null, ""]),
-                PgInputEncoding::Text,
+                ColumnKind::Text,
                 r#"{"a,b","\"\\","NULL",NULL,""}"#,
             ),
             (
                 json!([[1, 2.0], [3, 4]]),
-                PgInputEncoding::Integer,
+                ColumnKind::Integer,
                 "{{1,2},{3,4}}",
             ),
-            (
-                json!([true, 1.50]),
-                PgInputEncoding::Text,
-                r#"{"true","1.5"}"#,
-            ),
+            (json!([true, 1.50]), ColumnKind::Text, r#"{"true","1.5"}"#),
             (
                 json!([[1], {"a": "b"}]),
-                PgInputEncoding::Json,
+                ColumnKind::Json,
                 r#"{"[1]","{\"a\":\"b\"}"}"#,
             ),
-            (json!(["ab"]), PgInputEncoding::Bytes, r#"{"\\x6162"}"#),
+            (json!(["ab"]), ColumnKind::Bytes, r#"{"\\x6162"}"#),
             (
                 json!([0, "2024-01-02"]),
-                PgInputEncoding::Time,
+                ColumnKind::Instant,
                 r#"{"1970-01-01 00:00:00.000000+00","2024-01-02"}"#,
             ),
         ] {

@@ -1,0 +1,91 @@
+//! Maps messages to a table whose columns are configured.
+
+use std::sync::Arc;
+
+use hermod_sdk::{ColumnKind, Message, Operation};
+
+use super::{SqlTableMapping, mapped_fields};
+use crate::sink::{
+    model::{config::SqlWriteSettings, configured::ConfiguredTable},
+    rows::{
+        change::{ApplyRole, RowOperation, SqlRowChange},
+        selection::SelectedValue,
+    },
+};
+
+impl SqlTableMapping {
+    /// Creates the mapping that serves all messages, whatever their table and row schema.
+    pub(crate) fn for_configured(
+        configured: Arc<ConfiguredTable>,
+        settings: &SqlWriteSettings,
+    ) -> Self {
+        let table = configured.table.clone();
+        Self {
+            target_name: table.name.clone(),
+            configured: Some(configured),
+            fields: mapped_fields(&table, None, settings.dialect),
+            expected: vec![true; table.columns.len()],
+            checks: Vec::new(),
+            cleared_columns: Vec::new(),
+            failures: Vec::new(),
+            dialect: settings.dialect,
+            kind: settings.mapping,
+            format: settings.format,
+            on_delete: settings.on_delete,
+            on_unsupported_value: settings.on_unsupported_value,
+            soft_delete_column: None,
+            rejects_deletes: settings.rejects_deletes,
+            insert_only: settings.insert_only,
+            new_column: settings.new_column,
+            alters_columns: false,
+            is_keyless: false,
+            has_mutable_key: false,
+            is_replica: false,
+            checks_references: false,
+            table,
+        }
+    }
+
+    /// Returns whether a message is expected to add a row.
+    pub(crate) fn adds_row(&self, message: &Message) -> bool {
+        self.insert_only
+            || matches!(
+                message.operation,
+                Operation::Event | Operation::Create | Operation::Snapshot
+            )
+    }
+
+    /// Returns whether only the database can tell that two keys are equal. Nothing checks the values
+    /// of a configured table, so two times of one day may be the same `date`.
+    pub(crate) fn has_opaque_key(&self) -> bool {
+        use ColumnKind::{Bytes, Integer, Text, Uuid};
+
+        self.configured.is_some()
+            && !self.is_insert_only()
+            && self.table.key.iter().any(|index| {
+                let column = &self.table.columns[*index].spec;
+                column.list || !matches!(column.kind, Bytes | Integer | Text | Uuid)
+            })
+    }
+
+    pub(super) fn selected_change<'a>(
+        &'a self,
+        message: &Message,
+        values: &'a [SelectedValue],
+    ) -> SqlRowChange<'a> {
+        let operation = if message.operation == Operation::Delete {
+            RowOperation::Delete
+        } else {
+            RowOperation::Write {
+                is_new: self.adds_row(message),
+            }
+        };
+        SqlRowChange {
+            mapping: self,
+            operation,
+            role: ApplyRole::Client,
+            cells: values.iter().map(SelectedValue::cell).collect(),
+            old_row: None,
+        }
+    }
+}
