@@ -156,9 +156,19 @@ impl MysqlSession {
 
     /// Sends a statement. Returns whether a result set follows, which must be read to the end.
     pub(crate) async fn query(&mut self, sql: &str) -> Result<bool, MysqlSessionError> {
+        self.send_query(sql).await?;
+        self.read_response().await
+    }
+
+    /// Sends a statement. [`read_response`](Self::read_response) must be called next.
+    pub(crate) async fn send_query(&mut self, sql: &str) -> Result<(), MysqlSessionError> {
         self.packets
             .command(Command::COM_QUERY as u8, sql.as_bytes())
-            .await?;
+            .await
+    }
+
+    /// Waits for the response to a statement. Returns whether a result set follows.
+    pub(crate) async fn read_response(&mut self) -> Result<bool, MysqlSessionError> {
         let header = self.packets.receive().await?;
         match header.first() {
             Some(0) => Ok(false),

@@ -362,3 +362,39 @@ async fn reinserts_row_deleted_concurrently_while_batch_waits_for_lock() {
     let query = "SELECT * FROM first; SELECT * FROM second";
     assert_eq!(rows(&database, query), "1|b 1|b");
 }
+
+#[tokio::test]
+async fn i3_rejection_in_any_part_of_a_large_snapshot_batch_stops_at_its_row() {
+    // The server finds the first two, in an early and in the last part. The sink finds the third.
+    for (bad_id, bad_note) in [(7, "bad"), (2_100, "bad"), (1_500, "too long")] {
+        let database = MariaDbTestServer::shared().database();
+        database
+            .sql("CREATE TABLE t (id bigint PRIMARY KEY, note varchar(3) CHECK (note <> 'bad'))");
+        let mut sink = open(&database, json!({"on_schema_change": "ignore"})).await;
+        let row = |id| {
+            note_change(
+                "t",
+                Operation::Snapshot,
+                id,
+                if id == bad_id { bad_note } else { "'\\" },
+            )
+        };
+
+        let outcomes = write(&mut sink, &batch(1, (1..=2_200).map(row))).await;
+        assert_eq!(
+            outcome_codes(&outcomes).find('x'),
+            Some(bad_id as usize - 1)
+        );
+        assert_eq!(
+            rows(&database, "SELECT count(*) + 1 FROM t"),
+            bad_id.to_string()
+        );
+
+        let rest = batch(bad_id + 1, (bad_id + 1..=2_200).map(row));
+        assert_eq!(sink.write(&rest).await.unwrap(), SinkWriteResult::All);
+        assert_eq!(
+            rows(&database, "SELECT count(*) FROM t WHERE hex(note) = '275C'"),
+            "2199"
+        );
+    }
+}

@@ -86,13 +86,20 @@ pub(crate) fn quote_identifier(name: &str) -> String {
 pub(crate) fn quote_literal(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('\'');
-    for c in text.chars() {
-        match c {
-            '\'' | '\\' => out.extend(['\\', c]),
-            '\0' => out.push_str("\\0"),
-            c => out.push(c),
-        }
+    let mut rest = text;
+    while let Some(at) = rest
+        .bytes()
+        .position(|byte| matches!(byte, b'\'' | b'\\' | 0))
+    {
+        out.push_str(&rest[..at]);
+        out.push_str(match rest.as_bytes()[at] {
+            b'\'' => "\\'",
+            b'\\' => "\\\\",
+            _ => "\\0",
+        });
+        rest = &rest[at + 1..];
     }
+    out.push_str(rest);
     out.push('\'');
     out
 }

@@ -224,10 +224,15 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
         let table = self.step.table;
         let mut statements: Vec<GuardedStatement> = Vec::new();
         let mut sql = head.to_owned();
+        let mut values = String::new();
         for row in &self.step.rows {
-            let values = self.step.columns.iter();
-            let values = values.map(|index| literal(row[*index], table, &table.columns[*index]));
-            let values = values.collect::<Result<Vec<_>, _>>()?.join(",");
+            values.clear();
+            for index in &self.step.columns {
+                values.push_str(&literal(row[*index], table, &table.columns[*index])?);
+                values.push(',');
+            }
+            values.pop();
+
             let length = sql.len() + values.len() + tail.len() + 3;
             if sql.len() > head.len() && length > self.max_packet.min(MAX_STATEMENT_BYTES) {
                 statements.push((sql + tail).into());

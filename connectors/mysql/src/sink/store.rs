@@ -1,7 +1,9 @@
 //! The MySQL backend of the generic SQL sink.
 
 mod hidden_triggers;
+mod offsets;
 mod steps;
+mod stream;
 
 use std::{collections::HashSet, time::Duration};
 
@@ -25,7 +27,7 @@ use hermod_sdk::{
     SinkContext, fingerprint,
 };
 
-use self::hidden_triggers::TriggerWatch;
+use self::{hidden_triggers::TriggerWatch, stream::StreamedInsert};
 use super::{
     MysqlOptions,
     alter::{MysqlAlterBuilder, SURROGATE_KEY, SURROGATE_KEY_TYPE},
@@ -81,6 +83,7 @@ pub(crate) struct MysqlSinkConnection {
     /// Staging tables created in this session.
     staging: HashSet<String>,
     trigger_watch: Option<TriggerWatch>,
+    stream: Option<StreamedInsert>,
     is_broken: bool,
 }
 
@@ -153,6 +156,7 @@ impl SqlSinkDatabase for MysqlSinkTarget {
             requires_primary_key: key_requirement.is_some(),
             staging: HashSet::new(),
             trigger_watch: None,
+            stream: None,
             is_broken: false,
         };
         connection.ensure_offset_table(self.creates_tables).await?;
@@ -163,33 +167,7 @@ impl SqlSinkDatabase for MysqlSinkTarget {
     }
 }
 
-/// Returns the statement that creates the offset table.
-pub(crate) fn create_offset_table_sql(offset_table: &str) -> String {
-    let name = "varchar(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL";
-    format!(
-        "CREATE TABLE IF NOT EXISTS {offset_table} (workflow {name}, sink {name}, stream {name}, epoch bigint NOT NULL, \
-         sequence bigint, position longblob, updated_at timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP, \
-         PRIMARY KEY (workflow, sink, stream)) ENGINE = InnoDB"
-    )
-}
-
 impl MysqlSinkConnection {
-    async fn ensure_offset_table(&mut self, may_create: bool) -> Result<(), ConnectorError> {
-        let probe = format!("SELECT 1 FROM {} LIMIT 1", self.offset_table);
-        match self.session.rows(&probe).await {
-            Ok(_) => return Ok(()),
-            Err(error) if error.code() == Some(1146) => {}
-            Err(error) => return Err(with_hint(error)),
-        }
-        let sql = create_offset_table_sql(&self.offset_table);
-        if !may_create {
-            let message = format!("table {} does not exist", self.offset_table);
-            let hint = format!("set `create_table`, or run: {sql}");
-            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(hint));
-        }
-        self.run_ddl(&[sql]).await
-    }
-
     /// Runs DDL statements.
     async fn run_ddl(&mut self, statements: &[String]) -> Result<(), ConnectorError> {
         for sql in statements {
@@ -262,6 +240,9 @@ impl SqlTextClient for MysqlSinkConnection {
 
 #[async_trait]
 impl SqlSinkConnection for MysqlSinkConnection {
+    // Each part costs a round trip.
+    const STREAM_PART_ROWS: usize = 1024;
+
     fn quoted(&self, name: &str) -> String {
         quote_identifier(name)
     }
@@ -459,7 +440,19 @@ impl SqlSinkConnection for MysqlSinkConnection {
         Ok(())
     }
 
+    fn can_stream_into(&self, _table: &SqlTargetTable) -> bool {
+        true
+    }
+
+    async fn stream_insert(&mut self, part: &SqlWriteStep<'_>) -> Result<(), SqlTransactionError> {
+        self.stream_part(part).await
+    }
+
     async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError> {
+        // Only a rollback follows an abandoned insert, so a rejection no longer matters.
+        if let Err(SqlTransactionError::Other(error)) = self.end_stream().await {
+            return Err(error.into());
+        }
         self.write(sql, None).await
     }
 
@@ -470,6 +463,7 @@ impl SqlSinkConnection for MysqlSinkConnection {
         last: u64,
         position: Option<&Position>,
     ) -> Result<(), SqlTransactionError> {
+        self.end_stream().await?;
         let update = offset_table::update_offset_sql(self, cx, batch, last, position)?;
         self.write(&update, None).await?;
         self.write("COMMIT", None).await

@@ -6,7 +6,7 @@ use hermod_connectors_kit::connection::message_queue::PositionedMessages;
 use hermod_sdk::{ConnectorError, Message, Position};
 use tokio::sync::mpsc::Sender;
 
-use super::position::MysqlCdcPosition;
+use super::position::{MysqlCdcPosition, MysqlSnapshotProgress};
 
 /// Maximum number of messages per batch.
 const MAX_BATCH_MESSAGES: usize = 1024;
@@ -19,6 +19,13 @@ const MAX_BATCH_BYTES: usize = 768 << 10;
 pub(crate) enum BinlogResumePoint {
     /// At a complete position.
     Position(Arc<MysqlCdcPosition>),
+    /// At the previous message's position, but further into the same table's snapshot.
+    InSnapshot {
+        /// Number of rows that the snapshot has read.
+        rows: u64,
+        /// The row's key, as SQL literals.
+        after: Vec<String>,
+    },
     /// Inside a transaction that starts at the last position.
     InTransaction {
         /// The transaction's start position, unless it was already reported.
@@ -109,6 +116,15 @@ impl BinlogOutput {
         self.messages.push(message, resume_point);
     }
 
+    /// Adds a snapshot row that directly follows another of its chunk, without copying the position.
+    pub(crate) fn push_next_row(&mut self, message: Message, progress: &MysqlSnapshotProgress) {
+        let resume_point = BinlogResumePoint::InSnapshot {
+            rows: progress.rows,
+            after: progress.after.clone(),
+        };
+        self.messages.push(message, resume_point);
+    }
+
     /// Marks the last message as the end of its transaction. Only that message carries a position,
     /// so batches cut at a position contain whole transactions.
     pub(crate) fn end_transaction(&mut self, position: MysqlCdcPosition) {
@@ -169,7 +185,7 @@ impl BinlogOutput {
     /// Discards the buffered messages of an incomplete transaction.
     pub(crate) fn discard_incomplete(&mut self) {
         let is_boundary = |resume_point: &BinlogResumePoint| {
-            matches!(resume_point, BinlogResumePoint::Position(_))
+            !matches!(resume_point, BinlogResumePoint::InTransaction { .. })
         };
         self.messages.truncate_after(is_boundary);
         self.last_position = None;

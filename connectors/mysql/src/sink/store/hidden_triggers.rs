@@ -52,19 +52,18 @@ impl TriggerWatch {
 }
 
 impl MysqlSinkConnection {
+    /// Counts a step, and returns whether to trace it.
+    pub(super) fn is_trace_due(&mut self, step: &SqlWriteStep<'_>) -> bool {
+        self.trigger_watch
+            .as_mut()
+            .is_some_and(|watch| watch.is_due(step))
+    }
+
     /// Runs a step, and fails if it is seen to fire a trigger that `apply_as` does not accept.
-    pub(super) async fn apply_watched(
+    pub(super) async fn apply_traced(
         &mut self,
         step: &SqlWriteStep<'_>,
     ) -> Result<(), SqlTransactionError> {
-        if !self
-            .trigger_watch
-            .as_mut()
-            .is_some_and(|watch| watch.is_due(step))
-        {
-            return self.apply_step(step).await;
-        }
-
         self.write(START_TRACE, None).await?;
         let result = self.apply_step(step).await;
         if matches!(result, Err(SqlTransactionError::Other(_))) {

@@ -39,7 +39,11 @@ impl MysqlSinkConnection {
         steps: &[SqlWriteStep<'_>],
     ) -> Result<(), SqlTransactionError> {
         for step in steps {
-            self.apply_watched(step).await?;
+            if self.is_trace_due(step) {
+                self.apply_traced(step).await?;
+            } else {
+                self.apply_step(step).await?;
+            }
         }
         Ok(())
     }

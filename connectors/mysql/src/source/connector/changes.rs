@@ -183,6 +183,12 @@ impl Source for MysqlChangeSource {
         for (message, resume_point) in messages.iter_mut().zip(resume_points) {
             match resume_point {
                 BinlogResumePoint::Position(next_position) => self.set_position(next_position),
+                BinlogResumePoint::InSnapshot { rows, after } => {
+                    if let Some(snapshot) = &mut Arc::make_mut(&mut self.last_position).copy {
+                        snapshot.rows = rows;
+                        snapshot.after = after;
+                    }
+                }
                 BinlogResumePoint::InTransaction {
                     transaction_start: from,
                     events,

@@ -345,7 +345,9 @@ impl TableChunkReader {
         let messages = builder.finish(&self.table, None).map(|mut message| {
             // A row gets the same ID every time it is read.
             let key = message.key.as_ref().map(Bytes::as_ref).unwrap_or_default();
-            message.id = format!("{id_prefix}:{}", String::from_utf8_lossy(key)).into();
+            message.id = [id_prefix, ":", &String::from_utf8_lossy(key)]
+                .concat()
+                .into();
             message
         });
         let rows = messages.zip(keys).collect();

@@ -28,6 +28,9 @@ pub trait SqlSinkDatabase: Send + Sync + 'static {
 /// An open connection. Dropping it closes the connection and aborts any open transaction.
 #[async_trait]
 pub trait SqlSinkConnection: Send + 'static {
+    /// Number of rows per part of a streamed insert. Their cells should fit into the processor's cache.
+    const STREAM_PART_ROWS: usize = 500;
+
     /// Quotes an identifier.
     fn quoted(&self, name: &str) -> String;
 

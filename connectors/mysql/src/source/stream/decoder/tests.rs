@@ -202,7 +202,7 @@ async fn resnapshot_request_during_transaction_is_stored_with_next_message() {
             events,
             ..
         } => (from.as_ref().unwrap().again.len(), *events),
-        BinlogResumePoint::Position(_) => panic!("the transaction has not ended"),
+        _ => panic!("the transaction has not ended"),
     };
     assert_eq!(
         pending

@@ -570,6 +570,7 @@ async fn emit_chunk(
     let last_emitted = chunk.rows.iter().rposition(|(message, _)| {
         decoder.windows.action_for(number, message.key.as_ref()) != SnapshotRowAction::Skip
     });
+    let mut has_emitted = false;
     for (index, (message, key)) in chunk.rows.into_iter().enumerate() {
         snapshot.record_row(&table, key);
         if index + 1 == count && is_last {
@@ -582,12 +583,17 @@ async fn emit_chunk(
             }
             SnapshotRowAction::Skip => continue,
         };
-        let position = MysqlCdcPosition {
-            copy: Some(snapshot.progress().clone()),
-            ..base.clone()
-        };
         let attach_position = index % ROWS_PER_POSITION == 0 || Some(index) == last_emitted;
-        decoder.output.push_at(message, position, attach_position);
+        if has_emitted && !attach_position {
+            decoder.output.push_next_row(message, snapshot.progress());
+        } else {
+            let position = MysqlCdcPosition {
+                copy: Some(snapshot.progress().clone()),
+                ..base.clone()
+            };
+            decoder.output.push_at(message, position, attach_position);
+        }
+        has_emitted = true;
         if decoder.output.is_full() {
             decoder.output.send(false).await?;
         }

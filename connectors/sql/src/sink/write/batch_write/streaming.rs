@@ -15,9 +15,6 @@ use crate::sink::{
     rows::coalesce::plain_insert, tables::catalog::ResolvedTableMapping,
 };
 
-/// Number of rows per part. Their cells fit into the processor's cache.
-const PART_ROWS: usize = 500;
-
 impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
     /// Returns whether a batch consists of several parts of one table's snapshot, or of new rows
     /// for a configured table.
@@ -34,7 +31,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         }
 
         let is_same = |mapping: &ResolvedTableMapping| matches!(mapping, Ok(Some(other)) if Arc::ptr_eq(first, other));
-        mappings.len() > PART_ROWS
+        mappings.len() > S::STREAM_PART_ROWS
             && self.store.can_stream_into(&first.table)
             && is_snapshot(batch)
             && mappings.iter().all(is_same)
@@ -70,7 +67,10 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         mappings: &[ResolvedTableMapping],
     ) -> Result<(), SqlTransactionError> {
         let mut columns = None;
-        for (records, mappings) in records.chunks(PART_ROWS).zip(mappings.chunks(PART_ROWS)) {
+        for (records, mappings) in records
+            .chunks(S::STREAM_PART_ROWS)
+            .zip(mappings.chunks(S::STREAM_PART_ROWS))
+        {
             let bodies = bodies(records, mappings);
             let (changes, rejected) =
                 decode_changes(records, mappings, &bodies, &mut self.needs, self.state);
