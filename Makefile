@@ -178,7 +178,7 @@ bench-replication: ## Database copies against CREATE SUBSCRIPTION, pgloader and 
 	$(CARGO) run --release -p hermod-benches -- replication
 
 # Without BASELINE, the benchmark is skipped.
-bench-script: ## CPU per row of a VRL program against the release binary BASELINE; writes target/bench/script.json
+bench-script: ## Rate and CPU per row of a VRL program against the release binary BASELINE; writes target/bench/script.json
 	$(if $(BASELINE),HERMOD_BASELINE=$(BASELINE)) $(CARGO) run --release -p hermod-benches -- script
 
 bench-verify: ## `hermod verify` against psql's \copy; writes target/bench/verify.json

@@ -4,8 +4,12 @@ use std::{path::PathBuf, process::Command};
 
 use anyhow::{Context as _, ensure};
 
-/// Builds the release binary and returns its path.
+/// Returns the binary that `HERMOD_BIN` names, or else builds the release binary.
 pub(crate) fn build() -> anyhow::Result<PathBuf> {
+    if let Some(path) = std::env::var_os("HERMOD_BIN") {
+        return std::fs::canonicalize(path).context("cannot find `HERMOD_BIN`");
+    }
+
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
     // Cargo sets package variables for the binary that it runs. If the nested Cargo inherited them,

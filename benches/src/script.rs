@@ -1,4 +1,4 @@
-//! CPU time per row of JSON lines through a four-line VRL program into a file, against the release
+//! Rate and CPU time of JSON lines through a four-line VRL program into a file, against the release
 //! build of an earlier version, which `HERMOD_BASELINE` names.
 
 use std::{
@@ -6,6 +6,7 @@ use std::{
     io::{BufWriter, Write as _},
     path::Path,
     process::Command,
+    time::Instant,
 };
 
 use anyhow::{Context as _, ensure};
@@ -44,20 +45,25 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
         writeln!(out, "{row}")?;
     }
     out.flush()?;
-    let mut case = BenchCase::new("vrl", "µs CPU/row", BASELINE);
+
+    let mut cost = BenchCase::new("vrl", "µs CPU/row", BASELINE);
+    let mut rate = BenchCase::new("vrl-rate", "rows/s", BASELINE);
     for _ in 0..options.runs {
         for (subject, binary) in &binaries {
             let work_dir = report.fresh_dir()?;
             let before = children_cpu_seconds()?;
+            let started = Instant::now();
             transform(binary, work_dir.path(), &input)?;
+            rate.sample(subject, rows as f64 / started.elapsed().as_secs_f64());
             let seconds = children_cpu_seconds()? - before;
             let output = fs::read_to_string(work_dir.path().join("out.ndjson"))?;
             let transformed = output.lines().filter(|line| line.contains("\"SE\""));
             ensure!(transformed.count() == rows, "`{subject}` lost rows");
-            case.sample(subject, seconds * 1e6 / rows as f64);
+            cost.sample(subject, seconds * 1e6 / rows as f64);
         }
     }
-    report.add(&case)
+    report.add(&cost)?;
+    report.add(&rate)
 }
 
 fn transform(binary: &Path, dir: &Path, input: &Path) -> anyhow::Result<()> {
