@@ -7,6 +7,7 @@ pub(crate) mod guard;
 pub(crate) mod metadata;
 mod missing_table;
 pub(crate) mod operations;
+mod removal;
 mod selection;
 
 use hermod_sdk::{ConnectorError, ErrorKind, Text};
@@ -23,6 +24,7 @@ use metadata::{AddedTable, MANAGED_PREFIX, PublicationMetadata};
 use selection::{check_new_names, describe_unmatched, literal_name, parse_table};
 
 pub(crate) use admission::evict;
+pub(crate) use removal::remove;
 pub(crate) use selection::{find_tables, resolve_tables, selected_tables, with_children};
 
 /// Advisory lock key that serializes publication changes: `hermod` in ASCII.
@@ -523,49 +525,4 @@ fn table_list(tables: &[PgCatalogTable]) -> String {
 fn comment_statement(publication: &str, metadata: &PublicationMetadata) -> String {
     let (publication, text) = (name(publication), literal(&metadata.to_comment()));
     format!("COMMENT ON PUBLICATION {publication} IS {text}")
-}
-
-/// Drops every publication that Hermod created for a slot and that no other slot uses, regardless
-/// of its name: a source may have used several over time.
-pub(crate) async fn remove(catalog: &mut PgCatalog, slot: &str) -> Result<(), ConnectorError> {
-    while !try_remove(catalog, slot).await? {}
-    Ok(())
-}
-
-/// Returns false if a publication was changed concurrently.
-async fn try_remove(catalog: &mut PgCatalog, slot: &str) -> Result<bool, ConnectorError> {
-    let rows = catalog
-        .query(&format!(
-            "SELECT pubname, obj_description(oid, 'pg_publication') FROM pg_publication \
-             WHERE starts_with(obj_description(oid, 'pg_publication'), '{MANAGED_PREFIX}')"
-        ))
-        .await?;
-    let mut is_done = true;
-    for row in rows {
-        let Ok([Some(publication), Some(comment)]) = <[_; 2]>::try_from(row) else {
-            continue;
-        };
-        let Some(mut metadata) = PublicationMetadata::parse(&comment)
-            .filter(|metadata| metadata.slots.iter().any(|other_slot| other_slot == slot))
-        else {
-            continue;
-        };
-        metadata.slots.retain(|other| other != slot);
-        let (statement, new_comment) = if metadata.slots.is_empty() {
-            let drop = format!("DROP PUBLICATION {}", name(&publication));
-            (drop, None)
-        } else {
-            (
-                comment_statement(&publication, &metadata),
-                Some(metadata.to_comment()),
-            )
-        };
-        let comments = (Some(&*comment), new_comment);
-        let is_applied = compare_and_alter(catalog, &publication, comments, &[statement]).await?;
-        if is_applied && metadata.slots.is_empty() {
-            tracing::info!(publication, "dropped publication");
-        }
-        is_done &= is_applied;
-    }
-    Ok(is_done)
 }

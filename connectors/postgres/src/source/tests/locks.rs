@@ -52,6 +52,27 @@ async fn i11_publication_setup_holds_no_lock_while_waiting_for_another() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn i11_publication_is_empty_when_it_is_dropped() {
+    let server = start();
+    let mut fixture = CdcFixture::new(&server, &["t"], "CREATE TABLE t (id int PRIMARY KEY)");
+    fixture.open_without_snapshot().await.close().await.unwrap();
+    server.psql(
+        "CREATE TABLE public.drops (tables bigint); \
+         CREATE FUNCTION public.record_drop() RETURNS event_trigger LANGUAGE plpgsql AS \
+         'BEGIN INSERT INTO public.drops SELECT count(*) FROM pg_publication_rel; END'; \
+         CREATE EVENT TRIGGER drops ON ddl_command_start WHEN TAG IN ('DROP PUBLICATION') \
+         EXECUTE FUNCTION public.record_drop()",
+    );
+
+    PostgresCdcSource::remove(&fixture.config, &fixture.context())
+        .await
+        .unwrap();
+
+    assert_eq!(fixture.run("SELECT tables FROM public.drops"), "0");
+    assert_eq!(fixture.run("SELECT count(*) FROM pg_publication"), "0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn secret_file_is_reread_for_each_connection() {
     let mut fixture = CdcFixture::new(shared(), &["t"], "CREATE TABLE t (id int PRIMARY KEY)");
     let name = fixture.name.clone();
