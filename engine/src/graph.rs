@@ -239,6 +239,12 @@ impl CompiledGraph {
         self.may_take_long() || self.schema_gate.is_some() || self.sources.iter().any(decodes)
     }
 
+    /// Returns whether the order in which messages are evaluated shows outside the graph's output.
+    pub(crate) fn has_ordered_effects(&self) -> bool {
+        let mut kinds = self.steps.iter().map(|step| step.kind);
+        self.has_lookups() || kinds.any(|kind| matches!(kind, "log" | "lua"))
+    }
+
     /// Returns whether messages enter at a step.
     pub(crate) fn is_source(&self, step: usize) -> bool {
         self.sources.contains(&step)

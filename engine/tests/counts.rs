@@ -91,6 +91,42 @@ async fn submit(workflow: &Workflow, messages: &[Message]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn backlog_keeps_its_order_and_fails_once_per_sink_when_a_sink_detaches() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let mut messages = numbered_messages(60_000);
+    let mut expected = Vec::new();
+    for (index, message) in messages.iter_mut().enumerate() {
+        match index % 1000 {
+            0 => message.payload = "no JSON".into(),
+            1 => message.payload = "{}".into(),
+            _ => expected.push(message.id.to_string()),
+        }
+    }
+    let steady = MemorySink::new();
+    let stalled = MemorySink::new();
+    stalled.set_paused(true);
+    let mut plan = shared_step_plan([("a", &steady), ("b", &stalled)]);
+    plan.source = pull_source(&MemorySource::new(messages).finite());
+
+    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+    wait_until("the sink lags", || workflow.status().sinks[1].lagging).await;
+    stalled.set_paused(false);
+    workflow.ended().await;
+
+    assert_eq!(steady.ids(), expected);
+    assert_eq!(stalled.ids(), expected);
+    let (_, edges) = step_and_edge_counts(&workflow.counts());
+    assert_eq!(edges[0], 60_000);
+
+    let queue = workflow.dead_letters().unwrap();
+    let missed_deliveries: usize = (0..workflow.status().dead_letters.unwrap())
+        .map(|id| queue.get(id).unwrap().sinks.len())
+        .sum();
+    assert_eq!(missed_deliveries, 2 * 60);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn messages_read_by_lagging_sinks_are_counted_once() {
     for both_down in [false, true] {
         let dir = tempfile::tempdir().unwrap();

@@ -29,7 +29,8 @@ use crate::{
     primitives::{compute::SLICE as TURN, stop::StopReason},
 };
 
-pub(crate) use evaluator::{ChunkEvaluator, EvaluatorContext};
+use evaluator::EvaluatedPart;
+pub(crate) use evaluator::{ChunkEvaluator, EvaluatorContext, ParallelEvaluator};
 pub(crate) use feed::SinkFeed;
 pub(crate) use membership::DispatcherMembership;
 pub(crate) use prefetch::ChunkPrefetcher;
@@ -81,6 +82,7 @@ impl SinkWork {
 pub(crate) struct Dispatcher {
     pub(crate) reader: ChunkPrefetcher,
     pub(crate) evaluator: ChunkEvaluator,
+    pub(crate) parallel: ParallelEvaluator,
     pub(crate) membership: std::sync::Arc<DispatcherMembership>,
     pub(crate) queues: Vec<(mpsc::Sender<SinkWork>, OnSlowSink)>,
     pub(crate) status: WorkflowStatusReporter,
@@ -95,13 +97,19 @@ impl Dispatcher {
         loop {
             let next = self.membership.claimed();
             if end.borrow_and_update().is_some_and(|end| next >= end) {
-                return Ok(());
+                return self.drain_parallel().await.map(drop);
             }
             let read = tokio::select! {
-                read = self.reader.next() => read?,
+                read = self.reader.next(), if !self.parallel.is_full() => read?,
+                part = self.parallel.next(), if !self.parallel.is_empty() => {
+                    if let Some(part) = part? {
+                        self.dispatch_part(part).await?;
+                    }
+                    continue;
+                }
                 changed = end.changed() => match changed {
                     Ok(()) => continue,
-                    Err(_) => return Ok(()),
+                    Err(_) => return self.drain_parallel().await.map(drop),
                 },
             };
             match read {
@@ -110,11 +118,15 @@ impl Dispatcher {
                         let rest = entries.split_off(self.evaluator.chunk_len(&entries));
                         let next = entries.last().map_or(next, |last| last.seq + 1);
                         let sinks = self.membership.claim(next);
-                        self.evaluate(entries, sinks).await?;
+                        if let Err(entries) = self.parallel.try_start(entries, sinks) {
+                            let detached = self.drain_parallel().await?;
+                            self.evaluate(entries, sinks.without(detached)).await?;
+                        }
                         entries = rest;
                     }
                 }
                 BufferRead::Lost(lost_range) => {
+                    self.drain_parallel().await?;
                     let sinks = self.membership.claim(lost_range.to);
                     let work = (0..self.queues.len()).map(|_| SinkWork::lost(lost_range.clone()));
                     self.dispatch(work.collect(), sinks).await;
@@ -137,6 +149,23 @@ impl Dispatcher {
             sinks = sinks.without(self.dispatch(chunk.into_work(), sinks).await);
         }
         Ok(())
+    }
+
+    /// Dispatches all chunks that are being evaluated in parallel. Returns the sinks that detached.
+    async fn drain_parallel(&mut self) -> Result<SinkSet, StopReason> {
+        let mut detached = SinkSet::default();
+        while let Some(part) = self.parallel.next().await? {
+            detached = detached.union(self.dispatch_part(part).await?);
+        }
+        Ok(detached)
+    }
+
+    async fn dispatch_part(&mut self, part: EvaluatedPart) -> Result<SinkSet, StopReason> {
+        let sinks = part.sinks;
+        let chunk = self.evaluator.complete(part).await?;
+        let detached = self.dispatch(chunk.into_work(), sinks).await;
+        self.parallel.detach(detached);
+        Ok(detached)
     }
 
     /// Sends each sink its work, and returns the sinks that detached as a result.

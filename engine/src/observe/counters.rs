@@ -104,11 +104,6 @@ impl GraphCounters {
         }
     }
 
-    /// Returns whether the caller is the first evaluator to find a message filtered.
-    pub(crate) fn claim_filtered(&self, seq: u64) -> bool {
-        self.filtered_until.fetch_max(seq + 1, Relaxed) <= seq
-    }
-
     /// Adds these counts to those of another graph version, matching steps and edges by ID.
     pub(crate) fn add_to(&self, graph: &CompiledGraph, counts: &mut GraphCounts) {
         let mut steps: HashMap<Text, &mut StepCount> = HashMap::new();
@@ -162,9 +157,31 @@ pub(crate) struct EvaluatorCounters {
     errors: Vec<u64>,
     passed: Vec<u64>,
     last_errors: Vec<(usize, LastError)>,
+    /// After [`reserve`](Self::reserve), the first sequence number that is counted as filtered.
+    reserved_from: Option<u64>,
 }
 
 impl EvaluatorCounters {
+    /// Claims the messages below `end` for good, so that later ones can be evaluated before them.
+    pub(crate) fn reserve(
+        &mut self,
+        graph: &CompiledGraph,
+        counters: &GraphCounters,
+        sinks: SinkSet,
+        end: u64,
+    ) {
+        self.begin(graph, counters, sinks, end);
+        self.reserved_from = Some(counters.filtered_until.fetch_max(end, Relaxed));
+    }
+
+    /// Returns whether this is the first evaluator to find the current message filtered.
+    pub(crate) fn claim_filtered(&self, counters: &GraphCounters) -> bool {
+        let count_from = self
+            .reserved_from
+            .unwrap_or_else(|| counters.filtered_until.fetch_max(self.seq + 1, Relaxed));
+        count_from <= self.seq
+    }
+
     /// Claims the messages below `end` at the steps that lead to any of the given sinks.
     pub(crate) fn begin(
         &mut self,
@@ -173,6 +190,9 @@ impl EvaluatorCounters {
         sinks: SinkSet,
         end: u64,
     ) {
+        if self.reserved_from.is_some() {
+            return;
+        }
         let step_count = counters.steps.len();
         self.count_from.clear();
         self.processed.resize(step_count, 0);
@@ -191,6 +211,9 @@ impl EvaluatorCounters {
 
     /// Releases the claim on trailing messages that were not evaluated after all.
     pub(crate) fn release(&self, counters: &GraphCounters, unevaluated: Range<u64>) {
+        if self.reserved_from.is_some() {
+            return;
+        }
         for (step, count_from) in counters.steps.iter().zip(&self.count_from) {
             if *count_from < unevaluated.end {
                 let claimed = unevaluated.start.max(*count_from);

@@ -41,7 +41,7 @@ type ComputeJob = Box<dyn FnOnce() + Send>;
 /// The compute threads of one engine. Threads are started on demand.
 pub(crate) struct ComputePool {
     idle: Mutex<Vec<ComputeThread>>,
-    idle_max: usize,
+    processors: usize,
     slots: Semaphore,
     overruns: Semaphore,
 }
@@ -66,10 +66,14 @@ impl ComputePool {
         let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
         Self {
             idle: Mutex::default(),
-            idle_max: processors * 2,
+            processors,
             slots: Semaphore::new(processors),
             overruns: Semaphore::new(processors),
         }
+    }
+
+    pub(crate) fn processors(&self) -> usize {
+        self.processors
     }
 
     /// Runs a future on compute threads. `is_busy` tracks, across calls, whether the caller used up
@@ -144,7 +148,7 @@ impl ComputePool {
         };
         let output = output.map_err(|_| thread_died())?;
         let mut idle = self.idle();
-        if idle.len() < self.idle_max {
+        if idle.len() < self.processors * 2 {
             idle.push(thread);
         }
         Ok(output)

@@ -49,7 +49,7 @@ use crate::{
         self, FeedConsumer, FlowControl, SinkDelivery, SinkShutdown,
         dispatcher::{
             ChunkEvaluator, ChunkPrefetcher, Dispatcher, DispatcherMembership, EvaluatorContext,
-            GraphVersions, SINK_QUEUE_CAPACITY, SinkFeed, TransactionalSources,
+            GraphVersions, ParallelEvaluator, SINK_QUEUE_CAPACITY, SinkFeed, TransactionalSources,
         },
         probes::StartupProbes,
     },
@@ -529,6 +529,7 @@ impl Pipeline {
                 self.evaluator.crash_watch.clone(),
             ),
             evaluator: ChunkEvaluator::new(self.evaluator.clone()),
+            parallel: ParallelEvaluator::new(self.evaluator.clone()),
             membership,
             queues,
             status: status.clone(),

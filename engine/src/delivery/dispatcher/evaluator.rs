@@ -4,6 +4,7 @@
 mod deferred;
 mod guarded;
 mod lookups;
+mod parallel;
 
 use std::{ops::Range, sync::Arc, time::Instant};
 
@@ -32,6 +33,7 @@ use crate::{
     },
 };
 use deferred::DeferredObserver;
+pub(crate) use parallel::{EvaluatedPart, ParallelEvaluator};
 
 /// I9: output size at which a chunk ends early. Steps can turn a MiB of small messages into
 /// gigabytes.
@@ -201,6 +203,15 @@ impl ChunkEvaluator {
         let (chunk, failures) = evaluated?;
         self.failures.record(failures).await?;
         Ok(chunk)
+    }
+
+    /// Stores the dead letters of a part that was evaluated in parallel, and returns its records.
+    pub(crate) async fn complete(
+        &mut self,
+        part: EvaluatedPart,
+    ) -> Result<EvaluatedChunk, StopReason> {
+        self.failures.record(part.failures).await?;
+        Ok(part.chunk)
     }
 }
 
@@ -457,7 +468,7 @@ impl GraphEvaluator {
                 );
             }
         }
-        if out.filtered > filtered && !version.counters.claim_filtered(seq) {
+        if out.filtered > filtered && !counters.claim_filtered(&version.counters) {
             out.filtered = filtered;
         }
         for (messages, output) in self.out.by_sink.iter_mut().zip(output.records.iter_mut()) {
