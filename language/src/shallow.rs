@@ -19,14 +19,15 @@ const KEYS_MAX: usize = 128;
 const DEPTH_MAX: usize = 32;
 
 /// The fields of a JSON object, each with its value as compact JSON.
-pub(crate) struct ShallowObject<'a> {
+#[derive(Debug)]
+pub struct ShallowObject<'a> {
     fields: Vec<(&'a str, Cow<'a, str>)>,
     bytes: usize,
 }
 
 impl<'a> ShallowObject<'a> {
     /// Splits an object into its fields. Returns `None` if it has to be parsed.
-    pub(crate) fn split(json: &'a [u8]) -> Option<Self> {
+    pub fn split(json: &'a [u8]) -> Option<Self> {
         if json.len() > BYTES_MAX || has_optional_escape(json) {
             return None;
         }
@@ -35,6 +36,12 @@ impl<'a> ShallowObject<'a> {
         parser.end().ok()?;
         let bytes = json.len();
         Some(Self { fields, bytes })
+    }
+
+    /// Returns a field's value as compact JSON.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.fields.iter().find(|(other, _)| *other == name)?;
+        Some(value)
     }
 
     /// Parses the named fields into an object.
@@ -124,6 +131,10 @@ fn compact(json: &str) -> Option<Cow<'_, str>> {
         return Some(json.into());
     }
     let bytes = json.as_bytes();
+    if bytes.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'.')) {
+        return Some(json.into());
+    }
+
     // The keys of the open objects, and where those of each open container begin.
     let (mut keys, mut starts, mut depth) = (Vec::new(), [0; DEPTH_MAX], 0);
     let (mut compacted, mut copied) = (String::new(), 0);

@@ -14,7 +14,7 @@ mod watermark;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hermod_sdk::{Message, Text, TransformError};
+use hermod_sdk::{Message, SinkRecord, Text, TransformError};
 
 use crate::storage::envelope::{self, RowSchemaEncoding};
 
@@ -24,7 +24,7 @@ pub(crate) use decimal::ExactDecimal;
 pub(crate) use input::{OperatorInput, OutputProgress, branch_name, label_side};
 pub(crate) use simulator::OperatorSimulator;
 pub(crate) use store::{OperatorStateStore, StateDelta};
-pub(crate) use watermark::EventTimeClock;
+pub(crate) use watermark::{ChannelClock, EventTimeClock};
 
 /// Serializes a message for storage in operator state.
 pub(crate) fn encode_message(message: &Message) -> Vec<u8> {
@@ -50,6 +50,13 @@ pub(crate) trait StatefulOperator: Send + Sync {
         message: Message,
         desk: &mut OperatorContext<'_>,
     ) -> Result<(), TransformError>;
+
+    /// Processes as many leading records as can be combined, and returns their number. This emits
+    /// nothing, and changes the state as [`process`](Self::process) would.
+    fn process_run(&self, records: &[SinkRecord], cx: &mut OperatorContext<'_>) -> usize {
+        let _ = (records, cx);
+        0
+    }
 
     /// Returns the operator's clock, if it works in event time.
     fn clock(&self) -> Option<&EventTimeClock> {

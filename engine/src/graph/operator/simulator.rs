@@ -69,6 +69,17 @@ impl<'a> OperatorSimulator<'a> {
         Ok(self.end_input_message())
     }
 
+    #[cfg(test)]
+    pub(crate) fn process_run(&mut self, records: &[hermod_sdk::SinkRecord]) -> usize {
+        let logic = self.operator.logic.clone();
+        self.with_context(|cx| logic.process_run(records, cx))
+    }
+
+    #[cfg(test)]
+    pub(crate) fn snapshot(&self) -> Vec<u8> {
+        self.store.snapshot()
+    }
+
     /// Processes one of several messages derived from the same input message.
     pub(crate) fn process_part(&mut self, message: Message) -> Result<(), TransformError> {
         let (logic, output_len) = (self.operator.logic.clone(), self.out.len());

@@ -66,6 +66,74 @@ impl ChannelProgress {
     }
 }
 
+/// Follows the event time of one channel over consecutive messages.
+pub(crate) struct ChannelClock<'a> {
+    input_index: usize,
+    partition: Option<&'a str>,
+    key: Vec<u8>,
+    stored: ChannelProgress,
+    progress: ChannelProgress,
+    operator_watermark: i64,
+    has_source_order: bool,
+}
+
+impl<'a> ChannelClock<'a> {
+    /// Loads the channel of a message, if it arrived on one of the operator's inputs.
+    pub(crate) fn load(message: &'a Message, cx: &OperatorContext<'_>) -> Option<Self> {
+        let input_index = cx.inputs.iter().position(|input| input.carries(message))?;
+        let input = &cx.inputs[input_index];
+        let partition = input.partition_of(message);
+        let key = channel_key(input, partition.unwrap_or_default());
+        let stored = ChannelProgress::load(&key, cx);
+
+        Some(Self {
+            input_index,
+            partition,
+            key,
+            stored,
+            progress: stored,
+            operator_watermark: EventTimeClock::watermark(cx.store),
+            // Any other channel may interleave several partitions, so its order means nothing.
+            has_source_order: input.is_direct()
+                && (input.partitions.is_none() || partition.is_some()),
+        })
+    }
+
+    /// Returns whether a message belongs to this channel.
+    pub(crate) fn carries(&self, message: &Message, cx: &OperatorContext<'_>) -> bool {
+        cx.inputs.iter().position(|input| input.carries(message)) == Some(self.input_index)
+            && cx.inputs[self.input_index].partition_of(message) == self.partition
+    }
+
+    /// Returns the watermark that decides whether the channel's next message is late.
+    pub(crate) fn watermark(&self) -> i64 {
+        if self.has_source_order {
+            self.operator_watermark.max(self.progress.newest_ms)
+        } else {
+            self.operator_watermark
+        }
+    }
+
+    /// Records a message's event time.
+    pub(crate) fn record(&mut self, time_ms: i64, cx: &OperatorContext<'_>) {
+        if time_ms <= cx.now_ms() + CLOCK_SKEW_MAX_MS {
+            self.progress = ChannelProgress {
+                newest_ms: self.progress.newest_ms.max(time_ms),
+                seen_at_ms: cx.now_ms(),
+            };
+        }
+    }
+
+    pub(crate) fn store(self, cx: &mut OperatorContext<'_>) {
+        if self.progress != self.stored {
+            let value = StateEncoder::default()
+                .time(self.progress.newest_ms)
+                .time(self.progress.seen_at_ms);
+            cx.put(&self.key, &value.into_bytes());
+        }
+    }
+}
+
 impl EventTimeClock {
     /// Returns a message's event time in milliseconds since the Unix epoch.
     ///
@@ -99,35 +167,15 @@ impl EventTimeClock {
 
     /// Records a message's event time, and returns the watermark that decides whether it is late.
     pub(crate) fn observe(message: &Message, time_ms: i64, cx: &mut OperatorContext<'_>) -> i64 {
-        let watermark = Self::watermark(cx.store);
-        let inputs = cx.inputs;
-        let Some(input) = inputs.iter().find(|input| input.carries(message)) else {
+        let Some(mut channel) = ChannelClock::load(message, cx) else {
             // The message was buffered under an earlier version of the graph.
-            return watermark;
+            return Self::watermark(cx.store);
         };
 
-        let partition = input.partition_of(message);
-        let key = channel_key(input, partition.unwrap_or_default());
-        let before = ChannelProgress::load(&key, cx);
-        let after = ChannelProgress {
-            newest_ms: before.newest_ms.max(time_ms),
-            seen_at_ms: cx.now_ms(),
-        };
-        if after != before && time_ms <= cx.now_ms() + CLOCK_SKEW_MAX_MS {
-            let value = StateEncoder::default()
-                .time(after.newest_ms)
-                .time(after.seen_at_ms);
-            cx.put(&key, &value.into_bytes());
-        }
-
-        // Any other channel may interleave several partitions, so its order means nothing.
-        let has_source_order =
-            input.is_direct() && (input.partitions.is_none() || partition.is_some());
-        if has_source_order {
-            watermark.max(before.newest_ms)
-        } else {
-            watermark
-        }
+        let watermark = channel.watermark();
+        channel.record(time_ms, cx);
+        channel.store(cx);
+        watermark
     }
 
     /// Records the time just before an upcoming message.

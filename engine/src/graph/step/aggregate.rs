@@ -1,6 +1,7 @@
 //! The `aggregate` step: computes aggregations over time windows.
 
 mod accumulator;
+mod combiner;
 mod config;
 mod grid;
 mod sessions;
@@ -8,7 +9,9 @@ mod sessions;
 mod tests;
 mod window;
 
-use hermod_sdk::{Message, Operation, Payload, TransformError};
+use std::borrow::Cow;
+
+use hermod_sdk::{Message, Operation, Payload, SinkRecord, TransformError, get_path};
 use jiff::{Timestamp, tz::TimeZone};
 use serde_json::{Map, Value, json};
 
@@ -36,6 +39,8 @@ pub(super) struct AggregateOperator {
     aggregations: Aggregations,
     windowing: WindowStrategy,
     clock: EventTimeClock,
+    /// Whether every path that the step reads names a top-level field.
+    reads_only_top_level: bool,
 }
 
 /// The windowing strategy.
@@ -78,7 +83,16 @@ impl TypedOperator for AggregateOperator {
             }),
         };
 
+        let reads_only_top_level = config
+            .compute
+            .iter()
+            .filter_map(|spec| spec.field.as_ref())
+            .chain(&config.by)
+            .chain(&config.time)
+            .all(|path| combiner::is_field_name(path));
+
         Self {
+            reads_only_top_level,
             grouping: GroupByFields::new(config.by),
             aggregations: Aggregations::new(config.compute),
             windowing,
@@ -118,17 +132,26 @@ impl AggregateOperator {
                 end,
                 group: &group.key.0,
             };
-            if let Some(spelling) = &group.spelling {
-                let as_spelled = GroupWindow {
-                    group: &spelling.0,
-                    ..window
-                };
-                self.aggregations.transfer(as_spelled, window, cx);
-            }
+            self.adopt_spelling(start, end, group, cx);
             self.aggregations.add(window, contents, cx);
             is_on_time = true;
         }
         is_on_time
+    }
+
+    /// Moves a window that is stored under the message's spelling of its group to the shared key.
+    fn adopt_spelling(
+        &self,
+        start: i64,
+        end: i64,
+        group: &MessageGroup,
+        cx: &mut OperatorContext<'_>,
+    ) {
+        if let Some(spelling) = &group.spelling {
+            let window = |group| GroupWindow { start, end, group };
+            self.aggregations
+                .transfer(window(&spelling.0), window(&group.key.0), cx);
+        }
     }
 
     fn is_due(&self, end: i64, watermark: i64) -> bool {
@@ -221,9 +244,13 @@ impl StatefulOperator for AggregateOperator {
         images::expose_deleted_row(&mut message);
         let time_ms = self.clock.event_time(&mut message, cx)?;
         let group = self.grouping.key_for(&mut message)?;
-        let contents = self
-            .aggregations
-            .accumulate(&mut message, time_ms, &group, cx)?;
+        let input = self.aggregations.input(&message, time_ms, cx);
+        let root = message
+            .payload
+            .value()
+            .map_err(|error| TransformError::new(error.to_string()))?;
+        let field = |path: &str| get_path(root, path).map(Cow::Borrowed);
+        let contents = self.aggregations.accumulate(field, &input, &group)?;
         let watermark = EventTimeClock::observe(&message, time_ms, cx);
 
         let is_on_time = match &self.windowing {
@@ -243,6 +270,13 @@ impl StatefulOperator for AggregateOperator {
             return Ok(());
         }
         cx.reject_late(message, time_ms)
+    }
+
+    fn process_run(&self, records: &[SinkRecord], cx: &mut OperatorContext<'_>) -> usize {
+        match &self.windowing {
+            WindowStrategy::Fixed(grid) => self.combine(grid, records, cx),
+            WindowStrategy::Sessions { .. } => 0,
+        }
     }
 
     fn observe(&self, message: &Message, cx: &mut OperatorContext<'_>) {

@@ -1,5 +1,7 @@
 //! Groups messages by the values of selected fields.
 
+use std::borrow::Cow;
+
 use hermod_sdk::{FieldPath, Message, TransformError, get_path, parse_stored_json};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -66,49 +68,69 @@ impl GroupByFields {
         self.group(message, KeyLayout::ByPath)
     }
 
+    /// Returns the same as [`key_for`](Self::key_for), given the value at each path.
+    pub(super) fn key_from<'a>(
+        &self,
+        field: impl Fn(&str) -> Option<Cow<'a, Value>>,
+        nulls: NullRule,
+    ) -> MessageGroup {
+        self.group_from(field, nulls, KeyLayout::ByPath)
+    }
+
     fn group(
         &self,
         message: &mut Message,
         layout: KeyLayout,
     ) -> Result<MessageGroup, TransformError> {
+        let nulls = NullRule::from_message(message);
+        let root = if self.is_empty() {
+            &Value::Null
+        } else {
+            message
+                .payload
+                .value()
+                .map_err(|error| TransformError::new(error.to_string()))?
+        };
+        let field = |path: &str| get_path(root, path).map(Cow::Borrowed);
+        Ok(self.group_from(field, nulls, layout))
+    }
+
+    fn group_from<'a>(
+        &self,
+        field: impl Fn(&str) -> Option<Cow<'a, Value>>,
+        nulls: NullRule,
+        layout: KeyLayout,
+    ) -> MessageGroup {
         if self.is_empty() {
-            return Ok(MessageGroup {
+            return MessageGroup {
                 key: MessageGroupKey(Vec::new()),
                 spelling: None,
                 has_null: false,
-            });
+            };
         }
 
-        let nulls = NullRule::from_message(message);
-        let root = message
-            .payload
-            .value()
-            .map_err(|error| TransformError::new(error.to_string()))?;
         let values: Vec<_> = self
             .0
             .iter()
-            .map(|path| {
-                get_path(root, path)
-                    .filter(|value| !nulls.is_null(value))
-                    .unwrap_or(&Value::Null)
-            })
+            .map(|path| field(path).filter(|value| !nulls.is_null(value)))
+            .map(Option::unwrap_or_default)
             .collect();
-        let canonical: Vec<_> = values.iter().copied().map(canonical_key).collect();
+        let canonical: Vec<_> = values.iter().map(|value| canonical_key(value)).collect();
 
-        Ok(MessageGroup {
+        MessageGroup {
             key: self.encode(&values, &canonical, layout),
             spelling: canonical
                 .iter()
                 .any(Option::is_some)
                 .then(|| self.encode(&values, &[], layout)),
-            has_null: values.iter().copied().any(Value::is_null),
-        })
+            has_null: values.iter().any(|value| value.is_null()),
+        }
     }
 
     /// Writes values as JSON, using the replacement text for those that have one.
     fn encode(
         &self,
-        values: &[&Value],
+        values: &[Cow<'_, Value>],
         replacements: &[Option<String>],
         layout: KeyLayout,
     ) -> MessageGroupKey {

@@ -32,16 +32,29 @@ impl OperatorRunnerInner {
         let bytes_max = self.write_bytes_max();
         let flush_threshold = WRITE_BYTES.min(bytes_max / 2);
         let mut budget = state.write_bytes() + bytes_max;
-        let mut records = batch.records.iter().peekable();
-        while let Some(record) = records.next() {
-            // Already processed: the cursor was not checkpointed before the last shutdown.
-            if record.seq < next {
-                continue;
+
+        // Some are already processed if the cursor was not checkpointed before the last shutdown.
+        let skipped = batch.records.partition_point(|record| record.seq < next);
+        let mut records = &batch.records[skipped..];
+        let mut tries_runs = true;
+        while let Some(first) = records.first() {
+            let run = tries_runs
+                .then(|| self.process_run(state, records, timing, flush_threshold))
+                .flatten();
+            tries_runs = run.is_some();
+            let count = run.filter(|count| *count > 0).unwrap_or_else(|| {
+                self.process_record(state, first, timing, budget);
+                1
+            });
+
+            let (processed, rest) = records.split_at(count);
+            records = rest;
+            for record in processed {
+                state.ingested_ms = state.ingested_ms.max(record.message.ingest_time_ms);
             }
-            self.process_record(state, record, timing, budget);
-            state.ingested_ms = state.ingested_ms.max(record.message.ingest_time_ms);
+            let seq = processed[count - 1].seq;
             // Messages with the same sequence number are committed together.
-            let is_last = records.peek().is_none_or(|next| next.seq != record.seq);
+            let is_last = records.first().is_none_or(|next| next.seq != seq);
             if !is_last {
                 continue;
             }
@@ -49,15 +62,38 @@ impl OperatorRunnerInner {
                 self.setup.operator.logic.end_input_message(cx);
             });
             if state.write_bytes() > flush_threshold {
-                state.progress = (stream.clone(), record.seq + 1);
+                state.progress = (stream.clone(), seq + 1);
                 self.write(state).await?;
             }
             budget = state.write_bytes() + bytes_max;
         }
         state.last_input_ms = timing.now_ms;
         state.progress = (stream.clone(), next.max(batch.token.last + 1));
-        self.write(state).await?;
+        // This writes the batch's changes together with whatever has become due.
         self.advance_time(state).await
+    }
+
+    /// Lets the operator combine leading records, and returns their number. Returns `None`, with the
+    /// state unchanged, if it panics or the pending write would exceed the budget.
+    fn process_run(
+        &self,
+        state: &mut OperatorRuntimeState,
+        records: &[SinkRecord],
+        timing: OperatorTiming,
+        budget: usize,
+    ) -> Option<usize> {
+        state.store.begin_transaction();
+        let result = self.with_context(state, timing, |cx| {
+            panics::catch(|| self.setup.operator.logic.process_run(records, cx))
+        });
+
+        let count = result.ok().filter(|_| state.write_bytes() <= budget);
+        if count.is_some() {
+            state.store.commit();
+        } else {
+            state.store.rollback();
+        }
+        count
     }
 
     /// Advances the watermark to the next message, so that expiring state frees capacity.

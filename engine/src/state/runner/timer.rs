@@ -75,7 +75,9 @@ impl OperatorRunnerInner {
         state: &mut OperatorRuntimeState,
         mut action: impl FnMut(&mut OperatorContext<'_>) -> bool,
     ) -> Result<(), ConnectorError> {
-        self.write(state).await?;
+        if state.pending_write.is_some() || state.is_in_doubt {
+            self.write(state).await?;
+        }
         loop {
             let timing = self.timing(state);
             let mut has_more = true;

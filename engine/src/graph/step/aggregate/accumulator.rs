@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use hermod_sdk::{Decimal, TransformError, get_path, parse_number, parse_stored_json};
+use hermod_sdk::{Decimal, TransformError, parse_number, parse_stored_json};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -181,10 +181,10 @@ impl AggregationSpec {
         name
     }
 
-    /// Returns an accumulator for a single message.
+    /// Returns an accumulator for a single message, given the value of its `field`.
     pub(super) fn accumulate(
         &self,
-        root: &Value,
+        value: Option<&Value>,
         input: &AggregationInput,
     ) -> Result<AggregateAccumulator, TransformError> {
         let mut accumulator = AggregateAccumulator::default();
@@ -192,7 +192,7 @@ impl AggregationSpec {
             accumulator.count = 1;
             return Ok(accumulator);
         };
-        let Some(value) = get_path(root, field).filter(|value| !input.nulls.is_null(value)) else {
+        let Some(value) = value.filter(|value| !input.nulls.is_null(value)) else {
             return Ok(accumulator);
         };
 

@@ -326,3 +326,63 @@ fn i12_excel_date_is_unix_time_only_in_a_count_of_seconds() {
     step.process(message("b", r#"{"at":60}"#)).unwrap();
     step.process(serial).unwrap();
 }
+
+#[test]
+fn runs_leave_the_same_state_as_single_messages() {
+    let countries = [
+        r#""DE""#,
+        "7",
+        r#""7""#,
+        "7.0",
+        "null",
+        r#""\u00e9""#,
+        "{ }",
+    ];
+    let totals = [
+        "1.50", "-0", r#""2,5""#, "1E2", "null", r#""x""#, "0", "3", "9", "10", "8",
+    ];
+    let records: Vec<_> = (0..600_usize)
+        .map(|n| {
+            let delay = if n % 37 == 0 { 90 } else { n % 5 };
+            let at = NOON + (n as i64 - delay as i64) * 1000;
+            let country = countries[n % countries.len()];
+            let total = totals[n % totals.len()];
+            let payload = format!(r#"{{"at":{at}, "country":{country}, "total":{total}}}"#);
+            hermod_sdk::SinkRecord {
+                seq: n as u64,
+                message: message(&n.to_string(), &payload),
+            }
+        })
+        .collect();
+
+    for overrides in [
+        json!({"size": "1m"}),
+        json!({"size": "3m", "step": "1m"}),
+        json!({"size": "1m", "by": ["/country"]}),
+        json!({"size": "1m", "by": []}),
+    ] {
+        let fixture = OperatorFixture::new("aggregate", &config(&overrides), &[]);
+        let mut single = fixture.start(NOON + 3_600_000);
+        let mut combined = fixture.start(NOON + 3_600_000);
+        let mut next = 0;
+        let mut longest = 0;
+
+        while next < records.len() {
+            let count = combined.process_run(&records[next..]);
+            for record in &records[next..next + count] {
+                single.process_part(record.message.clone()).unwrap();
+            }
+            if count == 0 {
+                let message = &records[next].message;
+                assert_eq!(
+                    combined.process_part(message.clone()).is_ok(),
+                    single.process_part(message.clone()).is_ok()
+                );
+            }
+            assert_eq!(combined.snapshot(), single.snapshot(), "{overrides} {next}");
+            next += count.max(1);
+            longest = longest.max(count);
+        }
+        assert_eq!(longest, totals.len() - 1);
+    }
+}

@@ -1,5 +1,7 @@
 //! The stored contents of open windows.
 
+use std::borrow::Cow;
+
 use hermod_sdk::{FieldPath, Message, TransformError};
 use serde_json::Value;
 
@@ -44,6 +46,7 @@ impl<'a> GroupWindow<'a> {
 }
 
 /// What a window knows about its messages.
+#[derive(Clone)]
 pub(super) struct WindowContents {
     /// The group's values as the result spells them, so that text stays text.
     pub(super) spelling: MessageGroupKey,
@@ -85,21 +88,19 @@ impl Aggregations {
         Self(aggregations.collect())
     }
 
-    /// Returns the contents of a window with a single message.
-    pub(super) fn accumulate(
+    pub(super) fn input(
         &self,
-        message: &mut Message,
+        message: &Message,
         time_ms: i64,
-        group: &MessageGroup,
         cx: &OperatorContext<'_>,
-    ) -> Result<WindowContents, TransformError> {
+    ) -> AggregationInput {
         let has_ties = self.0.iter().any(|aggregation| {
             matches!(
                 aggregation.spec.function,
                 AggregateFunction::First | AggregateFunction::Last
             )
         });
-        let input = AggregationInput {
+        AggregationInput {
             time_ms,
             mark: DecimalMark::from_message(message),
             nulls: NullRule::from_message(message),
@@ -108,17 +109,21 @@ impl Aggregations {
             } else {
                 Vec::new()
             },
-        };
+        }
+    }
 
-        let root = message
-            .payload
-            .value()
-            .map_err(|error| TransformError::new(error.to_string()))?;
-        let accumulators = self
-            .0
-            .iter()
-            .map(|aggregation| aggregation.spec.accumulate(root, &input))
-            .collect::<Result<_, _>>()?;
+    /// Returns the contents of a window with a single message, given the value at each path.
+    pub(super) fn accumulate<'a>(
+        &self,
+        field: impl Fn(&str) -> Option<Cow<'a, Value>>,
+        input: &AggregationInput,
+        group: &MessageGroup,
+    ) -> Result<WindowContents, TransformError> {
+        let mut accumulators = Vec::with_capacity(self.0.len());
+        for Aggregation { spec, .. } in &self.0 {
+            let value = spec.field.as_deref().and_then(&field);
+            accumulators.push(spec.accumulate(value.as_deref(), input)?);
+        }
 
         Ok(WindowContents {
             spelling: group.as_spelled().clone(),
@@ -140,6 +145,12 @@ impl Aggregations {
         };
 
         let mut contents = self.decode(window, entry);
+        self.merge(&mut contents, added);
+        cx.put(&key, &self.encode(window, &contents));
+    }
+
+    /// Merges in the contents of messages that arrived later.
+    pub(super) fn merge(&self, contents: &mut WindowContents, added: &WindowContents) {
         for (index, aggregation) in self.0.iter().enumerate() {
             contents.accumulators[index]
                 .merge(&added.accumulators[index], aggregation.spec.function);
@@ -149,7 +160,6 @@ impl Aggregations {
         if added.spelling.0 > contents.spelling.0 {
             contents.spelling = added.spelling.clone();
         }
-        cx.put(&key, &self.encode(window, &contents));
     }
 
     /// Removes a window and returns its contents.
