@@ -51,8 +51,8 @@ pub(crate) struct PartitionTrackerState {
     assigned: BTreeMap<KafkaPartitionKey, AssignedPartition>,
     /// The offsets stored in the log when the source was opened.
     stored: BTreeMap<KafkaPartitionKey, KafkaOffset>,
-    /// The offsets reached in partitions that are no longer assigned.
-    revoked: BTreeMap<KafkaPartitionKey, i64>,
+    /// The last state of partitions that are no longer assigned.
+    revoked: BTreeMap<KafkaPartitionKey, AssignedPartition>,
     /// Partitions whose position changed without a message.
     changed: BTreeSet<KafkaPartitionKey>,
     /// Topic IDs by name.
@@ -177,7 +177,10 @@ impl KafkaPartitionTracker {
     pub(crate) fn local_offsets(&self, key: &KafkaPartitionKey) -> (Option<i64>, Option<i64>) {
         let state = self.lock();
         let stored = state.stored.get(key).map(|offset| offset.next);
-        (stored, state.revoked.get(key).copied())
+        (
+            stored,
+            state.revoked.get(key).map(|partition| partition.next),
+        )
     }
 
     /// Returns whether any part of a topic has been read before, or the topic is newer than the source.
@@ -239,7 +242,13 @@ impl KafkaPartitionTracker {
         let changed = std::mem::take(&mut state.changed);
         let mut merged: Option<Position> = None;
         for key in changed {
-            let position = match state.assigned.get(&key) {
+            // A partition stays in the position unless the group has its offset. Otherwise a source
+            // that loses its membership and reopens would read records again.
+            let uncommitted = state
+                .revoked
+                .get(&key)
+                .filter(|partition| partition.committed < partition.next);
+            let position = match state.assigned.get(&key).or(uncommitted) {
                 Some(partition) => partition.position(generation, &key)?,
                 None => Position::part_tombstone(generation, part_name(&key)),
             };
@@ -306,7 +315,7 @@ impl KafkaPartitionTracker {
         }
         for key in keys {
             if let Some(partition) = state.assigned.remove(key) {
-                state.revoked.insert(key.clone(), partition.next);
+                state.revoked.insert(key.clone(), partition);
                 state.changed.insert(key.clone());
             }
         }
@@ -352,4 +361,26 @@ impl KafkaPartitionTracker {
 
 fn format_topic_id(id: [u8; 16]) -> String {
     format!("{:032x}", u128::from_be_bytes(id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lost_partition_stays_in_the_position_unless_the_group_has_its_offset() {
+        let committed: KafkaPartitionKey = ("t".into(), 0);
+        let ahead: KafkaPartitionKey = ("t".into(), 1);
+        let tracker = KafkaPartitionTracker::new(BTreeMap::new(), KafkaLossPolicy::Stop);
+        tracker.assign(vec![(committed.clone(), 10), (ahead.clone(), 10)]);
+        let mut position = tracker.take_position_changes(1).unwrap().unwrap();
+        tracker.take_uncommitted();
+        tracker.lock().readable(&ahead).unwrap().next = 45;
+
+        tracker.unassign(&[committed, ahead.clone()]);
+        position.merge(&tracker.take_position_changes(1).unwrap().unwrap());
+
+        let expected = BTreeMap::from([(ahead, KafkaOffset::new(45, ""))]);
+        assert_eq!(decode(&position).unwrap(), expected);
+    }
 }
