@@ -309,3 +309,36 @@ async fn mirror_converges_despite_kills() {
         shop.write(&server, doc! {"dropDatabase": 1});
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_abandoned_write_does_not_overwrite_a_later_change() {
+    let server = killable_server().await;
+    let collection = unique_name();
+    let factory = factory(&server.address(), &collection, &json!({}));
+    let delay = doc! {"failCommands": ["update"], "blockConnection": true, "blockTimeMS": 1500};
+    let fail_point =
+        doc! {"configureFailPoint": "failCommand", "mode": {"times": 1}, "data": delay};
+    server.run("admin", fail_point);
+    let is_running = || {
+        let response = server.run(
+            "admin",
+            doc! {"currentOp": 1, "command.update": &collection},
+        );
+        !response.get_array("inprog").unwrap().is_empty()
+    };
+
+    // Messages 41 and 81 change the same document.
+    let mut abandoned = super::open(&*factory).await;
+    let earlier = batch_from(0, [message(41), message(42)]);
+    tokio::select! {
+        result = abandoned.write(&earlier) => drop(result.unwrap()),
+        () = hermod_testkit::wait_for_async("the write to start", async || is_running()) => {}
+    }
+    drop(abandoned);
+    let mut successor = super::open(&*factory).await;
+    super::write(&mut *successor, &batch_from(2, [message(81)])).await;
+
+    hermod_testkit::wait_for("the write to end", || !is_running());
+    let documents = stored_documents(&server, &collection);
+    assert_eq!(documents[0], doc! {"_id": "key-0", "n": 81});
+}

@@ -2,6 +2,7 @@
 
 pub(crate) mod cursor;
 mod driver;
+mod running_writes;
 mod topology;
 pub(crate) mod transaction;
 mod tunnel;

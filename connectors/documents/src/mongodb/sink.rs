@@ -47,10 +47,16 @@ pub struct MongodbSink {
 }
 
 impl MongodbSink {
+    async fn connect(&self) -> Result<MongodbClient, ConnectorError> {
+        let client = MongodbClient::open(&self.connect_options, MongodbMembers::Primary).await?;
+        client.wait_for_running_writes().await?;
+        Ok(client)
+    }
+
     async fn try_write(&mut self, batch: &Batch) -> Result<Vec<RecordOutcome>, ConnectorError> {
         let client = match self.client.take() {
             Some(client) => client,
-            None => MongodbClient::open(&self.connect_options, MongodbMembers::Primary).await?,
+            None => self.connect().await?,
         };
         let mapper = &self.mapper;
         let collection_of = |row: &Message| mapper.table_collection(row);

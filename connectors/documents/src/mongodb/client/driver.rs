@@ -23,6 +23,7 @@ pub(super) struct MongodbDriver {
     pub(super) topology: Arc<MongodbTopology>,
     /// The members that the source reads from.
     pub(super) read_preference: Option<SelectionCriteria>,
+    pub(super) app_name: String,
     tunnel: Option<MongodbTunnel>,
 }
 
@@ -59,7 +60,10 @@ impl MongodbDriver {
         settings.sdam_event_handler = Some(EventHandler::callback(observe));
         // The tunnel encrypts.
         (settings.tls, settings.socks5_proxy) = (None, Some(tunnel.proxy.clone()));
-        settings.app_name.get_or_insert_with(|| "hermod".to_owned());
+        let app_name = settings
+            .app_name
+            .get_or_insert_with(|| "hermod".to_owned())
+            .clone();
         settings.connect_timeout = Some(options.connect_timeout);
         settings.server_selection_timeout = Some(options.connect_timeout);
         let read_preference = settings.selection_criteria.take();
@@ -67,6 +71,7 @@ impl MongodbDriver {
             client: Client::with_options(settings).map_err(|error| invalid_settings(&error))?,
             topology,
             read_preference,
+            app_name,
             tunnel: Some(tunnel),
         })
     }
