@@ -84,6 +84,27 @@ fn connector_pages_match_binary_output() {
 }
 
 #[test]
+fn connector_index_shows_stability_and_experimental_pages_say_why() {
+    let index = fs::read_to_string(root().join("docs/connectors/index.md")).unwrap();
+    for (page, text) in connector_pages() {
+        let link = format!("]({}) |", page.file_name().unwrap().display());
+        let row = index.lines().find(|line| line.contains(&link));
+        let is_experimental = text.contains(", experimental");
+        let cell = if is_experimental {
+            "| Experimental |"
+        } else {
+            "| Stable |"
+        };
+
+        assert!(row.is_some_and(|row| row.ends_with(cell)), "{link} {cell}");
+        let explains = fs::read_to_string(&page)
+            .unwrap()
+            .contains("Experimental: ");
+        assert_eq!(explains, is_experimental, "{}", page.display());
+    }
+}
+
+#[test]
 fn configuration_table_matches_binary_output() {
     let keys: Value = serde_json::from_str(&hermod(&["config", "--output", "json"])).unwrap();
     let page = fs::read_to_string(root().join("docs/configuration.md")).unwrap();

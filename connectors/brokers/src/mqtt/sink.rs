@@ -146,7 +146,7 @@ impl SinkConnector for MqttSink {
         kind: "mqtt",
         title: "MQTT",
         summary: "Publishes messages to MQTT 3.1.1 or 5 topics and waits for the broker to acknowledge each one.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Accepted,
         repeats: DeliveryGuarantee::AtLeastOnce,

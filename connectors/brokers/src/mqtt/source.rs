@@ -58,7 +58,7 @@ impl SourceConnector for MqttSource {
         kind: "mqtt",
         title: "MQTT",
         summary: "Subscribes to MQTT 3.1.1 or 5 topics using a persistent session.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Accepted,
         repeats: DeliveryGuarantee::AtLeastOnce,
