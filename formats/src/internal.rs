@@ -1,9 +1,12 @@
 //! Items for Hermod's own crates. They are not part of the public API.
 
+use std::io::{self, Read, Seek};
+
 use hermod_sdk::{MessageMetadata, RowMetadata};
 
+pub use crate::postgres::{block, value_json};
 use crate::records::{
-    pieces::StreamingRecordReader, reading::RecordParser, unpack::StreamDecompressor,
+    pieces::StreamingRecordReader, reading::RecordParser, unpack::StreamDecompressor, workbook,
 };
 
 /// Returns the number of fields in a table's header, including unnamed ones.
@@ -54,4 +57,9 @@ pub fn streamed_container_row(reader: &StreamingRecordReader) -> Option<RowMetad
 /// Has the format detected from the input so far, for a stream that may never fill the sample.
 pub fn detect_early(reader: &mut StreamingRecordReader) {
     reader.detect_early();
+}
+
+/// Returns the names of a workbook's sheets.
+pub fn sheet_names(book: impl Read + Seek) -> io::Result<Vec<String>> {
+    workbook::sheet_names(book)
 }

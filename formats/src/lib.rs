@@ -44,6 +44,7 @@ pub mod internal;
 mod json;
 mod json_lines;
 mod messagepack;
+mod postgres;
 mod protobuf;
 pub mod records;
 mod registry;

@@ -118,6 +118,8 @@ pub struct SinkCapabilities {
     pub replaces_rows: bool,
     /// Whether the sink applies the truncate that precedes a snapshot, even if it supports no other.
     pub truncates_before_snapshot: bool,
+    /// Whether the sink implements [`Sink::write_blocks`](crate::Sink::write_blocks).
+    pub loads_blocks: bool,
 }
 
 /// Limits on unflushed data for a sink with deferred confirmation. Written messages count as
@@ -155,6 +157,7 @@ impl SinkCapabilities {
             keeps_history: false,
             replaces_rows: false,
             truncates_before_snapshot: false,
+            loads_blocks: false,
         }
     }
 
@@ -197,6 +200,13 @@ impl SinkCapabilities {
     #[must_use]
     pub const fn truncating_before_snapshot(mut self) -> Self {
         self.truncates_before_snapshot = true;
+        self
+    }
+
+    /// Declares that the sink implements [`Sink::write_blocks`](crate::Sink::write_blocks).
+    #[must_use]
+    pub const fn loading_blocks(mut self) -> Self {
+        self.loads_blocks = true;
         self
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Column, ColumnChange, Message, RowSchema, TableDefinition, Text};
+use crate::{Column, ColumnChange, Message, RowBlock, RowSchema, TableDefinition, Text};
 
 /// Typed metadata that few messages have, shared between their clones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -14,6 +14,7 @@ pub(crate) struct MessageDetail {
     pub(crate) table_event: Option<TableEvent>,
     pub(crate) headers: Vec<(Text, Bytes)>,
     pub(crate) resume_point: Option<StepOutput>,
+    pub(crate) block: Option<Box<RowBlock>>,
 }
 
 /// The step output where a message resumes, for messages that a step emitted on its own rather than
@@ -42,7 +43,9 @@ impl MessageDetail {
     pub(crate) fn size(&self) -> usize {
         let row = |row: &RowMetadata| 16 + 2 * (row.unchanged.len() + row.json_nulls.len());
         let header = |(name, value): &(Text, Bytes)| name.len() + value.len() + 8;
-        self.row.as_ref().map_or(0, row) + self.headers.iter().map(header).sum::<usize>()
+        self.row.as_ref().map_or(0, row)
+            + self.headers.iter().map(header).sum::<usize>()
+            + self.block.as_deref().map_or(0, RowBlock::size)
     }
 
     fn is_empty(&self) -> bool {
@@ -50,6 +53,7 @@ impl MessageDetail {
             && self.table_event.is_none()
             && self.headers.is_empty()
             && self.resume_point.is_none()
+            && self.block.is_none()
     }
 }
 
@@ -336,7 +340,7 @@ impl Message {
         self.metadata.detail.as_ref()?.resume_point.as_ref()
     }
 
-    fn update_detail(&mut self, change: impl FnOnce(&mut MessageDetail)) {
+    pub(crate) fn update_detail(&mut self, change: impl FnOnce(&mut MessageDetail)) {
         let detail = &mut self.metadata.detail;
         change(Arc::make_mut(detail.get_or_insert_default()));
         if detail.as_ref().is_some_and(|detail| detail.is_empty()) {

@@ -16,6 +16,7 @@
 //! ```
 
 pub mod access;
+mod block;
 mod broadcast;
 mod capabilities;
 mod cause;
@@ -68,6 +69,7 @@ mod validator;
 #[cfg(feature = "testkit")]
 pub mod testkit;
 
+pub use block::{BlockColumn, BlockEncoding, BlockWriteResult, RowBlock};
 pub use broadcast::{
     BroadcastEvent, BroadcastOptions, BroadcastPublisher, BroadcastRegistry, BroadcastSubscription,
     EventId, ParseEventIdError, ReceivedEvents, SubscriberAuthorizer,

@@ -5,9 +5,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 
 use crate::{
-    ConnectorConfig, ConnectorError, ConnectorSpec, Dataset, ErrorKind, Message, Position,
-    PreflightFinding, ReadBack, RemoteLog, RemoteLogName, SinkCapabilities, SinkHost, TargetScan,
-    Text,
+    BlockWriteResult, ConnectorConfig, ConnectorError, ConnectorSpec, Dataset, ErrorKind, Message,
+    Position, PreflightFinding, ReadBack, RemoteLog, RemoteLogName, SinkCapabilities, SinkHost,
+    TargetScan, Text,
 };
 
 /// A message with its sequence number in the stream it is delivered from.
@@ -96,6 +96,20 @@ pub trait Sink: Send {
     /// A [`ConnectorError`] applies to the whole batch: none of it is known to be written.
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError>;
 
+    /// Writes all of a batch of [blocks](crate::RowBlock), or nothing. Called only if the sink
+    /// declares [`SinkCapabilities::loads_blocks`].
+    ///
+    /// The blocks have the same table, columns and encoding. A record's sequence number is that of
+    /// its first row, and the token covers all rows. If the sink declines or fails, the engine
+    /// passes the rows of the first block to [`write`](Self::write), and offers the others again.
+    ///
+    /// # Errors
+    /// See [`write`](Self::write).
+    async fn write_blocks(&mut self, batch: &Batch) -> Result<BlockWriteResult, ConnectorError> {
+        let _ = batch;
+        Ok(BlockWriteResult::Declined)
+    }
+
     /// Returns once everything written so far has reached the declared durability level.
     async fn flush(&mut self) -> Result<(), ConnectorError>;
 
@@ -168,12 +182,25 @@ pub struct BatchSize {
     pub messages: usize,
     /// Maximum number of bytes. A single message may exceed it.
     pub bytes: usize,
+    /// How long a batch that is not full waits for more messages, in milliseconds.
+    pub wait_ms: u64,
 }
 
 impl BatchSize {
     /// Creates a batch size.
     pub const fn new(messages: usize, bytes: usize) -> Self {
-        Self { messages, bytes }
+        Self {
+            messages,
+            bytes,
+            wait_ms: 0,
+        }
+    }
+
+    /// Lets batches wait for more messages, for a target that many small writes would overload.
+    #[must_use]
+    pub const fn with_wait_ms(mut self, wait_ms: u64) -> Self {
+        self.wait_ms = wait_ms;
+        self
     }
 }
 

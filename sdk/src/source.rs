@@ -60,6 +60,12 @@ pub trait Source: Send {
         let _ = per_message;
     }
 
+    /// Sets whether reads may return messages that carry a [`RowBlock`](crate::RowBlock). Until
+    /// this allows it, they must not.
+    fn allow_blocks(&mut self, is_allowed: bool) {
+        let _ = is_allowed;
+    }
+
     /// Acknowledges that everything up to `position` is safe at the workflow's acknowledgment level
     /// (I1).
     ///

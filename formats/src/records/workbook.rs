@@ -87,6 +87,12 @@ pub fn read(book: impl Read + Seek, name: Option<&str>) -> io::Result<WorkbookSh
     }
 }
 
+pub(crate) fn sheet_names(book: impl Read + Seek) -> io::Result<Vec<String>> {
+    let bytes = read_bytes(book)?;
+    let limit = MemoryLimit::for_file(bytes.get_ref());
+    Ok(open(bytes, limit)?.sheet_names())
+}
+
 fn convert_sheet(
     book: &mut Sheets<WorkbookBytes>,
     name: String,
