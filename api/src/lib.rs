@@ -76,5 +76,8 @@ pub use ui::Ui;
 /// Items for Hermod's own crates, without a compatibility promise.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::platform::file_preview::FilePreview;
+    pub use crate::platform::outcome::{OutcomePage, OutcomeQuery, ResendCommand, ResendStatus};
+    pub use crate::rest::upload_store::UPLOAD_DIRECTORY;
     pub use crate::server::probes::is_ready;
 }

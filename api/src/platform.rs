@@ -14,9 +14,11 @@ mod dead_letter;
 mod discovery;
 mod error;
 pub mod extended;
+pub(crate) mod file_preview;
 mod history;
 mod job;
 mod message;
+pub(crate) mod outcome;
 mod payload;
 mod replica_conflict;
 pub(crate) mod secret_pointers;
@@ -67,6 +69,6 @@ pub use status::{
     ConnectorOutageStatus, EdgeMessageCount, SinkState, SourceState, StepLastError,
     StepMessageCounts, WorkflowState, WorkflowStatus,
 };
-pub use table::{TablePage, TableQuery, WaitProgress, WaitState};
+pub use table::{CopyProgress, TablePage, TableQuery, WaitProgress, WaitState};
 pub use tap::{TapCount, TapEnd, TapPollResponse, TapQuery, TappedMessage};
 pub use trace::{TraceError, TraceOutcome, TraceOutput, TraceStep, WorkflowTraceView};

@@ -59,6 +59,8 @@ mod tap;
 mod token;
 mod trace;
 mod two_factor;
+mod upload;
+pub(crate) mod upload_store;
 mod user;
 mod validation;
 mod verification;
@@ -154,6 +156,8 @@ impl RestApi {
             registration_token,
             stream_permits: Arc::new(Semaphore::new(MAX_EVENT_STREAMS)),
             trace_permits: Arc::new(Semaphore::new(trace::MAX_CONCURRENT_TRACES)),
+            upload_permits: Semaphore::new(upload::MAX_CONCURRENT_UPLOADS),
+            preview_permits: Semaphore::new(upload::MAX_CONCURRENT_PREVIEWS),
             status_cache: WorkflowStatusCache::default(),
             ingress_address: Arc::default(),
             permissions: routes.iter().map(ApiRoute::permission).collect(),

@@ -79,9 +79,9 @@ pub use hermod_connectors_documents::mongodb::{
     MongodbSnapshot, MongodbSource, MongodbSourceConfig,
 };
 pub use hermod_connectors_files::file::{
-    Compression, DateOrder, DetectedFormat, FileAppender, FileCheckpoints, FileFormat,
-    FilePosition, FileSinkSettings, JsonLayout, LineEnd, LocalFilesConfig, LocalFilesSource,
-    OversizedRecordPolicy, Quote, ReadMode, RecordFormat,
+    Compression, DateOrder, DetectedFormat, FileAppender, FileCheckpoints, FileColumnType,
+    FileFormat, FilePosition, FileSinkSettings, JsonLayout, LineEnd, LocalFilesConfig,
+    LocalFilesSource, OversizedRecordPolicy, Quote, ReadMode, RecordFormat,
 };
 #[cfg(feature = "objects")]
 pub use hermod_connectors_files::objects::{
@@ -146,6 +146,7 @@ pub use sql_query::{SqlDriver, SqlQueryConfig, SqlQueryPosition, SqlQuerySource}
 /// Items that are public only for Hermod's other crates. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use hermod_connectors_files::file::TablePreview;
     pub use hermod_connectors_kit::offset::OFFSET_TABLE;
     pub use hermod_connectors_sql::{filter::TablePattern, sink::origins::COPY_SINK_ID};
 }

@@ -12,6 +12,7 @@ pub(crate) mod checkpoint;
 mod file;
 pub(crate) mod migration;
 pub(crate) mod orphaned;
+pub(crate) mod outcomes;
 pub(crate) mod ownership;
 pub(crate) mod progress;
 pub(crate) mod remote;
@@ -41,6 +42,16 @@ pub(crate) struct BufferEntry {
     pub(crate) message: Message,
     pub(crate) replay: Option<ReplayInfo>,
 }
+
+impl BufferEntry {
+    /// Returns the first sequence number that the entry covers. It differs from `seq` for a block.
+    pub(crate) fn first_seq(&self) -> u64 {
+        self.seq + 1 - self.message.row_count() as u64
+    }
+}
+
+/// Decides, by the sequence number of its last row, whether a reader returns a block whole.
+pub(crate) type BlockFilter = Arc<dyn Fn(u64) -> bool + Send + Sync>;
 
 /// Size limits for a single buffer read.
 #[derive(Clone, Copy, Debug)]
@@ -134,10 +145,17 @@ impl WorkflowBuffer {
     }
 
     /// Creates a reader that starts at `from`.
-    pub(crate) fn reader(&self, from: u64) -> BufferReader {
+    ///
+    /// It converts blocks to rows, except those that `block_filter` accepts. Such a block is one
+    /// entry with the sequence number of its last row, and shares a read only with other blocks.
+    pub(crate) fn reader(&self, from: u64, block_filter: Option<BlockFilter>) -> BufferReader {
         match self {
             Self::Ring(ring) => BufferReader::Ring(ring.clone(), from),
-            Self::File(file) => BufferReader::File(Box::new(file.reader(from))),
+            Self::File(file) => BufferReader::File(Box::new(file::FileBufferReader::new(
+                file,
+                from,
+                block_filter,
+            ))),
         }
     }
 }

@@ -36,11 +36,14 @@ use hermod_sdk::{Message, Text};
 use hermod_wal::{Batch, Log, LogReadLimit, ReadVisibility, Seq, StreamId};
 use serde::Serialize;
 
-use crate::storage::{
-    envelope::ReplayOf,
-    keys,
-    log::{DataLog, LogError},
-    wire::WireError,
+use crate::{
+    buffer::outcomes::OutcomeLedger,
+    storage::{
+        envelope::ReplayOf,
+        keys,
+        log::{DataLog, LogError},
+        wire::WireError,
+    },
 };
 
 pub(crate) use document::{DeadLetterDocument, DeadLetterRef, ExportedLetterState, prefix};
@@ -294,6 +297,12 @@ impl DeadLetterQueue {
         Ok(dead_letters)
     }
 
+    /// Returns the state of a dead letter, or `None` if it was closed too long ago to tell how.
+    pub(crate) fn state_of(&self, seq: u64) -> Option<DeadLetterState> {
+        let state = marks::MarkReader::new(self.log.log(), &self.workflow).state(seq);
+        (state != DeadLetterState::Open || seq >= self.bounds().0).then_some(state)
+    }
+
     /// Returns one dead letter.
     pub fn get(&self, seq: u64) -> Result<DeadLetter, DeadLetterError> {
         let (first, next) = self.bounds();
@@ -378,6 +387,16 @@ impl DeadLetterQueue {
         entries: &[DeadLetterEntry],
         add_operations: impl Fn(&mut Batch),
     ) -> Result<(), LogError> {
+        self.write_failures(entries, None, add_operations).await
+    }
+
+    /// Like [`Self::write_with`], and records the dead letters in the ledger of their buffer.
+    pub(crate) async fn write_failures(
+        &self,
+        entries: &[DeadLetterEntry],
+        ledger: Option<&OutcomeLedger>,
+        add_operations: impl Fn(&mut Batch),
+    ) -> Result<(), LogError> {
         let enqueued = self.log.enqueue(|| {
             let mut batch = Batch::new();
             for entry in entries {
@@ -392,6 +411,11 @@ impl DeadLetterQueue {
         let first = ticket.first(self.stream).map_or(0, |first| first.0);
         ticket.await?;
         self.key_queues.on_opened(first, entries);
+        if let Some(ledger) = ledger {
+            for (number, entry) in (first..).zip(entries) {
+                ledger.record_dead_letter(&entry.sinks, entry.buffer_seq, number);
+            }
+        }
         Ok(())
     }
 }

@@ -6,6 +6,8 @@
 
 mod batch_size;
 mod batcher;
+mod block_queue;
+mod block_writer;
 mod breaker;
 mod committed;
 mod controls;
@@ -36,8 +38,8 @@ use std::sync::{
 };
 
 use hermod_sdk::{
-    BatchToken, ConnectorError, ErrorPolicy, Position, Sink, SinkContext, SinkHost, SourceFactory,
-    Text,
+    BatchToken, ConnectorError, ErrorPolicy, Position, Sink, SinkContext, SinkHost, SinkRecord,
+    SourceFactory, Text,
 };
 use prometheus::{Histogram, IntCounter};
 use tokio::time::Instant;
@@ -229,9 +231,10 @@ impl SinkDelivery {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn count_duplicates(&self, sink: &mut dyn Sink) {
-        self.duplicates
-            .record(&self.workflow, &self.id, &sink.take_duplicates());
+    fn count_duplicates(&self, sink: &mut dyn Sink, written: &[SinkRecord]) {
+        let ids = sink.take_duplicates();
+        self.duplicates.record(&self.workflow, &self.id, &ids);
+        duplicates::record_outcomes(self.progress.outcomes(), &self.id, &ids, written);
     }
 
     /// Counts a failed write.
@@ -307,6 +310,10 @@ impl SinkDelivery {
                     continue;
                 }
                 DeliveryAction::Flush => continue,
+                DeliveryAction::Blocks(blocks) => {
+                    self.offer_blocks(sink, blocks, batcher, &committed).await?;
+                    continue;
+                }
             };
             let stop_reason = self.cut_at_stop(&mut records);
             self.tables.screen(&mut records).await?;
@@ -359,7 +366,7 @@ impl SinkDelivery {
     ) -> Result<bool, StopReason> {
         let started = Instant::now();
         let flushed = sink.flush().await;
-        self.count_duplicates(sink);
+        self.count_duplicates(sink, &[]);
         match flushed {
             Ok(()) => {
                 unconfirmed.backoff.reset();

@@ -89,10 +89,10 @@ pub use runtime::{
     totals::WorkflowTotals,
 };
 pub use state::has_local_state;
-pub use storage::envelope::{ReplayOf, decode_buffered_message};
 pub use storage::epoch::ran_before_defaults;
 pub use storage::log::LogError;
 pub use storage::wire::WireError;
+pub use storage::{envelope::ReplayOf, row_records::decode_buffered_message};
 pub use tables::decode_table_statuses;
 pub use tables::status::{
     DivergenceCause, TableDivergence, TableSchemaChange, TableStatus, TableSummary,
@@ -106,10 +106,19 @@ pub use validation::{TestOutcome, WorkflowTestResults, run_tests};
 /// Items that are public only for Hermod's other crates. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::runtime::engine::allow_blocks;
     pub use crate::runtime::engine::salvage::{RecordDigest, SalvageReport, SurvivingLog, salvage};
+    pub use crate::runtime::outcomes::{
+        DeliveryOutcome, MessageOutcome, SinkOutcome, run_outcomes, set_run_version,
+        stored_outcomes,
+    };
     pub use crate::runtime::pipeline::{
         cutover::{CutoverError, advance_sequences, copies_alike, finish_copy, wait_for_cutover},
-        tables::is_reading_snapshot,
+        tables::{has_unsaved_marks, is_reading_snapshot},
+    };
+    pub use crate::runtime::resend_job::{
+        ResendJob, ResendJobError, ResendJobRequest, ResendJobState, cancel_resend_job, resend_job,
+        run_resend_job, start_resend_job,
     };
     pub use crate::storage::epoch::{DEFAULTS_VERSION, defaults_version};
     pub use crate::tables::ended::EndedTables;

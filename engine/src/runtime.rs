@@ -8,6 +8,8 @@ pub(crate) mod browse;
 pub(crate) mod cluster_log;
 pub(crate) mod engine;
 pub(crate) mod options;
+pub(crate) mod outcomes;
 pub(crate) mod pipeline;
+pub(crate) mod resend_job;
 pub(crate) mod takeover;
 pub(crate) mod totals;

@@ -3,12 +3,14 @@
 //! [`log`] is the async handle and [`keys`] names every stream and register. The other modules each
 //! define one stored format, built from the fields of [`wire`]. See `docs/formats/contents.md`.
 
+pub(crate) mod block;
 pub(crate) mod cursor;
 pub(crate) mod envelope;
 pub(crate) mod epoch;
 pub(crate) mod held;
 pub(crate) mod keys;
 pub(crate) mod log;
+pub(crate) mod row_records;
 pub(crate) mod row_schemas;
 pub(crate) mod source_position;
 pub(crate) mod wire;

@@ -9,6 +9,7 @@
 
 mod acknowledgment;
 mod auto_replay;
+mod blocks;
 mod capabilities;
 mod counts;
 mod damage;

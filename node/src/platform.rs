@@ -155,12 +155,13 @@ async fn run(
     let (store, ttl) = (metadata.store.clone(), config.lease_ttl);
     let leases = leases::LeaseKeeper::new(store, owner.clone(), ttl, &guid, registry);
     let engine = node::engine(config, &log, metrics, &guid);
-    let has_worker = mode.has_worker();
+    // Until the levels of all members are known.
+    hermod_engine::internal::allow_blocks(&engine, false);
     let buffer = ClusterBuffer::new(
         &metadata,
         engine.clone(),
         directory.path(),
-        has_worker,
+        mode.has_worker(),
         config,
     );
     let context = Arc::new(PlatformContext::new(context::PlatformState {

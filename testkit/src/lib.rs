@@ -15,6 +15,7 @@
 //! paths.
 
 mod canary;
+mod clickhouse;
 mod compat;
 mod conda;
 mod daemon;
@@ -45,6 +46,7 @@ mod template;
 mod wait;
 
 pub use canary::SourceCanary;
+pub use clickhouse::ClickHouseTestServer;
 #[doc(hidden)]
 pub use compat::*;
 pub use database::{DatabaseServer, ScopedTestDatabase};

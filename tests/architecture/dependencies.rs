@@ -157,6 +157,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-connectors-mysql",
             "hermod-connectors-postgres",
             "hermod-connectors-sql",
+            "hermod-connectors-warehouses",
             "hermod-connectors-web",
             "hermod-formats",
             "hermod-sdk",
@@ -188,6 +189,15 @@ const PACKAGE_RULES: &[PackageRule] = &[
         package: "hermod-connectors-brokers",
         directory: "connectors/brokers",
         allowed_dependencies: &["hermod-connectors-kit", "hermod-sdk"],
+    },
+    PackageRule {
+        package: "hermod-connectors-warehouses",
+        directory: "connectors/warehouses",
+        allowed_dependencies: &[
+            "hermod-connectors-kit",
+            "hermod-connectors-sql",
+            "hermod-sdk",
+        ],
     },
     PackageRule {
         package: "hermod-connectors-mysql",

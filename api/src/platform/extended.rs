@@ -157,6 +157,10 @@ pub struct SinkStateExtension {
     /// Number of messages delivered in the current run. Absent if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delivered: Option<u64>,
+    /// Start of the run that `delivered` and the step and edge counts cover, in milliseconds since
+    /// the Unix epoch. A new version, a restart and a failover each start a new run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delivered_since_ms: Option<u64>,
     /// Circuit breaker state: `closed` during normal operation, `open` while writes are suspended
     /// after an outage, or `half_open` while a small batch tests for recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,6 +1,7 @@
 //! The tables of a workflow.
 
-use hermod_engine::TableStatus;
+use hermod_engine::{TableStatus, VerificationVerdict};
+use hermod_sdk::TablePhase;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -18,8 +19,8 @@ pub struct TableQuery {
     pub limit: usize,
 }
 
-/// A page of a workflow's tables: first the diverged ones, then those that are not captured, each
-/// ordered by name.
+/// A page of a workflow's tables: first the diverged ones, then those that are not captured or
+/// paused, each ordered by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct TablePage {
@@ -32,6 +33,64 @@ pub struct TablePage {
     /// Whether the running workflow answered. Otherwise this is what it last stored, which has no
     /// changes or lag.
     pub live: bool,
+    /// The totals of all tables, whether they match or not. Absent if an older node answered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress: Option<CopyProgress>,
+}
+
+/// How far the copy of all of a workflow's tables has come.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct CopyProgress {
+    /// Number of tables.
+    pub tables: usize,
+    /// Number of tables that stay wrong or incomplete until a user acts.
+    pub need_attention: usize,
+    /// Number of other tables whose snapshot or repair has yet to reach every sink.
+    pub copying: usize,
+    /// Number of remaining tables that their latest verification found equal.
+    pub verified: usize,
+    /// When the oldest of those verifications ended, in milliseconds since the Unix epoch.
+    pub verified_ms: Option<u64>,
+    /// Number of snapshot rows that every sink has written.
+    pub rows_copied: u64,
+    /// Estimated number of snapshot rows that have yet to be written.
+    pub rows_left: u64,
+    /// The highest lag of any table, in milliseconds.
+    pub lag_ms: u64,
+}
+
+impl CopyProgress {
+    fn add(mut self, table: &TableStatus) -> Self {
+        self.tables += 1;
+        self.rows_copied += table.rows_copied;
+        self.lag_ms = self.lag_ms.max(table.lag_ms);
+
+        let is_in_snapshot = matches!(
+            table.phase,
+            Some(TablePhase::Pending | TablePhase::Snapshotting)
+        );
+        if is_in_snapshot && let Some(rows) = table.rows_estimated {
+            self.rows_left += rows.saturating_sub(table.rows_copied);
+        }
+
+        if is_blocked(table) || table.divergences.iter().any(|mark| !mark.repairing) {
+            self.need_attention += 1;
+        } else if is_in_snapshot || !table.divergences.is_empty() {
+            self.copying += 1;
+        } else if let Some(verification) = &table.last_verification
+            && verification.outcome == VerificationVerdict::Equal
+        {
+            self.verified += 1;
+            let oldest_ms = self.verified_ms.unwrap_or(u64::MAX);
+            self.verified_ms = Some(oldest_ms.min(verification.finished_ms));
+        }
+        self
+    }
+}
+
+fn is_blocked(table: &TableStatus) -> bool {
+    table.not_captured.is_some() || table.paused.is_some()
 }
 
 /// How far a wait for a workflow's sinks has come.
@@ -79,12 +138,15 @@ impl TablePage {
     pub fn select(mut tables: Vec<TableStatus>, query: &TableQuery, live: bool) -> Self {
         let is_diverged = |table: &TableStatus| !table.divergences.is_empty();
         let diverged = tables.iter().filter(|table| is_diverged(table)).count();
+        let progress = tables
+            .iter()
+            .fold(CopyProgress::default(), CopyProgress::add);
         let search = query.search.to_lowercase();
         tables.retain(|table| {
             (is_diverged(table) || !query.only_diverged)
                 && table.name.to_lowercase().contains(&search)
         });
-        tables.sort_by_key(|table| (!is_diverged(table), table.not_captured.is_none()));
+        tables.sort_by_key(|table| (!is_diverged(table), !is_blocked(table)));
         let total = tables.len();
         let page = tables.into_iter().skip(query.offset).take(query.limit);
         Self {
@@ -92,6 +154,7 @@ impl TablePage {
             total,
             diverged,
             live,
+            progress: Some(progress),
         }
     }
 }
@@ -101,6 +164,29 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn i12_progress_counts_tables_beyond_the_page_and_never_a_paused_one_as_verified() {
+        let mut tables = vec![TableStatus::default(); 3];
+        for table in &mut tables {
+            table.last_verification = Some(hermod_engine::TableVerification::new(
+                "copy",
+                VerificationVerdict::Equal,
+                1,
+                2,
+            ));
+        }
+        tables[0].paused = Some("permission denied".to_owned());
+        tables[1].phase = Some(TablePhase::Snapshotting);
+
+        let page = TablePage::select(tables, &TableQuery::default(), true);
+        let progress = page.progress.unwrap();
+        assert!(page.data.is_empty());
+        assert_eq!(
+            [progress.need_attention, progress.copying, progress.verified],
+            [1, 1, 1]
+        );
+    }
 
     #[test]
     fn i12_diverged_table_leads_the_first_page_of_thousands() {

@@ -340,7 +340,7 @@ fn test_audit(request: &ApiRequest, direction: ConnectorDirection) -> AuditActio
 
 /// Returns the submitted document with its secrets decrypted, and records the attempt in the audit
 /// log.
-async fn prepare_for_test(
+pub(super) async fn prepare_for_test(
     context: &ApiContext,
     request: &mut ApiRequest,
     direction: ConnectorDirection,

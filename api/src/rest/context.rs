@@ -51,6 +51,8 @@ pub(crate) struct ApiServices {
     pub(super) registration_token: Option<String>,
     pub(super) stream_permits: Arc<Semaphore>,
     pub(super) trace_permits: Arc<Semaphore>,
+    pub(super) upload_permits: Semaphore,
+    pub(super) preview_permits: Semaphore,
     pub(super) status_cache: WorkflowStatusCache,
     pub(super) ingress_address: Arc<OnceLock<IngressAddresses>>,
     pub(super) permissions: Vec<RoutePermission>,

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     http::problem::HttpProblem,
-    platform::{EventQuery, MetricsHistoryQuery},
+    platform::{EventQuery, MetricsHistoryQuery, PAUSED_SINKS_KEY_PREFIX},
 };
 
 /// Default time range, used if `from_ms` is omitted.
@@ -142,42 +142,83 @@ async fn audit_events(
             };
             let connections = connections.iter();
             let connections = connections.map(|key| query(key.kind.as_str(), Some(&key.id)));
-            std::iter::once(query("workflow", Some(id)))
-                .chain(connections)
-                .collect()
+            let paused_sinks = format!("{PAUSED_SINKS_KEY_PREFIX}{id}");
+            [
+                query("workflow", Some(id)),
+                query("setting", Some(&paused_sinks)),
+            ]
+            .into_iter()
+            .chain(connections)
+            .collect()
         }
     };
     let mut events = Vec::new();
     for query in queries {
         let entries = context.registry.entries(&query).await?;
-        events.extend(entries.iter().map(event_from_entry));
+        events.extend(
+            entries
+                .iter()
+                .filter(|entry| is_change(entry))
+                .map(event_from_entry),
+        );
     }
     Ok(events)
+}
+
+fn details_of(entry: &AuditEntry) -> Map<String, Value> {
+    serde_json::from_slice(&entry.draft.document).unwrap_or_default()
+}
+
+/// Returns whether an audit entry records a change. The audit log also has tests and lookups.
+fn is_change(entry: &AuditEntry) -> bool {
+    let (subject, verb) = entry.draft.action.split_once('.').unwrap_or_default();
+    match verb {
+        // `publish` sends a test message. A job is listed at its end, once its effect is known.
+        "test" | "discover" | "publish" | "try" | "job_begin" => false,
+        "job_end" => details_of(entry).get("changed").and_then(Value::as_u64) > Some(0),
+        // Deleting a workflow also deletes its internal settings.
+        _ => subject != "workflow" || &*entry.draft.entity_kind != "setting",
+    }
 }
 
 /// Converts an audit entry to an event.
 fn event_from_entry(entry: &AuditEntry) -> HistoryEvent {
     let draft = &entry.draft;
     let (kind, id) = (&*draft.entity_kind, &*draft.entity_id);
+    let details = details_of(entry);
+    let detail = |name: &str| details.get(name).and_then(Value::as_str);
+    let is_deletion = matches!(&*draft.action, "source.delete" | "sink.delete");
     let event_kind = match &*draft.action {
         "workflow.create" | "workflow.update" | "workflow.rollback" | "workflow.import"
         | "workflow.provision" | "workflow.save" => HistoryEventKind::WorkflowPublished,
         "workflow.start" => HistoryEventKind::WorkflowSwitchedOn,
         "workflow.stop" | "workflow.drained" => HistoryEventKind::WorkflowSwitchedOff,
         "workflow.delete" => HistoryEventKind::WorkflowRemoved,
-        _ if ["source", "sink"].contains(&kind) => HistoryEventKind::ConnectionChanged,
+        _ if ["source", "sink"].contains(&kind) && !is_deletion => {
+            HistoryEventKind::ConnectionChanged
+        }
         _ => HistoryEventKind::Administered,
     };
     let event = HistoryEvent::at(entry.at_ms, event_kind).by(&draft.user);
     match event_kind {
         HistoryEventKind::ConnectionChanged => event.part(id).with_reason(kind),
+        HistoryEventKind::Administered
+            if detail("sink").is_some() && draft.action.starts_with("sink.") =>
+        {
+            event
+                .of(detail("workflow").unwrap_or(id))
+                .part(detail("sink").unwrap_or_default())
+                .with_reason(&*draft.action)
+        }
+        HistoryEventKind::Administered if &*draft.action == "dead_letter.job_end" => {
+            let action = detail("action").unwrap_or_default();
+            event.of(id).with_reason(format!("dead_letter.{action}"))
+        }
         HistoryEventKind::Administered if kind != "workflow" => {
             event.part(id).with_reason(&*draft.action)
         }
         HistoryEventKind::Administered => event.of(id).with_reason(&*draft.action),
         _ => {
-            let details: Map<String, Value> =
-                serde_json::from_slice(&draft.document).unwrap_or_default();
             let mut event = event.of(id);
             event.version = details.get("version").and_then(Value::as_u64);
             event
@@ -295,6 +336,26 @@ mod tests {
             assert!(
                 !is_covered_by_event(&alert(kind, subject), &events),
                 "{kind} {subject}"
+            );
+        }
+    }
+
+    #[test]
+    fn tests_lookups_and_dry_runs_are_not_changes() {
+        for (action, kind, details, expected) in [
+            ("sink.test", "sink", "{}", false),
+            ("source.discover", "source", "{}", false),
+            ("source.publish", "source", "{}", false),
+            ("dead_letter.job_end", "workflow", r#"{"changed":0}"#, false),
+            ("dead_letter.job_end", "workflow", r#"{"changed":2}"#, true),
+            ("workflow.delete", "setting", "{}", false),
+            ("workflow.delete", "workflow", "{}", true),
+            ("sink.update", "sink", "{}", true),
+        ] {
+            assert_eq!(
+                is_change(&audit_entry(action, kind, details)),
+                expected,
+                "{action}"
             );
         }
     }

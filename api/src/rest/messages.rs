@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_engine::internal::ResendJobRequest;
 use hermod_storage::ObjectKind;
 
 use super::{
@@ -11,7 +12,7 @@ use super::{
 };
 use crate::{
     http::problem::HttpProblem,
-    platform::{MessageQuery, ResendMessagesRequest},
+    platform::{MessageQuery, ResendMessagesRequest, outcome::ResendCommand},
 };
 
 pub(crate) async fn list(
@@ -93,4 +94,83 @@ pub(crate) async fn resend(
         .resend_messages(call.id(), &body)
         .await?;
     Ok(ApiResponse::json(&response))
+}
+
+pub(crate) async fn outcomes(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let id = request.id();
+    context.registry.get(ObjectKind::Workflow, id).await?;
+    let query = request.body()?;
+    let page = context
+        .platform
+        .workflows
+        .message_outcomes(id, query)
+        .await?;
+    Ok(ApiResponse::json(&page))
+}
+
+pub(crate) async fn read_resend_job(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let id = request.id();
+    context.registry.get(ObjectKind::Workflow, id).await?;
+    let status = context
+        .platform
+        .workflows
+        .resend_job(id, ResendCommand::Read)
+        .await?;
+    Ok(ApiResponse::json(&status))
+}
+
+pub(crate) async fn start_resend_job(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let id = request.id();
+    context.registry.get(ObjectKind::Workflow, id).await?;
+    let body: ResendJobRequest = request.body()?;
+    if body.from >= body.until {
+        return Err(invalid_at("/until", "must be greater than `from`"));
+    }
+
+    let audit = request
+        .audit("message.send_again")
+        .with("job", body.id.as_str())
+        .with("from", body.from)
+        .with("until", body.until)
+        .with("contains", body.contains.clone())
+        .with("sinks", body.sinks.clone());
+    context
+        .registry
+        .record(audit.draft_of("workflow", id))
+        .await?;
+
+    let status = context
+        .platform
+        .workflows
+        .resend_job(id, ResendCommand::Start(body))
+        .await?;
+    Ok(ApiResponse::accepted(&status))
+}
+
+pub(crate) async fn cancel_resend_job(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let id = request.id();
+    context.registry.get(ObjectKind::Workflow, id).await?;
+    let entry = request
+        .audit("message.resend_cancel")
+        .draft_of("workflow", id);
+    context.registry.record(entry).await?;
+
+    let status = context
+        .platform
+        .workflows
+        .resend_job(id, ResendCommand::Cancel)
+        .await?;
+    Ok(ApiResponse::json(&status))
 }

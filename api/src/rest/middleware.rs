@@ -180,16 +180,9 @@ async fn process(
             problem
         }
     };
-    // Public routes skip authentication.
-    let caller = match route.access {
-        RouteAccess::Public => None,
-        _ => context
-            .authenticate(route, &head.headers)
-            .await
-            .map_err(close_if_unread)?,
-    };
-    authorize(route, caller.as_ref()).map_err(close_if_unread)?;
-    check_csrf(route, caller.as_ref(), &head.headers).map_err(close_if_unread)?;
+    let caller = authorized_caller(context, route, &head.headers)
+        .await
+        .map_err(close_if_unread)?;
     let query =
         parse_query(route, head.uri.query().unwrap_or_default()).map_err(close_if_unread)?;
     let if_match = parse_if_match(route, &head.headers).map_err(close_if_unread)?;
@@ -197,9 +190,15 @@ async fn process(
         .await
         .map_err(close_if_unread)?;
     let mut must_close = false;
+    let mut file = None;
     let body = if route.request.is_some() {
         let limit = context.options.body_bytes_max;
         read_body(context, route, &head.headers, body, limit).await?
+    } else if route.takes_file {
+        // The handler may refuse the file without reading it.
+        must_close = true;
+        file = Some(body.into());
+        Value::Null
     } else {
         must_close = body_expected && !drain_body(body).await;
         Value::Null
@@ -211,6 +210,7 @@ async fn process(
         query,
         if_match,
         body,
+        file,
         address: peer.address,
         https: peer.https,
         busy: head.extensions.remove::<ConnectionBusyGuard>(),
@@ -239,6 +239,21 @@ async fn process(
         response.0.headers_mut().insert(CONNECTION, close);
     }
     Ok(response.0)
+}
+
+/// Returns the caller, if they may use the route. Public routes skip authentication.
+async fn authorized_caller(
+    context: &Arc<ApiContext>,
+    route: &ApiRoute,
+    headers: &HeaderMap,
+) -> Result<Option<ApiCaller>, HttpProblem> {
+    let caller = match route.access {
+        RouteAccess::Public => None,
+        _ => context.authenticate(route, headers).await?,
+    };
+    authorize(route, caller.as_ref())?;
+    check_csrf(route, caller.as_ref(), headers)?;
+    Ok(caller)
 }
 
 /// Drains an unused body, which would otherwise force the connection to close and fail the client's

@@ -98,6 +98,12 @@ fn operation(
             "content": {"application/json": {"schema": schema}},
         });
     }
+    if route.takes_file {
+        operation["requestBody"] = json!({
+            "required": true,
+            "content": {"application/octet-stream": {}},
+        });
+    }
     if route.short_form_handler.is_some() {
         operation["requestBody"]["description"] =
             "A workflow in the short form, `{id, source, steps, sink}`, \

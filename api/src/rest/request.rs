@@ -60,6 +60,8 @@ pub(crate) struct ApiRequest {
     pub(crate) headers: HeaderMap,
     pub(crate) if_match: Option<Revision>,
     pub(crate) body: Value,
+    /// The unread body of a route that takes a file. The mutex only makes the request `Sync`.
+    pub(crate) file: Option<tokio::sync::Mutex<Body>>,
     pub(crate) address: IpAddr,
     pub(crate) https: bool,
     pub(crate) busy: Option<ConnectionBusyGuard>,

@@ -63,6 +63,10 @@ pub(crate) type HandlerFuture =
 pub(crate) type RouteHandler = fn(Arc<ApiContext>, ApiRequest) -> HandlerFuture;
 
 /// An entry in the route table.
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each bool is an independent property"
+)]
 pub(crate) struct ApiRoute {
     pub(crate) method: Method,
     pub(crate) path: &'static str,
@@ -71,6 +75,8 @@ pub(crate) struct ApiRoute {
     pub(crate) access: RouteAccess,
     pub(crate) parameters: Vec<QueryParameter>,
     pub(crate) request: Option<MakeSchema>,
+    /// Whether the body is a file, which the handler reads itself.
+    pub(crate) takes_file: bool,
     pub(crate) success: SuccessResponse,
     /// Error statuses in addition to those implied by the other fields.
     pub(crate) extra_errors: &'static [u16],
@@ -102,6 +108,7 @@ pub(crate) fn route(
         access,
         parameters: Vec::new(),
         request: None,
+        takes_file: false,
         success,
         extra_errors: &[],
         if_match: false,
@@ -150,6 +157,12 @@ impl ApiRoute {
     /// Declares a request body of type `T`.
     pub(crate) fn body<T: JsonSchema>(mut self) -> Self {
         self.request = Some(schema::<T>);
+        self
+    }
+
+    /// Declares that the request body is a file.
+    pub(crate) fn file_body(mut self) -> Self {
+        self.takes_file = true;
         self
     }
 
@@ -217,7 +230,7 @@ impl ApiRoute {
         if self.path_params().next().is_some() {
             statuses.push(404);
         }
-        if self.request.is_some() {
+        if self.request.is_some() || self.takes_file {
             statuses.extend([408, 413, 415, 422]);
         }
         if self.is_unsafe() {

@@ -5,6 +5,7 @@ mod database;
 use std::{future::Future, sync::Arc};
 
 use hermod_alerts::{Alert, AlertNotification, AlertRules};
+use hermod_engine::internal::ResendJobRequest;
 use hermod_verify::{Verification, VerificationOptions};
 use hyper::Method;
 
@@ -48,6 +49,8 @@ use super::{
         self, PasswordConfirmation, RecoveryCodesResponse, TwoFactorCodeRequest,
         TwoFactorEnrollment, TwoFactorStatus,
     },
+    upload::{self, UploadList},
+    upload_store::UploadedFile,
     user, verification,
     workflow::{self, SnapshotRequest, buffer::MigrateRequest},
 };
@@ -65,6 +68,8 @@ use crate::{
             ExtendedConnectionTestResult, ExtendedDeadLetter, ExtendedDeadLetterGroups,
             ExtendedDeadLetterJob, ExtendedDeadLetterPage, ExtendedWorkflowStatus,
         },
+        file_preview::FilePreview,
+        outcome::{OutcomePage, OutcomeQuery, ResendStatus},
     },
 };
 use database::{DatabaseDraft, PendingDatabase};
@@ -152,6 +157,7 @@ pub(crate) fn routes() -> Vec<ApiRoute> {
     table.extend(workflow_tables());
     table.extend(dead_letters());
     table.extend(verifications());
+    table.extend(uploads());
     table.extend(drafts());
     table.extend(fleet());
     table.extend(platform());
@@ -323,6 +329,19 @@ fn workflows() -> Vec<ApiRoute> {
 }
 
 #[rustfmt::skip]
+fn uploads() -> Vec<ApiRoute> {
+    vec![
+        route(get("/api/uploads"), "listUploads", EDITOR, "Lists the files that were uploaded to this node, newest first", json::<UploadList>(), by!(upload::list)).errors(&[409]),
+        route(post("/api/uploads"), "uploadFile", EDITOR, "Stores a file on this node, for a `file` source to read", created::<UploadedFile>(), by!(upload::create))
+            .file_body().query(&[text("name", "The file's name").required()]).errors(&[409]),
+        route(delete("/api/uploads/{id}"), "deleteUpload", EDITOR, "Deletes an uploaded file", NO_CONTENT, by!(upload::delete))
+            .query(&[flag("force", "Whether to delete it even if a source reads it")]).errors(&[409]),
+        route(post("/api/uploads/preview"), "previewFile", EDITOR, "Returns the dialect, column types and first rows of the file that a `file` source would read on this node", json::<FilePreview>(), by!(upload::preview))
+            .body::<ConnectionDraft>().errors(&[409]),
+    ]
+}
+
+#[rustfmt::skip]
 fn verifications() -> Vec<ApiRoute> {
     vec![
         route(post("/api/workflows/{id}/verification"), "startVerification", EDITOR, "Starts comparing a workflow's tables with their copies", accepted::<Verification>(), by!(verification::start))
@@ -438,6 +457,12 @@ fn runtime() -> Vec<ApiRoute> {
         route(get("/api/workflows/{id}/messages/{node}/{seq}"), "getMessage", EDITOR, "Returns the first 64 KiB of a message in a workflow's buffer, with credentials masked", json::<BufferedMessageView>(), by!(messages::read)).errors(&[409, 422]),
         route(post("/api/workflows/{id}/messages/send-again"), "sendMessagesAgain", EDITOR, "Resends buffered messages of a running workflow, as originally ingested, to some or all of its sinks", json::<ResendMessagesResponse>(), by!(messages::resend))
             .body::<ResendMessagesRequest>().errors(&[409]),
+        route(post("/api/workflows/{id}/messages/outcomes"), "getMessageOutcomes", EDITOR, "Returns what became of messages at each sink", json::<OutcomePage>(), by!(messages::outcomes))
+            .body::<OutcomeQuery>().errors(&[409]),
+        route(get("/api/workflows/{id}/resend-job"), "getResendJob", EDITOR, "Returns the latest job that resends a workflow's retained messages", json::<ResendStatus>(), by!(messages::read_resend_job)).errors(&[409]),
+        route(post("/api/workflows/{id}/resend-job"), "startResendJob", EDITOR, "Resends retained messages in the background, each once, also across restarts", accepted::<ResendStatus>(), by!(messages::start_resend_job))
+            .body::<ResendJobRequest>().errors(&[409]),
+        route(post("/api/workflows/{id}/resend-job/cancel"), "cancelResendJob", EDITOR, "Cancels a workflow's resend job; messages that it has queued are still delivered", json::<ResendStatus>(), by!(messages::cancel_resend_job)).errors(&[409]),
     ]
 }
 

@@ -33,6 +33,7 @@ const SCOPES: &[&str] = &[
     "sources",
     "tags",
     "timeline",
+    "uploads",
     "users",
     "workers",
     "workflows",

@@ -3,7 +3,7 @@
 mod sink;
 mod source;
 
-pub use crate::inference::DateOrder;
+pub use crate::inference::{DateOrder, FileColumnType};
 pub use hermod_formats::records::{
     RecordFormat,
     detected::{Compression, DetectedFormat, JsonLayout, LineEnd, Quote},
@@ -12,5 +12,5 @@ pub use sink::{FileAppender, FileFormat, FileSinkSettings};
 pub use source::files_to_check;
 pub use source::{
     FileCheckpoints, FilePosition, LocalFilesConfig, LocalFilesSource, OversizedRecordPolicy,
-    ReadMode,
+    ReadMode, TablePreview,
 };

@@ -1,21 +1,26 @@
 //! Infers a table's column types from all of its records, and converts the records to rows.
 //!
 //! I12: a column gets a type only if every value has it, and only if there is one way to read the
-//! values. Any other column is text, exactly as written.
+//! values. Any other column is text, exactly as written. If the user sets a type, a record whose
+//! value does not have it becomes a dead letter.
 //!
 //! - [`number`] and [`timestamp`] parse single values.
 //! - [`mod@column`] narrows down the type of one column, and [`profile`] those of a table.
 //! - [`table`] holds the result, and converts records.
 
 mod column;
+mod column_type;
 mod number;
 mod profile;
 mod table;
 mod timestamp;
+mod warning;
 
+pub use column_type::FileColumnType;
 pub(crate) use profile::{InferenceOptions, TableProfile};
-pub(crate) use table::InferredTable;
+pub(crate) use table::{InferredTable, excerpt};
 pub use timestamp::DateOrder;
+pub(crate) use warning::InferenceWarning;
 
 #[cfg(test)]
 mod tests;

@@ -8,8 +8,10 @@
 //! - [`offset`] and [`outcome`]: committed offsets and per-message outcomes of transactional sinks;
 //!   [`idempotency`]: deduplication settings.
 //! - [`schedule`]: cron schedules; [`finding`]: errors as preflight findings.
+//! - [`block`] and [`postgres_json`]: conversions of rows that the engine shares.
 
 pub use hermod_connection as connection;
+pub use hermod_formats::internal::{block, value_json as postgres_json};
 
 pub mod disk;
 pub mod finding;

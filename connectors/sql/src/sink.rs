@@ -25,7 +25,7 @@ pub use backend::{offset_table, origins, read_back, store};
 pub use config::{SqlDelete, SqlMapping, SqlNewColumn, SqlUnsupportedValue};
 pub use history::SqlHistory;
 pub use model::{
-    alteration, config, configured, epoch, error, history, notices, replica, step, table,
+    alteration, block, config, configured, epoch, error, history, notices, replica, step, table,
     timestamp, value,
 };
 pub use replica::SqlApplyMode;

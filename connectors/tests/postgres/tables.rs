@@ -1,5 +1,6 @@
 //! Routing messages to tables and mapping fields to columns by name.
 
+mod blocks;
 mod columns;
 mod privileges;
 mod yugabyte;

@@ -8,7 +8,7 @@ use hermod_wal::{Batch, Seq};
 use tokio::sync::{Mutex, watch};
 
 use super::{
-    WorkflowBuffer, ownership::PositionReplica, progress::DeliveryProgress,
+    WorkflowBuffer, outcomes::LedgerUpdate, ownership::PositionReplica, progress::DeliveryProgress,
     retention::BufferRetention,
 };
 use crate::{
@@ -88,6 +88,8 @@ struct LastCheckpoint {
     position: Option<Position>,
     /// First sequence number retained in the buffer.
     first_retained: u64,
+    /// Changes to the outcome ledger since then.
+    outcomes: LedgerUpdate,
 }
 
 impl Checkpointer {
@@ -158,8 +160,17 @@ impl Checkpointer {
         if let Some(log) = &self.log {
             self.check_epoch(log)?;
             let changed = match &self.buffer {
-                WorkflowBuffer::File(_) => {
+                WorkflowBuffer::File(file) => {
+                    self.progress.outcomes().collect_changes(
+                        log.log(),
+                        &self.scope,
+                        file.name(),
+                        &cursors,
+                        first_retained,
+                        &mut last_checkpoint.outcomes,
+                    );
                     cursors != last_checkpoint.cursors
+                        || !last_checkpoint.outcomes.is_empty()
                         || first_retained != last_checkpoint.first_retained
                 }
                 WorkflowBuffer::Ring(_) => {
@@ -187,11 +198,10 @@ impl Checkpointer {
         {
             self.record_position(low_mark.position.as_ref());
         }
-        *last_checkpoint = LastCheckpoint {
-            cursors,
-            position: low_mark.position,
-            first_retained,
-        };
+        last_checkpoint.cursors = cursors;
+        last_checkpoint.position = low_mark.position;
+        last_checkpoint.first_retained = first_retained;
+        last_checkpoint.outcomes.mark_written();
         Ok(())
     }
 
@@ -307,6 +317,7 @@ impl Checkpointer {
                         batch.set(&keys::cursor(&self.scope, sink), &cursor.to_bytes());
                     }
                 }
+                last_checkpoint.outcomes.add_to(&mut batch);
                 batch.trim(file.stream_id(), Seq(first_retained));
             }
             WorkflowBuffer::Ring(_) => {

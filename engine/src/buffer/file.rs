@@ -1,5 +1,7 @@
 //! A buffer backed by a stream in the write-ahead log.
 
+mod reader;
+
 use std::sync::{
     Arc,
     atomic::{AtomicI64, Ordering},
@@ -8,16 +10,15 @@ use std::sync::{
 use hermod_sdk::{Message, Position, Text};
 use hermod_wal::{AppendTicket, Batch, LogReadLimit, ReadVisibility, Seq, StreamId};
 
-use super::{BufferEntry, BufferRead, BufferReadError, ChunkLimit, LostRange};
 use crate::storage::{
+    block,
     envelope::{self, ReplayOf, RowSchemaEncoding},
     log::{DataLog, LogError},
     row_schemas::BufferRowSchemas,
     source_position,
 };
 
-/// A reader within this many records of the log's end is served from memory, without a blocking thread.
-const NEAR_END_RECORDS: u64 = 2048;
+pub(crate) use reader::FileBufferReader;
 
 pub(crate) struct FileBuffer {
     log: DataLog,
@@ -63,6 +64,16 @@ impl FileBuffer {
         self.newest_ms.load(Ordering::Relaxed)
     }
 
+    /// Returns whether the log's limits are generous enough for blocks, which cannot be split.
+    pub(crate) fn fits_blocks(&self) -> bool {
+        /// Twice the largest block that a source emits.
+        const BYTES_MIN: usize = 2 << 20;
+
+        let quota = self.log().quota_usage(self.stream);
+        self.log().batch_bytes_max() >= BYTES_MIN
+            && quota.is_none_or(|quota| quota.limit_bytes >= BYTES_MIN as u64)
+    }
+
     /// Enqueues messages in one atomic batch, together with the source position that follows them
     /// and the name of its register.
     ///
@@ -92,7 +103,8 @@ impl FileBuffer {
         messages: &[Message],
         extend: impl Fn(&mut Batch),
     ) -> Result<(AppendTicket, u64), LogError> {
-        let bytes: usize = messages.iter().map(|message| message.size() + 64).sum();
+        let rows: usize = messages.iter().map(Message::row_count).sum();
+        let bytes = messages.iter().map(Message::size).sum::<usize>() + 64 * rows;
         let ticket = self
             .log
             .enqueue(|| {
@@ -105,9 +117,14 @@ impl FileBuffer {
                         }
                         _ => RowSchemaEncoding::ById,
                     };
-                    batch.append_with(self.stream, |out| {
-                        envelope::encode(message, None, encoding, out);
-                    });
+                    match message.block() {
+                        Some(carried) => {
+                            block::append(message, carried, encoding, self.stream, &mut batch);
+                        }
+                        None => batch.append_with(self.stream, |out| {
+                            envelope::encode(message, None, encoding, out);
+                        }),
+                    }
                 }
                 extend(&mut batch);
                 batch
@@ -116,7 +133,7 @@ impl FileBuffer {
         let newest_ms = messages.iter().map(|message| message.ingest_time_ms).max();
         self.newest_ms
             .fetch_max(newest_ms.unwrap_or_default(), Ordering::Relaxed);
-        let next = ticket.first(self.stream).map_or(0, |first| first.0) + messages.len() as u64;
+        let next = ticket.first(self.stream).map_or(0, |first| first.0) + rows as u64;
         Ok((ticket, next))
     }
 
@@ -145,121 +162,5 @@ impl FileBuffer {
             .ok()?
             .replay?
             .origin
-    }
-
-    pub(crate) fn reader(&self, from: u64) -> FileBufferReader {
-        FileBufferReader {
-            log: self.log.clone(),
-            name: self.name.clone(),
-            stream: self.stream,
-            row_schemas: self.row_schemas.clone(),
-            reader: Some(self.log.log().reader(self.stream, Seq(from))),
-            next: from,
-        }
-    }
-}
-
-pub(crate) struct FileBufferReader {
-    log: DataLog,
-    name: Text,
-    stream: StreamId,
-    row_schemas: Arc<BufferRowSchemas>,
-    // Moved out while a blocking thread uses it. After a canceled read, it is recreated at `next`.
-    reader: Option<hermod_wal::LogStreamReader>,
-    next: u64,
-}
-
-impl FileBufferReader {
-    pub(crate) async fn read(&mut self, limit: ChunkLimit) -> Result<BufferRead, BufferReadError> {
-        let limit = LogReadLimit {
-            records: limit.messages,
-            bytes: limit.bytes,
-        };
-        let records = loop {
-            let arrival = self.log.log().arrival(self.stream, Seq(self.next));
-            arrival
-                .await
-                .map_err(|error| self.unreadable_error(error))?;
-            match self.read_records(limit).await? {
-                Ok(records) if records.is_empty() => {}
-                Ok(records) => break records,
-                Err(lost) => {
-                    self.next = lost.to;
-                    return Ok(BufferRead::Lost(lost));
-                }
-            }
-        };
-        let mut entries = Vec::with_capacity(records.len());
-        let find_schema = self.row_schemas.finder();
-        for record in records {
-            let envelope = envelope::decode(&record.payload, &find_schema)
-                .map_err(|error| self.unreadable_error(error))?;
-            entries.push(BufferEntry {
-                seq: record.seq.0,
-                message: envelope.message,
-                replay: envelope.replay,
-            });
-        }
-        self.next = entries.last().map_or(self.next, |entry| entry.seq + 1);
-        Ok(BufferRead::Entries(entries))
-    }
-
-    async fn read_records(
-        &mut self,
-        limit: LogReadLimit,
-    ) -> Result<Result<Vec<hermod_wal::LogStreamRecord>, LostRange>, BufferReadError> {
-        let from = Seq(self.next);
-        let mut reader = match self.reader.take() {
-            Some(reader) if reader.position() == from => reader,
-            _ => self.log.log().reader(self.stream, from),
-        };
-        let end = self
-            .log
-            .log()
-            .bounds(self.stream)
-            .map_or(self.next, |bounds| bounds.next.0);
-        let result = if end.saturating_sub(self.next) <= NEAR_END_RECORDS {
-            let result = reader.read(limit);
-            self.reader = Some(reader);
-            result
-        } else {
-            let read = tokio::task::spawn_blocking(move || {
-                let result = reader.read(limit);
-                (reader, result)
-            });
-            let (reader, result) = read.await.map_err(|error| self.unreadable_error(error))?;
-            self.reader = Some(reader);
-            result
-        };
-        match result {
-            Ok(records) => Ok(Ok(records)),
-            // A replicated log fails all operations while another replica repairs the damage.
-            Err(error) if self.log.log().space().is_err() => Err(self.unreadable_error(error)),
-            // I6: corruption is reported to the caller, which decides how to handle it. It is never
-            // skipped silently.
-            Err(hermod_wal::LogReadError::Damaged {
-                from,
-                to,
-                segment,
-                offset,
-                ..
-            }) => Ok(Err(LostRange {
-                stream: self.name.clone(),
-                from: from.0,
-                to: to.0,
-                segment,
-                offset,
-            })),
-            Err(error) => Err(self.unreadable_error(error)),
-        }
-    }
-
-    fn unreadable_error(&self, reason: impl std::fmt::Display) -> BufferReadError {
-        let reason = reason.to_string();
-        BufferReadError::Unreadable {
-            stream: self.name.clone(),
-            seq: self.next,
-            reason,
-        }
     }
 }

@@ -192,6 +192,7 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
         keys::level(scope),
         keys::pending_replays(scope),
         keys::replayed(scope),
+        keys::resend_job(scope),
         keys::store(scope),
     ];
     let mut names: Vec<String> = fixed_names
@@ -202,6 +203,7 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
         keys::cursors(scope),
         keys::graphs(scope),
         keys::held_by(scope, ""),
+        keys::outcomes(scope, ""),
         keys::parked(scope),
         keys::sink_watermarks(scope),
     ];

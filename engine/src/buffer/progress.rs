@@ -12,7 +12,7 @@ use hermod_sdk::Position;
 use prometheus::IntCounter;
 use tokio::sync::{Notify, watch};
 
-use super::RingBuffer;
+use super::{RingBuffer, outcomes::OutcomeLedger};
 use crate::storage::source_position;
 use successes::SuccessCounter;
 
@@ -45,6 +45,7 @@ pub(crate) struct DeliveryProgress {
     is_blocked: watch::Sender<bool>,
     // Trimmed inline rather than by a task, because ingest may be waiting for the space.
     ring: Option<Arc<RingBuffer>>,
+    outcomes: OutcomeLedger,
 }
 
 #[derive(Default)]
@@ -108,7 +109,17 @@ impl DeliveryProgress {
             moved: Notify::new(),
             is_blocked: watch::Sender::new(false),
             ring,
+            outcomes: OutcomeLedger::default(),
         }
+    }
+
+    pub(crate) fn with_outcomes(self, outcomes: OutcomeLedger) -> Self {
+        Self { outcomes, ..self }
+    }
+
+    /// Returns the ledger, which must have a message's outcome before a cursor passes it.
+    pub(crate) fn outcomes(&self) -> &OutcomeLedger {
+        &self.outcomes
     }
 
     /// Keeps the sinks from starting, or lets them start.

@@ -46,7 +46,7 @@ pub(crate) struct DeadLetterEntry {
     pub(crate) time_ms: i64,
     /// The earlier dead letter, if the message was replayed.
     pub(crate) replay_of: Option<ReplayOf>,
-    /// Sequence number in the buffer at which a sink failed the message. It is not stored.
+    /// Sequence number in the buffer at which the message failed. It is not stored.
     pub(crate) buffer_seq: Option<u64>,
 }
 

@@ -7,7 +7,7 @@ use hermod_wal::Batch;
 
 use super::{DeadLetterEntry, DeadLetterQueue, chunk_len};
 use crate::{
-    buffer::shortage::CapacityShortage,
+    buffer::{outcomes::OutcomeLedger, shortage::CapacityShortage},
     observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
     primitives::{backoff::Backoff, stop::StopReason},
     storage::log::LogError,
@@ -44,16 +44,27 @@ pub(crate) async fn store_dead_letters(
     metrics: &EngineMetrics,
     workflow: &Text,
 ) -> Result<(), StopReason> {
-    store_dead_letters_with(dead_letters, entries, status, metrics, workflow, |_, _| {}).await
+    store_dead_letters_with(
+        dead_letters,
+        entries,
+        status,
+        metrics,
+        workflow,
+        None,
+        |_, _| {},
+    )
+    .await
 }
 
-/// Like [`store_dead_letters`], but adds operations to the write of each range of the entries.
+/// Like [`store_dead_letters`], but records the entries in the ledger of their buffer, and adds
+/// operations to the write of each range of them.
 pub(crate) async fn store_dead_letters_with(
     dead_letters: &DeadLetterQueue,
     entries: &[DeadLetterEntry],
     status: &WorkflowStatusReporter,
     metrics: &EngineMetrics,
     workflow: &Text,
+    ledger: Option<&OutcomeLedger>,
     add_operations: impl Fn(Range<usize>, &mut Batch),
 ) -> Result<(), StopReason> {
     let mut start = 0;
@@ -62,7 +73,7 @@ pub(crate) async fn store_dead_letters_with(
         let (chunk, add) = (&entries[start..end], |batch: &mut Batch| {
             add_operations(start..end, batch);
         });
-        store_chunk(dead_letters, chunk, status, metrics, workflow, add).await?;
+        store_chunk(dead_letters, chunk, status, metrics, workflow, ledger, add).await?;
         start = end;
     }
     Ok(())
@@ -74,6 +85,7 @@ async fn store_chunk(
     status: &WorkflowStatusReporter,
     metrics: &EngineMetrics,
     workflow: &Text,
+    ledger: Option<&OutcomeLedger>,
     add_operations: impl Fn(&mut Batch),
 ) -> Result<(), StopReason> {
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
@@ -81,7 +93,10 @@ async fn store_chunk(
     loop {
         let error = match dead_letters.over_quota() {
             Some(shortage) => shortage.to_string(),
-            None => match dead_letters.write_with(entries, &add_operations).await {
+            None => match dead_letters
+                .write_failures(entries, ledger, &add_operations)
+                .await
+            {
                 Ok(()) => break,
                 Err(error @ LogError::Full(_)) => error.to_string(),
                 Err(error @ LogError::Failed(_)) => {

@@ -6,7 +6,8 @@ use hermod_sdk::{SinkCapabilities, SinkOrdering, SinkRecord, TRANSACTION_BYTES_M
 use tokio::time::Instant;
 
 use super::{
-    dispatcher::TransactionBoundaries,
+    block_queue::BlockQueue,
+    dispatcher::{SinkWork, TransactionBoundaries},
     input::WriterInput,
     pending_batch::{BatchBoundary, boundary_between, is_within_message, split_index},
 };
@@ -40,6 +41,8 @@ pub(super) struct SinkBatcher {
     last_progress: Instant,
     // A corrupt range that follows all pending records.
     lost: Option<LostRange>,
+    // Blocks that follow all pending records.
+    blocks: BlockQueue,
 }
 
 /// The next action for a sink writer.
@@ -47,6 +50,8 @@ pub(super) enum DeliveryAction {
     /// Write these records, keeping transactions intact. May be empty if everything was filtered
     /// out.
     Write(Vec<SinkRecord>, BatchBoundary, TransactionBoundaries),
+    /// Offer these blocks to the sink, then either confirm or expand them.
+    Blocks(Vec<SinkRecord>),
     /// Advance past messages lost to log corruption.
     Lost(LostRange),
     /// Flush earlier writes, because nothing arrived before the deadline.
@@ -75,6 +80,7 @@ impl SinkBatcher {
             transactions: TransactionBoundaries::default(),
             last_progress: Instant::now(),
             lost: None,
+            blocks: BlockQueue::default(),
         }
     }
 
@@ -91,6 +97,7 @@ impl SinkBatcher {
         self.can_advance = false;
         self.transactions = TransactionBoundaries::default();
         self.lost = None;
+        self.blocks = BlockQueue::default();
         self.feed.restart(cursor);
     }
 
@@ -100,7 +107,10 @@ impl SinkBatcher {
         &mut self,
         flush_at: Option<Instant>,
     ) -> Result<Option<DeliveryAction>, StopReason> {
-        if self.pending.is_empty() && !self.can_advance && self.lost.is_none() {
+        if let Some(work) = self.blocks.take_following() {
+            self.add(work);
+        }
+        if self.is_idle() && self.blocks.is_empty() {
             let work = match flush_at {
                 Some(deadline) => match self.feed.next_until(Some(deadline)).await? {
                     None if !self.feed.is_finished() => return Ok(Some(DeliveryAction::Flush)),
@@ -112,8 +122,12 @@ impl SinkBatcher {
             let Some(work) = work else { return Ok(None) };
             self.add(work);
         }
+        if self.is_idle() && !self.blocks.is_empty() {
+            return self.gather_blocks().await.map(Some);
+        }
+
         let linger_deadline = (!self.wait.is_zero()).then(|| Instant::now() + self.wait);
-        while self.lost.is_none() {
+        while self.lost.is_none() && self.blocks.is_empty() {
             let has_capacity =
                 self.pending.len() < self.messages_max && self.bytes < self.bytes_max;
             let work =
@@ -147,6 +161,46 @@ impl SinkBatcher {
         Ok(Some(DeliveryAction::Write(records, boundary, transactions)))
     }
 
+    /// Returns whether nothing is pending, other than blocks.
+    fn is_idle(&self) -> bool {
+        self.pending.is_empty() && !self.can_advance && self.lost.is_none()
+    }
+
+    async fn gather_blocks(&mut self) -> Result<DeliveryAction, StopReason> {
+        while self.blocks.has_capacity()
+            && let Some(work) = self.feed.next_until(None).await?
+        {
+            self.add(work);
+        }
+        Ok(DeliveryAction::Blocks(self.blocks.leading()))
+    }
+
+    /// Returns the boundary after the blocks that are on offer.
+    pub(super) fn boundary_after(&self, blocks: &[SinkRecord]) -> BatchBoundary {
+        let mut boundary = self.boundary.clone();
+        for SinkRecord { seq, message } in blocks {
+            boundary.next = seq + message.row_count() as u64;
+            if let Some(position) = &message.position {
+                source_position::merge(&mut boundary.position, position);
+            }
+        }
+        boundary
+    }
+
+    /// Moves past the blocks on offer, which the sink has written in the given time.
+    pub(super) fn confirm_blocks(&mut self, blocks: &[SinkRecord], elapsed: Duration) {
+        self.boundary = self.boundary_after(blocks);
+        self.blocks.confirm(blocks.len(), elapsed);
+    }
+
+    /// Converts the first block on offer to pending records.
+    pub(super) fn expand_block(&mut self) -> Result<(), StopReason> {
+        if let Some(work) = self.blocks.expand_first()? {
+            self.add_records(work);
+        }
+        Ok(())
+    }
+
     /// Returns whether all pending records belong to a transaction that is still incomplete.
     fn is_mid_transaction(&self) -> bool {
         let first = self.pending.first().map(|record| record.seq);
@@ -160,7 +214,16 @@ impl SinkBatcher {
                 .is_some_and(|(first, open_start)| open_start <= first)
     }
 
-    fn add(&mut self, mut work: super::dispatcher::SinkWork) {
+    fn add(&mut self, work: SinkWork) {
+        if let Some(work) = self.blocks.push(work) {
+            self.add_records(work);
+        } else if let Some(seq) = self.blocks.first_seq() {
+            // A snapshot row ends any open transaction.
+            self.transactions.append(TransactionBoundaries::ended(seq));
+        }
+    }
+
+    fn add_records(&mut self, mut work: SinkWork) {
         if work.boundaries.has_transactions() {
             self.last_progress = Instant::now();
         }
@@ -287,7 +350,7 @@ mod tests {
     use hermod_sdk::Message;
 
     use super::*;
-    use crate::delivery::{dispatcher::SinkWork, lanes::LaneReceiver};
+    use crate::delivery::lanes::LaneReceiver;
 
     fn batcher(seqs: &[u64], messages_max: usize, one_per_key: bool) -> SinkBatcher {
         let record = |seq: &u64| SinkRecord {

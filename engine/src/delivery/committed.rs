@@ -48,6 +48,11 @@ impl CommittedFilter {
         }
     }
 
+    /// Returns whether any further record may have to be skipped.
+    pub(super) fn is_active(&self) -> bool {
+        !self.positions.is_empty()
+    }
+
     /// Removes the records that the sink has already committed.
     pub(super) fn skip(&mut self, records: Vec<SinkRecord>) -> Vec<SinkRecord> {
         let Some(comparer) = self

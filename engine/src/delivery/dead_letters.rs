@@ -127,6 +127,7 @@ impl SinkDelivery {
             &self.status,
             &self.metrics,
             &self.workflow,
+            Some(self.progress.outcomes()),
             add_operations,
         )
         .await?;

@@ -1,13 +1,16 @@
 //! Counts and logs the messages that a sink drops as duplicates.
 
 use std::{
+    collections::HashSet,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
-use hermod_sdk::Text;
+use hermod_sdk::{SinkRecord, Text};
 use prometheus::IntCounter;
 use tokio::time::Instant;
+
+use crate::buffer::outcomes::OutcomeLedger;
 
 /// Minimum time between two log lines of one sink.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -45,6 +48,25 @@ impl DuplicateTally {
                 first_id = &**first,
                 "dropped duplicates: the target already has messages with these IDs"
             );
+        }
+    }
+}
+
+/// Makes the outcome of duplicates unknown: the target has either these messages, from an earlier
+/// attempt, or others with the same IDs.
+pub(super) fn record_outcomes(
+    ledger: &OutcomeLedger,
+    sink: &Text,
+    ids: &[Text],
+    written: &[SinkRecord],
+) {
+    if ids.is_empty() {
+        return;
+    }
+    let ids: HashSet<&str> = ids.iter().map(|id| &**id).collect();
+    for record in written {
+        if ids.contains(&*record.message.id) {
+            ledger.record_uncertain(sink, record.seq);
         }
     }
 }

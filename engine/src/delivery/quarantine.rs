@@ -12,13 +12,13 @@ use crate::{
 };
 
 impl SinkDelivery {
-    fn crash_watch_for(&self, records: &[SinkRecord]) -> Option<&CrashWatch> {
+    pub(super) fn crash_watch_for(&self, records: &[SinkRecord]) -> Option<&CrashWatch> {
         let first = records.first()?;
         let watch = self.crash_watch.as_ref();
         watch.filter(|watch| watch.covers(first.seq))
     }
 
-    fn crash_key(&self, watch: &CrashWatch, record: &SinkRecord) -> u64 {
+    pub(super) fn crash_key(&self, watch: &CrashWatch, record: &SinkRecord) -> u64 {
         watch.key(Some(&self.id), record.seq, &record.message)
     }
 

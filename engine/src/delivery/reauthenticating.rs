@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, CommittedOffset, ConnectorError, ErrorKind, ErrorPolicy, Sink, SinkContext, SinkFactory,
-    SinkHost, SinkWriteResult, TableNotice,
+    Batch, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, ErrorPolicy, Sink,
+    SinkContext, SinkFactory, SinkHost, SinkWriteResult, TableNotice,
 };
 
 /// Kind of a sink that an embedding application passes as an object. Such a sink cannot be
@@ -79,6 +79,11 @@ impl Sink for ReauthenticatingSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let result = self.current().await?.write(batch).await;
         self.has_unconfirmed |= result.is_ok() && self.factory.terms().confirms_later.is_some();
+        self.observe(result)
+    }
+
+    async fn write_blocks(&mut self, batch: &Batch) -> Result<BlockWriteResult, ConnectorError> {
+        let result = self.current().await?.write_blocks(batch).await;
         self.observe(result)
     }
 

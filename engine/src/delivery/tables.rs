@@ -15,7 +15,7 @@ use hermod_sdk::{DeliveryGuarantee, Message, SinkCapabilities, SinkRecord, Table
 
 use super::DeliverySetup;
 use crate::{
-    buffer::{WorkflowBuffer, table_store::TableStore},
+    buffer::{WorkflowBuffer, progress::DeliveryProgress, table_store::TableStore},
     dead_letter::{DeadLetterEntry, DeadLetterQueue},
     plan::stores_rows,
     primitives::stop::StopReason,
@@ -41,6 +41,7 @@ pub(super) struct SinkTables {
     is_lane: bool,
     store: Arc<TableStore>,
     buffer: WorkflowBuffer,
+    progress: Arc<DeliveryProgress>,
     dead_letters: Option<DeadLetterQueue>,
     failed_rows: Arc<tokio::sync::Mutex<FailedRows>>,
     /// Ingest time of the newest change that the writer has been given in its turn, or 0.
@@ -63,6 +64,7 @@ impl SinkTables {
             is_lane: false,
             store: setup.tables.clone(),
             buffer: setup.buffer.clone(),
+            progress: setup.progress.clone(),
             dead_letters: setup.dead_letters.clone(),
             failed_rows: Arc::default(),
             newest_ms: Arc::default(),

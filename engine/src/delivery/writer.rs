@@ -171,7 +171,7 @@ impl SinkDelivery {
                 .count_delivered_events(self.index, written_events(pending.records(), outcomes));
             self.trace(pending, outcomes, started);
         }
-        self.count_duplicates(sink);
+        self.count_duplicates(sink, pending.records());
         (result, started)
     }
 
@@ -183,6 +183,9 @@ impl SinkDelivery {
         let records = &records[..records.partition_point(|record| record.seq < skip_until)];
         for record in records {
             self.progress.exclude(record.seq..record.seq + 1);
+            self.progress
+                .outcomes()
+                .record_skipped(&self.id, record.seq);
         }
         if !records.is_empty() {
             self.tables.record_skipped(records).await?;
@@ -274,7 +277,7 @@ impl SinkDelivery {
                 .all(|message| message.table_event().is_none())
     }
 
-    fn record_confirmed(&self, messages: usize, oldest_ms: Option<i64>) {
+    pub(super) fn record_confirmed(&self, messages: usize, oldest_ms: Option<i64>) {
         self.writes.inc_by(messages as u64);
         self.status.count_delivered(self.index, messages as u64);
         if self.is_unreachable.swap(false, Ordering::Relaxed) {

@@ -1,6 +1,13 @@
 //! Reads a replayable source into the buffer and acknowledges safe positions to it.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::VecDeque,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use hermod_sdk::{
     ConnectorError, ErrorPolicy, Message, Position, ReadLimit, ReadOutcome, Source, SourceBatch,
@@ -86,6 +93,8 @@ pub(crate) struct SourceReader {
     /// Whether a sink commits positions in its own transactions, and therefore needs a position on
     /// every message.
     pub(crate) marks_each: bool,
+    /// Whether all nodes can read blocks. `None` if this workflow cannot store any.
+    pub(crate) block_gate: Option<Arc<AtomicBool>>,
     pub(crate) buffer: WorkflowBuffer,
     pub(crate) log: Option<DataLog>,
     /// Key of the log register that stores the position along with the data (file buffer only).
@@ -259,7 +268,8 @@ impl SourceReader {
                         .messages
                         .iter()
                         .filter(|message| message.table_event().is_none());
-                    self.status.count_read(records.count());
+                    self.status
+                        .count_read(records.map(Message::row_count).sum());
                     if !self.ingest(source, batch, &mut pending, outcome).await? {
                         self.drain_pending(source, &mut pending, outcome).await?;
                         return Ok(Some(false));
@@ -285,6 +295,9 @@ impl SourceReader {
         source: &mut dyn Source,
         pending: &mut PendingAppends,
     ) -> SourceReaderEvent {
+        let gate = self.block_gate.as_ref();
+        source.allow_blocks(gate.is_some_and(|is_open| is_open.load(Ordering::Relaxed)));
+
         let has_capacity = pending.len() < PENDING_MAX;
         let acks_from_checkpoint = self.acknowledges_from_checkpoint();
         tokio::select! {

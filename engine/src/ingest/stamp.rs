@@ -59,7 +59,7 @@ impl IngestStamper {
                 missing += 1;
                 message.id = uuid::Uuid::now_v7().to_string().into();
             } else {
-                present += 1;
+                present += message.row_count() as u64;
             }
             if is_tracing {
                 self.spans.received(&self.workflow, message);

@@ -230,6 +230,13 @@ impl EvaluatorCounters {
         self.seq >= self.count_from[step]
     }
 
+    /// Returns how many rows of the current message reach this step for the first time. A block has
+    /// the sequence number of its last row.
+    fn new_rows(&self, step: usize, message: &Message) -> u64 {
+        let uncounted = (self.seq + 1).saturating_sub(self.count_from[step]);
+        uncounted.min(message.row_count() as u64)
+    }
+
     /// Publishes the counts, and calls the callback with each step's processed and failed counts.
     pub(crate) fn end(
         &mut self,
@@ -260,8 +267,8 @@ impl EvaluatorCounters {
 }
 
 impl GraphObserver for EvaluatorCounters {
-    fn on_input(&mut self, step: usize, _: &Message) {
-        self.processed[step] += u64::from(self.is_first(step));
+    fn on_input(&mut self, step: usize, message: &Message) {
+        self.processed[step] += self.new_rows(step, message);
     }
 
     fn on_error(&mut self, step: usize, reason: &str) {
@@ -274,7 +281,7 @@ impl GraphObserver for EvaluatorCounters {
         self.last_errors.push((step, LastError::now(reason)));
     }
 
-    fn on_edge(&mut self, edge: usize, to: usize, _: &Message) {
-        self.passed[edge] += u64::from(self.is_first(to));
+    fn on_edge(&mut self, edge: usize, to: usize, message: &Message) {
+        self.passed[edge] += self.new_rows(to, message);
     }
 }

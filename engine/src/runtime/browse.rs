@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use hermod_sdk::Text;
-use hermod_wal::{Batch, Log, LogReadLimit, ReadVisibility, Seq, StreamId};
+use hermod_wal::{AppendTicket, Batch, Log, LogReadLimit, ReadVisibility, Seq, StreamId};
 use memchr::memmem::Finder;
 
 use super::pipeline::Workflow;
@@ -16,6 +16,7 @@ use crate::{
         envelope::{self, MessageEnvelope, ReplayInfo, ReplayTarget, RowSchemaEncoding},
         epoch,
         log::{DataLog, LogError},
+        row_records::RowRecords,
         row_schemas::BufferRowSchemas,
     },
 };
@@ -85,6 +86,7 @@ pub fn browse(log: &Log, workflow: &str, filter: &BrowseFilter) -> Option<Browse
         log,
         stream,
         row_schemas: BufferRowSchemas::new(log.clone(), name.into()),
+        rows: RowRecords::new(log, stream),
         finder: filter.contains.as_deref().map(Finder::new),
         full_preview: filter.is_whole,
     };
@@ -117,6 +119,7 @@ struct BufferSearch<'a> {
     log: &'a Log,
     stream: StreamId,
     row_schemas: BufferRowSchemas,
+    rows: RowRecords<'a>,
     finder: Option<Finder<'a>>,
     full_preview: bool,
 }
@@ -141,7 +144,7 @@ impl BufferSearch<'_> {
             };
             let Some(last) = records.last() else { break };
             next = last.seq.0 + 1;
-            for record in &records {
+            for record in self.rows.resolve(records, &self.row_schemas) {
                 *bytes_scanned += record.payload.len();
                 let is_match = self.is_match(&record.payload);
                 let decoded = is_match.then(|| {
@@ -186,7 +189,7 @@ pub struct ResendRequest {
 }
 
 /// Tests whether a message contains a string.
-type TextMatcher = fn(&MessagePreview, &str) -> bool;
+pub(super) type TextMatcher = fn(&MessagePreview, &str) -> bool;
 
 impl Workflow {
     /// Appends retained messages to the buffer again, unchanged, and returns their count and the
@@ -217,27 +220,51 @@ impl Workflow {
             let data_log = DataLog::new(log.clone());
             let enqueued = data_log.enqueue(|| {
                 let mut batch = Batch::new();
-                for (message, replay) in &replays {
-                    batch.append_with(stream, |out| {
-                        envelope::encode(message, Some(replay), RowSchemaEncoding::Inline, out);
-                    });
-                }
-                replay_buffer.record(log, &[], &mut batch);
+                append_resent(log, &replay_buffer, &replays, &mut batch);
                 batch
             });
-            let ticket = enqueued.await?;
-            let first = ticket.first(stream).map_or(0, |first| first.0);
-            ticket.await?;
-            let mut batch = Batch::new();
-            replay_buffer.record_end(log, first + replays.len() as u64, &mut batch);
-            if !batch.is_empty() {
-                // No need to wait: until this write lands, the buffer is assumed to contain
-                // replays.
-                drop(log.append(batch));
-            }
+            finish_resend(log, &replay_buffer, enqueued.await?, replays.len()).await?;
         }
         Ok(Some((replays.len() as u64, next)))
     }
+}
+
+/// Adds resent messages to a batch.
+pub(super) fn append_resent(
+    log: &Log,
+    buffer: &ReplayBuffer,
+    messages: &[(hermod_sdk::Message, ReplayInfo)],
+    batch: &mut Batch,
+) {
+    for (message, replay) in messages {
+        batch.append_with(buffer.stream(), |out| {
+            envelope::encode(message, Some(replay), RowSchemaEncoding::Inline, out);
+        });
+    }
+    if !messages.is_empty() {
+        buffer.record(log, &[], batch);
+    }
+}
+
+/// Waits until a batch of `count` resent messages is durable, and records where they end.
+pub(super) async fn finish_resend(
+    log: &Log,
+    buffer: &ReplayBuffer,
+    ticket: AppendTicket,
+    count: usize,
+) -> Result<(), LogError> {
+    let first = ticket.first(buffer.stream());
+    ticket.await?;
+
+    let mut batch = Batch::new();
+    if let Some(first) = first {
+        buffer.record_end(log, first.0 + count as u64, &mut batch);
+    }
+    if !batch.is_empty() {
+        // No need to wait: until this write lands, the buffer is assumed to contain replays.
+        drop(log.append(batch));
+    }
+    Ok(())
 }
 
 /// Maximum number of messages and bytes resent per call.
@@ -260,7 +287,7 @@ fn resend_info(previous: Option<ReplayInfo>, request: &ResendRequest) -> ReplayI
 }
 
 /// Reads the messages to resend, along with their replay targets.
-fn read_for_resend(
+pub(super) fn read_for_resend(
     log: &Log,
     name: Text,
     stream: StreamId,
@@ -268,6 +295,7 @@ fn read_for_resend(
     matcher: TextMatcher,
 ) -> (ReplayedMessages, Option<u64>) {
     let row_schemas = BufferRowSchemas::new(log.clone(), name);
+    let rows = RowRecords::new(log, stream);
     let finder = request.contains.as_deref().map(Finder::new);
     let now_ms = clock::now_ms();
     let (mut next, until) = request.seqs;
@@ -290,7 +318,12 @@ fn read_for_resend(
         };
         let Some(last) = records.last() else { break };
         next = last.seq.0 + 1;
-        for record in &records {
+        for record in rows.resolve(records, &row_schemas) {
+            // The rows of a block are larger than the records that the read has counted.
+            if bytes >= RESEND_LIMITS.1 {
+                next = record.seq.0;
+                break;
+            }
             bytes_scanned += record.payload.len();
             let is_match = finder
                 .as_ref()

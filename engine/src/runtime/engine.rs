@@ -7,7 +7,10 @@ mod transfer;
 
 use std::{
     collections::{BTreeSet, HashMap},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use hermod_sdk::{RemoteLogName, SinkHost, Text};
@@ -53,11 +56,19 @@ struct EngineInner {
     paused: Mutex<HashMap<Text, BTreeSet<String>>>,
 }
 
+/// Sets whether the engine writes snapshots to its buffers as blocks, as it does by default. In a
+/// cluster, every member must be able to read them.
+pub fn allow_blocks(engine: &Engine, is_allowed: bool) {
+    let gate = &engine.inner.resources.block_gate;
+    gate.store(is_allowed, Ordering::Relaxed);
+}
+
 impl Engine {
     /// Creates an engine.
     pub fn new(options: EngineOptions) -> Self {
         let resources = EngineResources {
             host: SinkHost::default(),
+            block_gate: Arc::new(AtomicBool::new(true)),
             compute: Arc::new(ComputePool::new()),
             crash_guard: options.log.as_ref().map(|log| CrashGuard::new(log.dir())),
         };

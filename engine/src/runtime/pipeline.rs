@@ -2,6 +2,7 @@
 
 mod alignment;
 mod auto_replay;
+mod blocks;
 pub(crate) mod cutover;
 mod inputs;
 mod outcome;
@@ -35,6 +36,7 @@ use crate::{
     buffer::{
         WorkflowBuffer,
         checkpoint::{CheckpointSetup, Checkpointer},
+        outcomes::OutcomeLedger,
         ownership::PositionReplica,
         progress::DeliveryProgress,
         table_store::TableStore,
@@ -64,7 +66,7 @@ use crate::{
         tap::TapRegistry,
     },
     plan::{AcknowledgmentLevel, ExecutionPlan, SinkPlan, WorkflowPlan},
-    primitives::{compute::ComputePool, panics, stop::StopReason, tasks::TaskGroup},
+    primitives::{clock, compute::ComputePool, panics, stop::StopReason, tasks::TaskGroup},
     state::{self, OperatorRunner, savepoint},
     storage::{keys, log::DataLog},
 };
@@ -85,6 +87,8 @@ pub(crate) struct PipelineShared {
     pub(crate) buffer: WorkflowBuffer,
     /// Sequence numbers of the next message and the next dead letter at the start of the run.
     pub(crate) start_seqs: (u64, u64),
+    /// Start of the run, in milliseconds since the Unix epoch.
+    started_ms: i64,
     pub(crate) progress: Arc<DeliveryProgress>,
     pub(crate) status: WorkflowStatusReporter,
     pub(crate) versions: GraphVersions,
@@ -121,6 +125,8 @@ pub(crate) struct EngineResources {
     pub(crate) compute: Arc<ComputePool>,
     /// `None` if the engine has no log.
     pub(crate) crash_guard: Option<Arc<CrashGuard>>,
+    /// Whether every node that may read this engine's buffers can read blocks.
+    pub(crate) block_gate: Arc<AtomicBool>,
 }
 
 /// The components of a workflow, ready to run.
@@ -129,6 +135,7 @@ pub(crate) struct Pipeline {
     checkpoint: Arc<Checkpointer>,
     options: EngineOptions,
     host: SinkHost,
+    block_gate: Arc<AtomicBool>,
     log: Option<DataLog>,
     source: Option<Arc<dyn SourceFactory>>,
     position: Option<hermod_sdk::Position>,
@@ -189,8 +196,8 @@ impl Pipeline {
         let is_draining_orphan = takeover.is_draining_orphan(&plan);
         let stopped = CancellationToken::new();
         let tables = tables::open(&plan, &takeover, log.as_ref());
+        let progress = delivery_progress(&plan, &takeover);
         let (buffer, position) = (takeover.buffer, takeover.position);
-        let progress = Arc::new(DeliveryProgress::new(&takeover.cursors, buffer.ring()));
         let status = WorkflowStatusReporter::new(plan.sinks.len());
         let auto_replays = plan.options.replays_automatically() && dead_letters.is_some();
         let replay_coordinator = replay_coordinator(auto_replays, is_draining_orphan);
@@ -210,6 +217,7 @@ impl Pipeline {
         init_metrics(&takeover.versions, &plan, &progress, metrics);
         let shared = PipelineShared {
             start_seqs: next_seqs(&buffer, dead_letters.as_ref()),
+            started_ms: clock::now_ms(),
             replay_coordinator,
             flows: flows(&plan),
             versions: takeover.versions,
@@ -243,6 +251,7 @@ impl Pipeline {
             checkpoint: Arc::new(checkpoint),
             options,
             host: resources.host,
+            block_gate: resources.block_gate,
             log,
             source,
             position_tracker: Arc::new(IngestPositionTracker::new(position.clone())),
@@ -488,7 +497,8 @@ impl Pipeline {
                 catch_up_evaluator,
                 buffer.clone(),
                 status.clone(),
-            );
+            )
+            .with_blocks(self.block_filter());
             if cursors[index] < claimed {
                 feed.start_detached(cursors[index]);
             }
@@ -524,7 +534,7 @@ impl Pipeline {
         }
         let dispatcher = Dispatcher {
             reader: ChunkPrefetcher::new(
-                buffer.reader(claimed),
+                buffer.reader(claimed, self.block_filter()),
                 self.shared.versions.clone(),
                 self.evaluator.crash_watch.clone(),
             ),
@@ -617,6 +627,12 @@ impl Pipeline {
     fn is_draining_orphan(&self) -> bool {
         self.shared.scope != self.shared.plan.id
     }
+}
+
+fn delivery_progress(plan: &ExecutionPlan, takeover: &WorkflowTakeover) -> Arc<DeliveryProgress> {
+    let outcomes = OutcomeLedger::open(plan, &takeover.scope, &takeover.buffer);
+    let progress = DeliveryProgress::new(&takeover.cursors, takeover.buffer.ring());
+    Arc::new(progress.with_outcomes(outcomes))
 }
 
 /// Returns the sequence numbers of the next message and the next dead letter.

@@ -30,9 +30,8 @@ use bytes::Bytes;
 use hermod_sdk::{Message, MessageMetadata, Operation, Position, StepOutput, Text};
 
 use super::wire::{WireError, WireFieldReader, put_bytes};
-use detail::RowSchemaResolver;
 
-pub(crate) use detail::{CachedRowSchema, RowSchemaEncoding};
+pub(crate) use detail::{CachedRowSchema, RowSchemaEncoding, RowSchemaResolver};
 
 pub(crate) const FORMAT: u8 = 5;
 
@@ -229,17 +228,6 @@ pub(crate) fn read_ingest_time(record: &Bytes) -> Option<IngestTime> {
     let is_replayed = fields.u8().ok()? & HAS_REPLAY_OF != 0;
     let ms = fields.i64().ok()?;
     Some(IngestTime { ms, is_replayed })
-}
-
-/// Decodes the message in a buffer stream record, for tools that inspect the log.
-///
-/// # Errors
-/// Fails if the record is not a valid envelope.
-pub fn decode_buffered_message(record: &Bytes) -> Result<Message, WireError> {
-    // Row schemas are stored elsewhere in the log. A placeholder is enough here: only the column
-    // names are missing.
-    let placeholder = CachedRowSchema::new(std::sync::Arc::new(hermod_sdk::RowSchema::default()));
-    decode(record, &|_| Some(placeholder.clone())).map(|envelope| envelope.message)
 }
 
 /// Decodes the on-disk form of a message. Strings and byte fields share memory with `bytes`.

@@ -34,6 +34,8 @@
 //! | `remote/{workflow}` | register | without a store, what the workflow has left in a remote buffer, as JSON ([`crate::buffer::remote::record`]) |
 //! | `tables/{workflow}/{part}` | register | without a store, the status of the workflow's tables ([`crate::buffer::table_store`]) |
 //! | `discarded/{workflow}` | register | tables and sinks of discarded dead letters, as JSON, until that status has them |
+//! | `outcomes/{workflow}/{part}` | register | what became of retained messages at each sink ([`crate::buffer::outcomes`]) |
+//! | `resend/{workflow}` | register | the latest job that resends retained messages, as JSON |
 //! | `node` | register | the node's random ID, u64 |
 //!
 //! Names contain no other `/`, because IDs are validated when a bundle is parsed. The entries of a
@@ -103,6 +105,19 @@ pub(crate) fn rescoped(name: &str, from: &str, to: &str) -> String {
 
 pub(crate) fn buffer_stream(workflow: &str, instance: &str) -> String {
     format!("buf/{workflow}/{instance}")
+}
+
+/// Returns the epoch in which a buffer stream was created. Its instance name ends with it.
+pub(crate) fn first_epoch_of(buffer_stream: &str) -> Option<u64> {
+    buffer_stream.rsplit_once('-')?.1.parse().ok()
+}
+
+pub(crate) fn outcomes(scope: &str, part: impl std::fmt::Display) -> String {
+    format!("outcomes/{scope}/{part}")
+}
+
+pub(crate) fn resend_job(scope: &str) -> String {
+    format!("resend/{scope}")
 }
 
 pub(crate) fn dead_letter_stream(workflow: &str) -> String {

@@ -59,7 +59,7 @@ impl TableTracker {
             }
         }
         AppendingBatch {
-            len: messages.len() as u64,
+            len: row_count(messages),
             snapshots,
         }
     }
@@ -110,7 +110,8 @@ impl TableTracker {
                 snapshot.record_truncate(sink);
                 has_progressed = true;
             } else {
-                has_progressed |= snapshot.count_written(sink, run.len() as u64, clock::now_ms());
+                has_progressed |=
+                    snapshot.count_written(sink, row_count(run.iter().copied()), clock::now_ms());
             }
         }
         if has_progressed && state.is_listed {
@@ -124,8 +125,8 @@ fn tally(messages: &[Message]) -> HashMap<[&str; 3], IngestTally<'_>> {
     let mut tallies = HashMap::new();
     let mut next_index = 0;
     for run in messages.chunk_by(Message::has_same_table) {
-        let run_index = next_index;
-        next_index += run.len() as u64;
+        let mut index = next_index;
+        next_index += row_count(run);
         let Some(newest) = run.iter().rfind(|message| is_table_change(message)) else {
             continue;
         };
@@ -137,21 +138,27 @@ fn tally(messages: &[Message]) -> HashMap<[&str; 3], IngestTally<'_>> {
             snapshot: None,
         });
         tally.newest = newest;
-        for (message, index) in run.iter().zip(run_index..) {
+        for message in run {
+            let first = index;
+            index += message.row_count() as u64;
             if !matches!(message.operation, Operation::Event | Operation::Snapshot) {
                 tally.changes += 1;
                 continue;
             }
             let snapshot = tally.snapshot.get_or_insert(SnapshotMessages {
-                first: index,
+                first,
                 ..SnapshotMessages::default()
             });
-            snapshot.last = index;
+            snapshot.last = index - 1;
             snapshot.has_rows |= is_snapshot_row(message);
             snapshot.has_truncate |= is_truncate(message);
         }
     }
     tallies
+}
+
+fn row_count<'a>(messages: impl IntoIterator<Item = &'a Message>) -> u64 {
+    messages.into_iter().map(Message::row_count).sum::<usize>() as u64
 }
 
 fn is_snapshot_row(message: &Message) -> bool {

@@ -165,7 +165,9 @@ pub(super) fn sinks(
         });
         let mut defaults = defaults.clone();
         if let Some(size) = entry.and_then(SinkEntry::batch) {
-            (defaults.batch.messages, defaults.batch.bytes) = (size.messages, size.bytes);
+            defaults.batch.messages = size.messages;
+            defaults.batch.bytes = size.bytes;
+            defaults.batch.wait_ms = defaults.batch.wait_ms.max(size.wait_ms);
         }
         let mut delivery = delivery(&mut section, &defaults, report);
         let format = read_format(

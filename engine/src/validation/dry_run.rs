@@ -1,5 +1,9 @@
 //! Dry run of one message through a workflow's graph, evaluated exactly as the dispatcher would.
 
+mod operators;
+
+use std::collections::BTreeMap;
+
 use hermod_sdk::{ConfigProblems, Message, Text};
 use serde_json::Value;
 
@@ -9,10 +13,11 @@ use super::{
     workflow_tests::answers,
 };
 use crate::{
-    graph::{EvaluationOutput, GraphInput, GraphObserver, SinkSet},
+    graph::{EvaluationOutput, GraphInput, GraphObserver, SinkSet, stateful_kind},
     observe::preview::MessagePreview,
     primitives::clock,
 };
+use operators::OperatorArrival;
 
 /// Maximum number of steps and outputs combined. A graph can visit a step once per copy of the
 /// message (I9).
@@ -65,7 +70,8 @@ pub struct DryRunOutput {
 
 /// Validates a message against the workflow's schema and traces it through the `nodes` and `edges`.
 /// Sources and sinks need not exist, and steps that do not lead to a sink yet are evaluated too.
-/// Nothing is written.
+/// A stateful step emits what it would if the message were its only input, and a join pairs it
+/// with a copy of itself. Nothing is written.
 ///
 /// # Errors
 /// Returns all validation errors of the graph, with pointers under `/workflow/…`.
@@ -78,6 +84,7 @@ pub fn trace(workflow: &Value, mut message: Message) -> Result<DryRunTrace, Conf
         preview_graph: &preview_graph,
         trace: DryRunTrace::default(),
         current_step: 0,
+        arrivals: BTreeMap::new(),
         events: 0,
         work_bytes: 0,
         preview_budget: PREVIEW_BYTES_MAX,
@@ -91,8 +98,9 @@ pub fn trace(workflow: &Value, mut message: Message) -> Result<DryRunTrace, Conf
     let responses = responses.filter_map(|test| test.get("answers")?.as_object());
     out.lookups = answers::lookup_results(responses, graph);
     graph.enter(GraphInput::decoded(message), sinks, &mut out, &mut recorder);
+    recorder.run_operators(sinks, &mut out);
     Ok(DryRunTrace {
-        more: out.is_unfinished(),
+        more: recorder.trace.more || out.is_unfinished(),
         ..recorder.trace
     })
 }
@@ -102,12 +110,50 @@ struct DryRunRecorder<'a> {
     trace: DryRunTrace,
     /// Index of the step that is currently emitting.
     current_step: usize,
+    /// The input of each stateful step, by step index.
+    arrivals: BTreeMap<usize, Vec<OperatorArrival>>,
     events: usize,
     work_bytes: usize,
     preview_budget: usize,
 }
 
 impl DryRunRecorder<'_> {
+    /// Runs the stateful steps in topological order, and traces their output.
+    fn run_operators(&mut self, sinks: SinkSet, out: &mut EvaluationOutput) {
+        let PreviewGraph {
+            graph, document, ..
+        } = self.preview_graph;
+        for (_, operator) in graph.stateful_operators() {
+            let step = graph
+                .steps()
+                .iter()
+                .position(|info| info.id == operator.step_id);
+            let traced = self
+                .trace
+                .steps
+                .iter()
+                .position(|step| step.node == operator.step_id);
+            let (Some(step), Some(traced)) = (step, traced) else {
+                continue;
+            };
+
+            let arrivals = self.arrivals.remove(&step).unwrap_or_default();
+            let emitted = operators::simulate(&operator, &document.nodes[step].config, arrivals)
+                .unwrap_or_else(|error| {
+                    self.trace.steps[traced].failure = Some(error.reason);
+                    Vec::new()
+                });
+            for message in emitted {
+                if !self.should_continue() {
+                    self.trace.more = true;
+                    return;
+                }
+                self.current_step = traced;
+                graph.enter(GraphInput::decoded(message), sinks, out, self);
+            }
+        }
+    }
+
     fn preview(&mut self, message: &Message) -> MessagePreview {
         self.events += 1;
         let preview =
@@ -121,7 +167,15 @@ impl GraphObserver for DryRunRecorder<'_> {
     fn on_input(&mut self, step: usize, message: &Message) {
         self.work_bytes += message.payload.size();
         let info = &self.preview_graph.graph.steps()[step];
-        if info.sink.is_some() {
+        if stateful_kind(info.kind).is_some() {
+            self.arrivals
+                .entry(step)
+                .or_default()
+                .push(OperatorArrival {
+                    from: self.trace.steps[self.current_step].node.clone(),
+                    message: message.clone(),
+                });
+        } else if info.sink.is_some() {
             let id = &self.preview_graph.references[step];
             if !id.is_empty() && !self.trace.sinks.contains(id) {
                 self.trace.sinks.push(id.clone());

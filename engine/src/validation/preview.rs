@@ -6,12 +6,13 @@ use serde_json::Value;
 use super::{graph, schema};
 use crate::{
     graph::{CompiledGraph, GraphTarget},
-    plan::{DocumentSection, ValidationReport},
+    plan::{DocumentSection, GraphDocument, ValidationReport},
 };
 
 /// A graph whose sources and sinks need not exist.
 pub(crate) struct PreviewGraph {
     pub(crate) graph: CompiledGraph,
+    pub(crate) document: GraphDocument,
     /// For each step, the source or sink it refers to. May be empty.
     pub(crate) references: Vec<Text>,
     /// For each step, its index in the definition.
@@ -44,5 +45,6 @@ fn read(workflow: &Value, report: &mut ValidationReport) -> Option<PreviewGraph>
             .map(|index| draft.original_index(index))
             .collect(),
         references: nodes.map(|node| node.ref_id.as_str().into()).collect(),
+        document,
     })
 }

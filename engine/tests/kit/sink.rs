@@ -9,10 +9,11 @@ use std::{
 };
 
 use async_trait::async_trait;
+use hermod_formats::internal::block::expand;
 use hermod_sdk::{
-    Batch, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
-    ErrorKind, Message, Operation, ReadBack, ReadBackMessage, RecordOutcome, Sink,
-    SinkCapabilities, SinkContext, SinkDurability, SinkFactory, SinkWriteResult, TableNotice,
+    Batch, BlockWriteResult, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    DeliveryGuarantee, ErrorKind, Message, Operation, ReadBack, ReadBackMessage, RecordOutcome,
+    Sink, SinkCapabilities, SinkContext, SinkDurability, SinkFactory, SinkWriteResult, TableNotice,
     TargetScan,
 };
 
@@ -40,6 +41,8 @@ pub(crate) struct MemorySink {
 pub(crate) struct MemorySinkState {
     pub(crate) written: Mutex<Vec<Message>>,
     pub(crate) batches: Mutex<Vec<usize>>,
+    /// Number of the written rows that arrived in blocks.
+    pub(crate) block_rows: Mutex<usize>,
     pub(crate) offsets: Mutex<Vec<hermod_sdk::BatchToken>>,
     responder: Mutex<WriteResponder>,
     /// Errors that fail an entire batch. Each write consumes one.
@@ -61,6 +64,7 @@ impl MemorySink {
         let state = MemorySinkState {
             written: Mutex::default(),
             batches: Mutex::default(),
+            block_rows: Mutex::default(),
             offsets: Mutex::default(),
             responder: Mutex::new(Box::new(|_| WriteAction::Write)),
             failures: Mutex::default(),
@@ -207,6 +211,36 @@ impl Sink for OpenMemorySink {
             });
         }
         Ok(SinkWriteResult::Each(outcomes))
+    }
+
+    async fn write_blocks(&mut self, batch: &Batch) -> Result<BlockWriteResult, ConnectorError> {
+        let mut rows = Batch {
+            records: Vec::new(),
+            token: batch.token.clone(),
+        };
+        for block in &batch.records {
+            let numbered = (block.seq..).zip(expand(&block.message).unwrap());
+            rows.records
+                .extend(numbered.map(|(seq, message)| hermod_sdk::SinkRecord { seq, message }));
+        }
+        assert!(
+            rows.records
+                .iter()
+                .map(|row| row.seq)
+                .eq(batch.token.first..=batch.token.last)
+        );
+
+        for row in &rows.records {
+            if !matches!(
+                self.state.responder.lock().unwrap()(&row.message),
+                WriteAction::Write
+            ) {
+                return Ok(BlockWriteResult::Declined);
+            }
+        }
+        self.write(&rows).await?;
+        *self.state.block_rows.lock().unwrap() += rows.records.len();
+        Ok(BlockWriteResult::Written)
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

@@ -6,6 +6,7 @@ use std::sync::{
 };
 
 use async_trait::async_trait;
+use hermod_formats::internal::block::expand;
 use hermod_sdk::{
     ConnectorError, Message, Position, PositionError, ReadLimit, ReadOutcome, Source, SourceBatch,
     SourceContext, SourceFactory, TypedPosition,
@@ -87,6 +88,7 @@ struct OpenMemorySource {
     state: Arc<MemorySourceState>,
     next: u64,
     generation: u64,
+    allows_blocks: bool,
 }
 
 #[async_trait]
@@ -117,6 +119,12 @@ impl Source for OpenMemorySource {
                     message.position = Some(Position::encode(self.generation, &index_position));
                 }
                 self.next += messages.len() as u64;
+                if !self.allows_blocks {
+                    messages = messages
+                        .iter()
+                        .flat_map(|message| expand(message).unwrap())
+                        .collect();
+                }
                 let position = Position::encode(self.generation, &IndexPosition(self.next));
                 return Ok(ReadOutcome::Batch(SourceBatch { messages, position }));
             }
@@ -125,6 +133,10 @@ impl Source for OpenMemorySource {
             }
             arrived.await;
         }
+    }
+
+    fn allow_blocks(&mut self, is_allowed: bool) {
+        self.allows_blocks = is_allowed;
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
@@ -164,6 +176,7 @@ impl SourceFactory for MemorySource {
                 state: self.state.clone(),
                 next,
                 generation: cx.generation,
+                allows_blocks: false,
             });
             Ok(source)
         })

@@ -11,6 +11,7 @@ pub(crate) mod ordering;
 pub(crate) mod owner_outlook;
 pub(crate) mod remote_buffers;
 pub(crate) mod resend;
+pub(crate) mod resend_job;
 pub(crate) mod rotation;
 pub(crate) mod source_resources;
 pub(crate) mod status;

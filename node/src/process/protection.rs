@@ -122,6 +122,7 @@ fn add_state(protected: &mut ProtectedResources, config: &NodeConfig) {
     for name in DATA_FILES {
         protected.add_path_with_sidecars(config.data_dir.join(name));
     }
+    protected.add_read_only_path(config.data_dir.join(hermod_api::internal::UPLOAD_DIRECTORY));
     protected.add_data_layout(is_data_directory, &DATA_DIRECTORIES, &DATA_FILES);
     for store in sqlite_stores(&config.data_dir) {
         protected.add_path_with_sidecars(store);

@@ -16,6 +16,7 @@ mod next_owner;
 mod operator_state;
 mod recovery;
 mod replacement;
+mod resend_job;
 mod restored_disks;
 mod streams;
 mod test_message;

@@ -5,6 +5,7 @@
 //! A seed determines the tables, the statements and the faults, but not their timing relative to
 //! the node's work. `make sweep-differential` runs many seeds; the default is two for each pair.
 
+mod blocks;
 mod column_types;
 mod comparison;
 mod related_tables;
@@ -335,6 +336,11 @@ fn sweep_with(
 #[test]
 fn i12_postgres_to_postgres_is_equal_or_marked() {
     sweep(Dialect::Postgres, Dialect::Postgres);
+}
+
+#[test]
+fn i12_snapshot_in_blocks_is_equal_after_kills() {
+    sweep_with(Dialect::Postgres, Dialect::Postgres, blocks::run);
 }
 
 #[test]

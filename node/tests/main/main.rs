@@ -62,6 +62,8 @@ mod jobs;
 #[cfg(test)]
 mod manual;
 #[cfg(test)]
+mod message_outcomes;
+#[cfg(test)]
 mod monitoring;
 mod multiple_sources;
 #[cfg(test)]

@@ -21,6 +21,12 @@ pub trait ClusterService: Send + Sync + 'static {
     /// Describes this node.
     fn node(&self) -> NodeInfo;
 
+    /// Returns the ID of this node's worker, if it has one.
+    #[doc(hidden)]
+    fn local_worker_id(&self) -> Option<&str> {
+        None
+    }
+
     /// Returns the node's data directory.
     fn data_dir(&self) -> Option<&Path>;
 

@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use crate::platform::{
     ConnectorDescriptor, ConnectorDirection, DatasetSampleRequest, DiscoveryResponse,
-    DocumentDiagnostic, extended::ExtendedConnectionTestResult, secret_pointers,
+    DocumentDiagnostic, PlatformError, PlatformErrorKind, extended::ExtendedConnectionTestResult,
+    file_preview::FilePreview, secret_pointers,
 };
 
 /// Describes the available connectors, and validates and tests sources and sinks.
@@ -59,4 +60,13 @@ pub trait ConnectorService: Send + Sync + 'static {
         document: Value,
         sample: Option<DatasetSampleRequest>,
     ) -> Result<DiscoveryResponse, String>;
+
+    /// Reads a file on this node as a `file` source with this configuration would.
+    #[doc(hidden)]
+    async fn preview_file(&self, _config: Value) -> Result<FilePreview, PlatformError> {
+        Err(PlatformError::new(
+            PlatformErrorKind::Conflict,
+            "this node cannot preview files",
+        ))
+    }
 }

@@ -11,6 +11,7 @@ use crate::{
         ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand, TablePage, TableQuery,
         TapPollResponse, TapQuery, WaitProgress, WorkflowTraceView,
         extended::ExtendedWorkflowStatus,
+        outcome::{OutcomePage, OutcomeQuery, ResendCommand, ResendStatus},
     },
 };
 
@@ -168,6 +169,27 @@ pub trait WorkflowService: Send + Sync + 'static {
         workflow: &str,
         request: &ResendMessagesRequest,
     ) -> Result<ResendMessagesResponse, PlatformError>;
+
+    /// Returns what became of buffered messages at each sink.
+    #[doc(hidden)]
+    async fn message_outcomes(
+        &self,
+        _workflow: &str,
+        _query: OutcomeQuery,
+    ) -> Result<OutcomePage, PlatformError> {
+        Ok(OutcomePage::default())
+    }
+
+    /// Reads, starts or cancels a workflow's resend job.
+    #[doc(hidden)]
+    async fn resend_job(
+        &self,
+        _workflow: &str,
+        _command: ResendCommand,
+    ) -> Result<ResendStatus, PlatformError> {
+        let message = "this node cannot resend messages in the background";
+        Err(PlatformError::new(PlatformErrorKind::Conflict, message))
+    }
 
     /// Submits a request to a push source on any node, and returns the response that a client would
     /// get.

@@ -5,6 +5,7 @@
 //! with a constant from [`summary`] plus IDs from the workflow's own document.
 
 mod log;
+mod schema_change;
 mod summary;
 
 use hermod_alerts::{Alert, AlertKind, AlertNotification};
@@ -13,7 +14,10 @@ use hermod_history::{HistoryEvent, HistoryEventKind};
 use hermod_storage::registry::AccessRole;
 use serde_json::Value;
 
-use self::summary::{HIDDEN, classify_error, describe_dead_letter};
+use self::{
+    schema_change::names_only,
+    summary::{HIDDEN, classify_error, describe_dead_letter},
+};
 use crate::{
     platform::{
         TablePage, WorkflowState,
@@ -76,7 +80,17 @@ impl Redact for ExtendedWorkflowStatus {
                         |connector| format!("{connector}: {summary}"),
                     )
             });
-            self.reason = summary;
+            // The warning about diverged tables has only their names.
+            let diverged = self
+                .source
+                .as_ref()
+                .and_then(|source| source.more.tables.as_ref()?.describe_divergence())
+                .filter(|diverged| {
+                    self.reason
+                        .as_ref()
+                        .is_some_and(|reason| reason.starts_with(diverged.as_str()))
+                });
+            self.reason = diverged.or(summary);
         }
         if let Some(source) = &mut self.source {
             if let Some(outage) = &mut source.released.trouble {
@@ -117,10 +131,10 @@ impl Redact for TablePage {
         for table in &mut self.data {
             // A connector may quote a column's default, or a database's error.
             if let Some(change) = &mut table.last_schema_change {
-                HIDDEN.clone_into(&mut change.detail);
+                change.detail = names_only(&change.detail).unwrap_or_else(|| HIDDEN.to_owned());
             }
             for reason in table.paused.iter_mut().chain(&mut table.not_captured) {
-                HIDDEN.clone_into(reason);
+                *reason = names_only(reason).unwrap_or_else(|| HIDDEN.to_owned());
             }
             for divergence in &mut table.divergences {
                 let summary = match divergence.cause {
@@ -135,7 +149,8 @@ impl Redact for TablePage {
                     | DivergenceCause::Verification => continue,
                     _ => HIDDEN,
                 };
-                summary.clone_into(&mut divergence.reason);
+                divergence.reason = names_only(&divergence.reason)
+                    .map_or_else(|| summary.to_owned(), |names| format!("{summary}: {names}"));
             }
         }
     }
@@ -191,7 +206,9 @@ impl Redact for HistoryEvent {
         match self.kind {
             // The text of these is one of a few constants.
             HistoryEventKind::NodeAway | HistoryEventKind::TableRepaired => {}
-            HistoryEventKind::SchemaChanged | HistoryEventKind::TableDiverged => self.text.clear(),
+            HistoryEventKind::SchemaChanged | HistoryEventKind::TableDiverged => {
+                self.text = names_only(&self.text).unwrap_or_default();
+            }
             _ if self.text.is_empty() => {}
             _ => summarize(&mut self.text),
         }

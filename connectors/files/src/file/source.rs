@@ -17,7 +17,7 @@
 //! - [`open_file`]: the open file being read; [`follower`]: one file and its successors.
 //! - [`scheduler`]: scheduling across files; [`batch`]: the limits of one read; [`reader`]: ties
 //!   everything together.
-//! - [`typed`]: the records as rows of a table with inferred types.
+//! - [`typed`]: the records as rows of a table with inferred types; [`preview`]: a dry run of that.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -35,6 +35,7 @@ mod natural;
 mod open_file;
 mod pattern;
 mod position;
+mod preview;
 mod reader;
 mod scheduler;
 mod text;
@@ -46,6 +47,7 @@ pub use checkpoints::FileCheckpoints;
 pub use local_files::{LocalFilesConfig, LocalFilesSource};
 pub use pattern::files_to_check;
 pub use position::FilePosition;
+pub use preview::TablePreview;
 
 /// Whether the source stops at the end of its input.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::{
     number::{DecimalMark, NumberRange, ParsedNumber, digits},
-    table::parse_boolean,
+    table::{excerpt, parse_boolean},
     timestamp::{DateOrder, ParsedTimestamp, common_kind},
 };
 
@@ -18,15 +18,38 @@ pub(super) struct ColumnProfile {
     measures: u64,
     /// Number of other values, except for digits such as `007`, which are expected to be text.
     exceptions: u64,
-    /// The 1-based record of the first of those.
-    first_exception: Option<u64>,
+    /// The 1-based record and the value of the first of those.
+    first_exception: Option<(u64, String)>,
+    /// The type that the user has set.
+    pub(super) assigned: Option<ColumnKind>,
+    /// What holds the values that can be read with a decimal point, and with a decimal comma.
+    point_range: NumberRange,
+    comma_range: NumberRange,
 }
 
 impl ColumnProfile {
+    pub(super) fn new(assigned: Option<ColumnKind>) -> Self {
+        Self {
+            assigned,
+            ..Self::default()
+        }
+    }
+
     pub(super) fn add(&mut self, value: &Value, is_cell: bool, record: u64) {
         let Some(readings) = ColumnReadings::of(value, is_cell) else {
             return;
         };
+        // A value that will be rejected says nothing about how the others are written.
+        if self.assigned.is_some_and(|kind| !readings.may_be(kind)) {
+            return;
+        }
+
+        self.point_range = self
+            .point_range
+            .union(readings.with_point.unwrap_or_default());
+        self.comma_range = self
+            .comma_range
+            .union(readings.with_comma.unwrap_or_default());
         self.readings = Some(
             self.readings
                 .map_or(readings, |known| known.intersect(readings)),
@@ -36,13 +59,23 @@ impl ColumnProfile {
             self.measures += 1;
         } else if value.as_str().and_then(digits).is_none() {
             self.exceptions += 1;
-            self.first_exception.get_or_insert(record);
+            self.first_exception
+                .get_or_insert_with(|| (record, excerpt(value)));
+        }
+    }
+
+    /// Returns what holds the values that are numbers with the given decimal mark.
+    pub(super) fn range(&self, mark: Option<DecimalMark>) -> NumberRange {
+        match mark {
+            Some(DecimalMark::Comma) => self.comma_range,
+            Some(DecimalMark::Point) | None => self.point_range,
         }
     }
 
     /// Returns the first record that keeps a column of mostly numbers or dates from being typed.
-    pub(super) fn outlier(&self) -> Option<u64> {
+    pub(super) fn outlier(&self) -> Option<(u64, String)> {
         self.first_exception
+            .clone()
             .filter(|_| self.measures > self.exceptions)
     }
 }
@@ -110,6 +143,20 @@ impl ColumnReadings {
         self.month_first = self
             .in_any_order
             .or_else(|| kind(Some(DateOrder::MonthFirst)));
+    }
+
+    /// Returns whether some notation could give a value this type.
+    fn may_be(&self, kind: ColumnKind) -> bool {
+        match kind {
+            ColumnKind::Text | ColumnKind::Boolean => true,
+            ColumnKind::Integer | ColumnKind::Decimal | ColumnKind::Float => {
+                self.with_point.or(self.with_comma).is_some()
+            }
+            _ => self
+                .day_first
+                .or(self.month_first)
+                .is_some_and(|found| common_kind(found, kind) == Some(kind)),
+        }
     }
 
     /// Returns whether the values are numbers, dates or times.

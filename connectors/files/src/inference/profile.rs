@@ -1,15 +1,20 @@
 //! Collects what a table's records have in common, and chooses its column types.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
 use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind, Message, RowSchema, parse_json};
 use serde_json::Value;
 
 use super::{
     column::{ColumnProfile, ColumnReadings},
+    column_type::FileColumnType,
     number::{DecimalMark, NumberRange},
     table::{InferredTable, Notation, is_null_marker},
     timestamp::DateOrder,
+    warning::{Ambiguity, InferenceWarning},
 };
 
 /// MySQL's limit, the highest among the SQL sinks (I9).
@@ -39,30 +44,23 @@ pub(crate) struct TableProfile {
     /// In order of appearance.
     columns: Vec<(String, ColumnProfile)>,
     null_values: Vec<String>,
+    column_types: BTreeMap<String, FileColumnType>,
     indexes: HashMap<String, usize>,
     /// The schema of a file that declares its own.
     declared: Option<Arc<RowSchema>>,
     rows: u64,
 }
 
-/// Why the values of a column can be read in two ways.
-#[derive(Debug, thiserror::Error)]
-enum Ambiguity {
-    #[error(
-        "its decimal mark could be a point or a comma; set `decimal_comma` to `true` or `false`"
-    )]
-    DecimalMark,
-    #[error(
-        "its dates could start with the day or the month; set `date_order` to `day_first` or `month_first`"
-    )]
-    DateOrder,
-}
-
 impl TableProfile {
-    /// Creates a profile in which the given strings count as missing values.
-    pub(crate) fn new(null_values: Vec<String>) -> Self {
+    /// Creates a profile in which the given strings count as missing values, and some columns
+    /// have a type already.
+    pub(crate) fn new(
+        null_values: Vec<String>,
+        column_types: BTreeMap<String, FileColumnType>,
+    ) -> Self {
         Self {
             null_values,
+            column_types,
             ..Self::default()
         }
     }
@@ -101,7 +99,13 @@ impl TableProfile {
             return Err(ConnectorError::new(ErrorKind::Corrupt, message));
         }
 
-        self.columns.push((name.clone(), ColumnProfile::default()));
+        let assigned = self
+            .column_types
+            .get(name.as_str())
+            .copied()
+            .map(FileColumnType::kind);
+        self.columns
+            .push((name.clone(), ColumnProfile::new(assigned)));
         self.indexes.insert(name, index);
         Ok(index)
     }
@@ -111,13 +115,8 @@ impl TableProfile {
         &self,
         options: &InferenceOptions,
     ) -> Result<InferredTable, ConnectorError> {
-        let mut text_columns = options.text_columns.iter();
-        if !self.columns.is_empty()
-            && let Some(name) = text_columns.find(|name| !self.indexes.contains_key(*name))
-        {
-            let message = format!("`text_columns` names `{name}`, but the file has no such column");
-            return Err(ConnectorError::new(ErrorKind::Corrupt, message));
-        }
+        self.ensure_columns_exist("text_columns", options.text_columns.iter())?;
+        self.ensure_columns_exist("column_types", self.column_types.keys())?;
 
         let mut columns = Vec::new();
         let mut notations = Vec::new();
@@ -126,16 +125,30 @@ impl TableProfile {
             let readings = profile.readings;
             let mut column = Column::new(name.as_str(), ColumnKind::Text);
             let mut notation = Notation::default();
-            if let Some(readings) = readings.filter(|_| !options.text_columns.contains(name)) {
+            if let Some(kind) = profile.assigned {
+                column.kind = kind;
+                notation = self
+                    .fit_assigned_type(&mut column, profile, options)
+                    .map_err(|cause| {
+                        let message = format!("column `{name}` cannot be converted: {cause}");
+                        ConnectorError::new(ErrorKind::Corrupt, message)
+                    })?;
+            } else if let Some(readings) = readings.filter(|_| !options.text_columns.contains(name))
+            {
                 match self.choose_type(&mut column, &readings, options) {
                     Ok(chosen) => notation = chosen,
-                    Err(cause) => warnings.push(format!("column `{name}` stays text: {cause}")),
+                    Err(setting) => warnings.push(InferenceWarning::Ambiguous {
+                        column: name.clone(),
+                        setting,
+                    }),
                 }
-                if let (ColumnKind::Text, Some(record)) = (column.kind, profile.outlier()) {
-                    warnings.push(format!(
-                        "column `{name}` stays text: unlike most, record {record} has no number or date \
-                         there; if its value means that there is none, add it to `null_values`"
-                    ));
+                if let (ColumnKind::Text, Some((record, value))) = (column.kind, profile.outlier())
+                {
+                    warnings.push(InferenceWarning::Outlier {
+                        column: name.clone(),
+                        record,
+                        value,
+                    });
                 }
             }
             if column.kind == ColumnKind::Text && readings.is_some() {
@@ -156,16 +169,27 @@ impl TableProfile {
         })
     }
 
+    fn ensure_columns_exist<'a>(
+        &self,
+        option: &str,
+        mut names: impl Iterator<Item = &'a String>,
+    ) -> Result<(), ConnectorError> {
+        if !self.columns.is_empty()
+            && let Some(name) = names.find(|name| !self.indexes.contains_key(*name))
+        {
+            let message = format!("`{option}` names `{name}`, but the file has no such column");
+            return Err(ConnectorError::new(ErrorKind::Corrupt, message));
+        }
+        Ok(())
+    }
+
     /// Returns a warning if a column is named like a number or a date.
-    fn header_warning(&self) -> Option<String> {
+    fn header_warning(&self) -> Option<InferenceWarning> {
         let (name, _) = self.columns.iter().find(|(name, _)| {
             name.contains(char::is_numeric) && !name.contains(char::is_alphabetic)
         })?;
-        self.delimiter.is_some().then(|| {
-            format!(
-                "column name `{name}` looks like data; if the file has no header, set \
-                 `has_header` to `false`, or its first row is left out"
-            )
+        self.delimiter.is_some().then(|| InferenceWarning::Header {
+            column: name.clone(),
         })
     }
 
@@ -177,6 +201,7 @@ impl TableProfile {
     ) -> Result<Notation, Ambiguity> {
         let mut notation = Notation {
             is_cell: self.delimiter.is_some(),
+            is_assigned: false,
             mark: None,
             order: options.date_order,
         };
@@ -197,17 +222,64 @@ impl TableProfile {
         } else if let Some(kind) = readings.in_any_order {
             column.kind = kind;
         } else if readings.day_first.or(readings.month_first).is_some() {
-            notation.order = options
-                .date_order
-                .or_else(|| readings.proven_order())
-                .or_else(|| self.unanimous(ColumnReadings::proven_order));
-            let kind = match notation.order.ok_or(Ambiguity::DateOrder)? {
+            let order = self.choose_order(readings, options)?;
+            notation.order = Some(order);
+            let kind = match order {
                 DateOrder::DayFirst => readings.day_first,
                 DateOrder::MonthFirst => readings.month_first,
             };
             column.kind = kind.unwrap_or(ColumnKind::Text);
         }
         Ok(notation)
+    }
+
+    /// Chooses the size and the notation of a column whose type the user has set.
+    fn fit_assigned_type(
+        &self,
+        column: &mut Column,
+        profile: &ColumnProfile,
+        options: &InferenceOptions,
+    ) -> Result<Notation, Ambiguity> {
+        use ColumnKind::{Date, DateTime, Decimal, Float, Instant, Integer};
+
+        let mut notation = Notation {
+            is_cell: self.delimiter.is_some(),
+            is_assigned: true,
+            mark: None,
+            order: options.date_order,
+        };
+        match (column.kind, &profile.readings) {
+            (Integer | Decimal | Float, Some(readings)) => {
+                notation.mark = self.choose_mark(readings, options)?;
+            }
+            (Date | DateTime | Instant, Some(readings)) if readings.in_any_order.is_none() => {
+                notation.order = Some(self.choose_order(readings, options)?);
+            }
+            _ => {}
+        }
+
+        if column.kind == Decimal {
+            let range = profile.range(notation.mark);
+            let scale = range.scale.min(SCALE_MAX);
+            let precision = range.integer_digits.max(INTEGER_DIGITS_MIN) + scale;
+            column.size = Some(precision.min(PRECISION_MAX));
+            column.scale = Some(scale as i32);
+        } else if matches!(column.kind, Integer | Float) {
+            column.size = Some(64);
+        }
+        Ok(notation)
+    }
+
+    fn choose_order(
+        &self,
+        readings: &ColumnReadings,
+        options: &InferenceOptions,
+    ) -> Result<DateOrder, Ambiguity> {
+        options
+            .date_order
+            .or_else(|| readings.proven_order())
+            .or_else(|| self.unanimous(ColumnReadings::proven_order))
+            .ok_or(Ambiguity::DateOrder)
     }
 
     /// Returns the decimal mark of a numeric column, or `None` if it makes no difference.
@@ -234,6 +306,7 @@ impl TableProfile {
             of_file,
             of_delimiter,
         ) {
+            (None, None, ..) => return Err(Ambiguity::DecimalMark),
             (Some(point), Some(comma), ..) if point.scale == 0 && comma.scale == 0 => {
                 return Ok(None);
             }

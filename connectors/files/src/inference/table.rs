@@ -11,13 +11,19 @@ use serde_json::{Map, Value};
 use super::{
     number::{DecimalMark, ParsedNumber},
     timestamp::{DateOrder, ParsedTimestamp},
+    warning::InferenceWarning,
 };
+
+/// Maximum length of a value in a preview.
+const EXCERPT_CHARS_MAX: usize = 200;
 
 /// How the values of one column are written in the file.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Notation {
     /// Whether values are untyped cells. In JSON, a string is never a number or a boolean.
     pub(super) is_cell: bool,
+    /// Whether the user has set the column's type.
+    pub(super) is_assigned: bool,
     pub(super) mark: Option<DecimalMark>,
     pub(super) order: Option<DateOrder>,
 }
@@ -28,7 +34,7 @@ pub(crate) struct InferredTable {
     /// Number of records, including unreadable ones.
     pub(crate) rows: u64,
     /// Why columns that look typed are text.
-    pub(crate) warnings: Vec<String>,
+    pub(crate) warnings: Vec<InferenceWarning>,
     /// One for each column.
     pub(super) notations: Vec<Notation>,
     pub(super) null_values: Vec<String>,
@@ -45,6 +51,8 @@ enum RowError {
         "the value of `{0}` does not have the type of the earlier rows; add it to `text_columns`"
     )]
     OtherType(String),
+    #[error("the value of `{0}` does not have the type that `column_types` sets")]
+    NotAssignedType(String),
 }
 
 impl InferredTable {
@@ -66,6 +74,30 @@ impl InferredTable {
         }
     }
 
+    /// Returns the column whose value keeps a record from being a row.
+    pub(crate) fn rejecting_column(&self, record: &[u8]) -> Option<String> {
+        match self.row(record).err()? {
+            RowError::OtherType(column) | RowError::NotAssignedType(column) => Some(column),
+            RowError::NotAnObject | RowError::NewField(_) => None,
+        }
+    }
+
+    /// Returns whether the numbers are read with a decimal comma, if all columns agree.
+    pub(crate) fn decimal_comma(&self) -> Option<bool> {
+        self.common(|notation| Some(notation.mark? == DecimalMark::Comma))
+    }
+
+    /// Returns how dates such as `01/02/2026` are read, if all columns agree.
+    pub(crate) fn date_order(&self) -> Option<DateOrder> {
+        self.common(|notation| notation.order)
+    }
+
+    fn common<T: PartialEq>(&self, convention: fn(&Notation) -> Option<T>) -> Option<T> {
+        let mut conventions = self.notations.iter().filter_map(convention);
+        let first = conventions.next()?;
+        conventions.all(|other| other == first).then_some(first)
+    }
+
     fn row(&self, record: &[u8]) -> Result<Map<String, Value>, RowError> {
         let Ok(Value::Object(mut fields)) = parse_json(record) else {
             return Err(RowError::NotAnObject);
@@ -80,7 +112,11 @@ impl InferredTable {
                 value = Value::Null;
             }
             let Some(value) = typed_value(value, column, *notation) else {
-                return Err(RowError::OtherType(name));
+                return Err(if notation.is_assigned {
+                    RowError::NotAssignedType(name)
+                } else {
+                    RowError::OtherType(name)
+                });
             };
             row.insert(name, value);
         }
@@ -91,6 +127,17 @@ impl InferredTable {
     }
 }
 
+/// Returns a value as text, shortened for a preview.
+pub(crate) fn excerpt(value: &Value) -> String {
+    let text = value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned);
+    match text.char_indices().nth(EXCERPT_CHARS_MAX) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text,
+    }
+}
+
 pub(super) fn is_null_marker(value: &Value, markers: &[String]) -> bool {
     markers.iter().any(|marker| value == marker)
 }
@@ -98,6 +145,15 @@ pub(super) fn is_null_marker(value: &Value, markers: &[String]) -> bool {
 pub(super) fn parse_boolean(text: &str) -> Option<bool> {
     let is_true = text.eq_ignore_ascii_case("true");
     (is_true || text.eq_ignore_ascii_case("false")).then_some(is_true)
+}
+
+/// Also accepts the spellings that do not by themselves show that a column is boolean.
+fn parse_assigned_boolean(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "t" | "yes" | "y" | "1" => Some(true),
+        "false" | "f" | "no" | "n" | "0" => Some(false),
+        _ => None,
+    }
 }
 
 fn typed_value(value: Value, column: &Column, notation: Notation) -> Option<Value> {
@@ -119,6 +175,9 @@ fn typed_value(value: Value, column: &Column, notation: Notation) -> Option<Valu
 fn typed_cell(text: &str, column: &Column, notation: Notation) -> Option<Value> {
     match column.kind {
         _ if text.is_empty() => Some(Value::Null),
+        ColumnKind::Boolean if notation.is_assigned => {
+            parse_assigned_boolean(text).map(Value::Bool)
+        }
         ColumnKind::Boolean => parse_boolean(text).map(Value::Bool),
         ColumnKind::Integer | ColumnKind::Decimal | ColumnKind::Float => {
             // If the column has shown no decimal mark, a later `1,000` is ambiguous.

@@ -1,3 +1,5 @@
+use std::collections::BTreeMap;
+
 use hermod_sdk::{ColumnKind, Message};
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -9,7 +11,7 @@ fn record(fields: &Value) -> Message {
 }
 
 fn infer(delimiter: Option<u8>, records: &[Value], options: &InferenceOptions) -> InferredTable {
-    let mut profile = TableProfile::new(vec!["NULL".to_owned()]);
+    let mut profile = TableProfile::new(vec!["NULL".to_owned()], BTreeMap::new());
     profile.delimiter = delimiter;
     for fields in records {
         profile.add(&record(fields)).unwrap();
@@ -93,7 +95,8 @@ fn options_resolve_an_ambiguity_that_a_warning_names() {
     let records = [json!({"a": "1.234", "b": "1/2/2026"})];
     let mut options = InferenceOptions::default();
     let warnings = infer(Some(b';'), &records, &options).warnings;
-    assert!(warnings[0].contains("decimal_comma") && warnings[1].contains("date_order"));
+    assert!(warnings[0].to_string().contains("decimal_comma"));
+    assert!(warnings[1].to_string().contains("date_order"));
 
     options.decimal_comma = Some(true);
     options.date_order = Some(DateOrder::DayFirst);
@@ -118,7 +121,7 @@ fn i12_float_is_chosen_only_if_it_keeps_every_digit() {
 fn warning_names_the_record_that_keeps_numbers_text() {
     let records = ["1", "n/a", "3"].map(|cell| json!({"a": cell}));
     let table = infer(Some(b','), &records, &InferenceOptions::default());
-    assert!(table.warnings[0].contains("record 2"));
+    assert!(table.warnings[0].to_string().contains("record 2"));
 }
 
 #[test]
@@ -163,5 +166,67 @@ proptest! {
         for delimiter in [b',', b';'] {
             column(delimiter, &cells, &InferenceOptions::default());
         }
+    }
+}
+
+/// Returns the values of a column whose type is set, with `!` for each rejected one, or the error.
+fn assigned_column(assigned: FileColumnType, cells: &str) -> String {
+    let mut messages: Vec<_> = cells
+        .split('|')
+        .map(|cell| record(&json!({"a": cell})))
+        .collect();
+    let mut profile = TableProfile::new(Vec::new(), BTreeMap::from([("a".to_owned(), assigned)]));
+    profile.delimiter = Some(b',');
+    for message in &messages {
+        profile.add(message).unwrap();
+    }
+    let table = match profile.finish(&InferenceOptions::default()) {
+        Ok(table) => table,
+        Err(error) => return error.report(),
+    };
+
+    let mut values = Vec::new();
+    for message in &mut messages {
+        table.convert(message);
+        values.push(match message.unreadable() {
+            Some(_) => "!".to_owned(),
+            None => excerpt(&message.payload.value().unwrap()["a"]),
+        });
+    }
+    values.join("|")
+}
+
+#[test]
+fn i12_value_that_lacks_the_assigned_type_is_rejected_and_never_changed() {
+    use FileColumnType::{Boolean, Date, DateTime, Decimal, Float, Instant, Integer, Text};
+
+    for (assigned, cells, expected) in [
+        (Integer, "1|007|2.5|n/a|", "1|!|!|!|null"),
+        (Integer, "1|1.234", "1|!"),
+        (Decimal, "1|x|1,234.567", "1|!|1234.567"),
+        (Float, "0.5|0.12345678901234567890123", "0.5|!"),
+        (Text, "1.10|2", "1.10|2"),
+        (Boolean, "Yes|0|2", "true|false|!"),
+        (Date, "13/1/2026|x|2026-01-02 10:00", "2026-01-13|!|!"),
+        (
+            DateTime,
+            "2026-01-02|2026-01-02T10:00Z",
+            "2026-01-02T00:00:00|!",
+        ),
+        (Instant, "2026-01-02 10:00", "!"),
+    ] {
+        assert_eq!(assigned_column(assigned, cells), expected, "{cells}");
+    }
+}
+
+#[test]
+fn i12_assigned_type_does_not_settle_an_ambiguous_notation() {
+    for (assigned, cells, option) in [
+        (FileColumnType::Date, "1/2/2026", "date_order"),
+        (FileColumnType::Date, "13/1/2026|1/13/2026", "date_order"),
+        (FileColumnType::Integer, "1,234", "decimal_comma"),
+        (FileColumnType::Decimal, "1.5|2,5|1,234", "decimal_comma"),
+    ] {
+        assert!(assigned_column(assigned, cells).contains(option), "{cells}");
     }
 }

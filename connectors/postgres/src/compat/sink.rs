@@ -10,9 +10,9 @@ use hermod_connectors_sql::{
     tls_mode::PostgresTlsMode,
 };
 use hermod_sdk::{
-    Batch, CommittedOffset, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorSpec,
-    OutputFormat, ReadBack, Secret, Sink, SinkCapabilities, SinkConnector, SinkContext,
-    SinkWriteResult,
+    Batch, BlockWriteResult, CommittedOffset, ConfigProblems, ConnectorConfig, ConnectorError,
+    ConnectorSpec, OutputFormat, ReadBack, Secret, Sink, SinkCapabilities, SinkConnector,
+    SinkContext, SinkWriteResult,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -183,6 +183,10 @@ pub struct PostgresSink(PostgresTable);
 impl Sink for PostgresSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
+    }
+
+    async fn write_blocks(&mut self, batch: &Batch) -> Result<BlockWriteResult, ConnectorError> {
+        self.0.write_blocks(batch).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

@@ -1,6 +1,7 @@
 //! The PostgreSQL backend of the shared SQL sink.
 
 mod alter;
+mod blocks;
 mod column_type;
 pub(super) mod configured;
 mod ddl;
@@ -21,6 +22,7 @@ use hermod_connectors_sql::{
     name::SqlTableName,
     sink::{
         alteration::{TableAlteration, rename_columns_sql},
+        block::SqlBlockLoad,
         config::SqlWriteSettings,
         configured::ConfiguredTable,
         error::SqlTransactionError,
@@ -435,6 +437,14 @@ impl SqlSinkConnection for PgStoreConnection {
 
     fn abort_stream(&mut self) {
         self.open_copy = None;
+    }
+
+    fn can_load_blocks(&self, load: &SqlBlockLoad<'_>) -> bool {
+        self.can_stream_into(load.table) && blocks::is_readable(load)
+    }
+
+    async fn load_blocks(&mut self, load: &SqlBlockLoad<'_>) -> Result<(), SqlTransactionError> {
+        self.copy_blocks(load).await
     }
 
     async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError> {

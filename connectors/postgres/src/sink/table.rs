@@ -7,9 +7,10 @@ use hermod_connectors_sql::sink::{
     SqlMapping, read_back::DocumentTableReader, table_sink::SqlTableSink,
 };
 use hermod_sdk::{
-    Batch, BatchSize, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec,
-    ConnectorStability, Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink,
-    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice,
+    Batch, BatchSize, BlockWriteResult, CommittedOffset, ConnectorError, ConnectorLocality,
+    ConnectorSpec, ConnectorStability, Dataset, DeliveryGuarantee, PreflightFinding, ReadBack,
+    Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
+    TableNotice,
 };
 
 use super::{PostgresOptions, check, store::PgSinkBackend};
@@ -31,6 +32,10 @@ pub struct PostgresTable(SqlTableSink<PgSinkBackend>);
 impl Sink for PostgresTable {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
+    }
+
+    async fn write_blocks(&mut self, batch: &Batch) -> Result<BlockWriteResult, ConnectorError> {
+        self.0.write_blocks(batch).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
@@ -97,10 +102,11 @@ impl SinkConnector for PostgresTable {
     }
 
     fn terms(options: &Self::Config) -> SinkCapabilities {
-        let write_settings = options.write_settings();
-        write_settings.map_or_else(SinkCapabilities::new, |write_settings| {
-            write_settings.terms()
-        })
+        match options.write_settings() {
+            Some(settings) if settings.stores_rows_unchanged() => settings.terms().loading_blocks(),
+            Some(settings) => settings.terms(),
+            None => SinkCapabilities::new(),
+        }
     }
 
     async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {

@@ -10,4 +10,5 @@ pub(crate) mod encoder;
 pub(crate) mod pgoutput;
 pub(crate) mod query_columns;
 pub(crate) mod relation;
-mod value_json;
+
+use hermod_connectors_kit::postgres_json as value_json;

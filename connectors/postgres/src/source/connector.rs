@@ -41,6 +41,10 @@ impl Source for PostgresCdcSource {
         self.inner().mark_each(enabled);
     }
 
+    fn allow_blocks(&mut self, is_allowed: bool) {
+        self.inner().allow_blocks(is_allowed);
+    }
+
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
         self.inner().acknowledge(position).await
     }

@@ -6,6 +6,7 @@
 //! table without a key, and [`repair`] rereads individual rows. [`only`] copies the tables without
 //! a slot.
 
+pub(crate) mod blocks;
 pub(crate) mod incremental;
 pub(crate) mod initial;
 pub(crate) mod keyless;

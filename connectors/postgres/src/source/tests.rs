@@ -1,5 +1,6 @@
 //! Tests of PostgreSQL CDC against a real server.
 
+mod blocks;
 mod contract;
 mod coverage;
 mod cutover;

@@ -1,6 +1,7 @@
 //! Settings, and the descriptions of tables, values, statements and errors that all layers share.
 
 pub mod alteration;
+pub mod block;
 pub mod config;
 pub mod configured;
 pub mod epoch;

@@ -25,6 +25,11 @@ pub trait SnapshotReader: Send + 'static {
     /// I11: watches for sessions that wait for the open table.
     fn watch_locks(&self) -> BlocksOthers;
 
+    /// Sets whether each chunk of the open table may be a single block, with the key of its last row.
+    fn allow_blocks(&mut self, is_allowed: bool) {
+        let _ = is_allowed;
+    }
+
     /// Starts reading the open table after a key, or at its first row if `after` is empty.
     async fn start(&mut self, after: &[String]) -> Result<(), ConnectorError>;
 

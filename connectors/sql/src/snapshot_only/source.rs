@@ -3,13 +3,16 @@
 use std::{collections::HashMap, time::Duration};
 
 use async_trait::async_trait;
-use hermod_connectors_kit::connection::message_queue::PositionedMessages;
+use hermod_connectors_kit::{block, connection::message_queue::PositionedMessages};
 use hermod_sdk::{
     ConnectorError, ErrorKind, Position, ReadLimit, ReadOutcome, SnapshotProgress, Source,
     SourceBatch, SourceCommand, SourceReport, TablePhase, TableReport,
 };
 use tokio::{
-    sync::mpsc::{Receiver, channel},
+    sync::{
+        mpsc::{Receiver, channel},
+        watch,
+    },
     task::JoinSet,
     time::{Instant, sleep_until},
 };
@@ -35,6 +38,7 @@ pub struct SnapshotOnlySource {
     position: SnapshotOnlyPosition,
     encode: Box<dyn Fn(SnapshotOnlyPosition) -> Position + Send + Sync>,
     position_per_message: bool,
+    allows_blocks: watch::Sender<bool>,
     /// Set until the first position has been acknowledged. A sink that commits positions recognizes
     /// its rows after a crash only if the copy's identity was stored before them.
     held_until: Option<Instant>,
@@ -54,6 +58,7 @@ impl SnapshotOnlySource {
         encode: impl Fn(SnapshotOnlyPosition) -> Position + Send + Sync + 'static,
     ) -> Result<Self, ConnectorError> {
         let (output, batches) = channel(QUEUE_CHUNKS);
+        let allows_blocks = watch::Sender::new(false);
         let mut task = JoinSet::new();
 
         let (position, listing) = match start {
@@ -70,6 +75,7 @@ impl SnapshotOnlySource {
                     reader,
                     tables: listing.tables.clone(),
                     position: position.clone(),
+                    allows_blocks: allows_blocks.subscribe(),
                     output,
                 };
                 task.spawn(copy.run());
@@ -86,6 +92,7 @@ impl SnapshotOnlySource {
             position,
             encode: Box::new(encode),
             position_per_message: false,
+            allows_blocks,
             held_until: None,
             listing,
             rows_read: HashMap::new(),
@@ -155,6 +162,12 @@ impl Source for SnapshotOnlySource {
                 message.position = Some((self.encode)(self.position.clone()));
             }
         }
+        if let [message] = &messages[..]
+            && let Some(carried) = message.block()
+            && !(*self.allows_blocks.borrow() && block::is_worthwhile(carried))
+        {
+            messages = block::expand(message)?;
+        }
         self.rows_read
             .insert(self.position.table.clone(), self.position.cursor.rows);
 
@@ -168,6 +181,11 @@ impl Source for SnapshotOnlySource {
 
     fn mark_each(&mut self, enabled: bool) {
         self.position_per_message = enabled;
+    }
+
+    fn allow_blocks(&mut self, is_allowed: bool) {
+        self.allows_blocks
+            .send_replace(is_allowed && !self.position_per_message);
     }
 
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {

@@ -2,7 +2,7 @@
 
 use hermod_connectors_kit::connection::message_queue::PositionedMessages;
 use hermod_sdk::{ColumnKind, ConnectorError, ErrorKind, Message, TableEvent};
-use tokio::sync::mpsc::Sender;
+use tokio::sync::{mpsc::Sender, watch};
 
 use super::{
     position::{
@@ -22,6 +22,7 @@ pub(super) struct SnapshotTask<R> {
     pub(super) reader: R,
     pub(super) tables: Vec<SnapshotTable>,
     pub(super) position: SnapshotOnlyPosition,
+    pub(super) allows_blocks: watch::Receiver<bool>,
     pub(super) output: Sender<Result<SnapshotBatch, ConnectorError>>,
 }
 
@@ -64,6 +65,9 @@ impl<R: SnapshotReader> SnapshotTask<R> {
 
     async fn copy_rows(&mut self, index: usize, table: &OpenedTable) -> Result<(), ConnectorError> {
         self.enter_table(index, table).await?;
+        // Without a key, the cursor is a checksum of every row's payload.
+        let allows_blocks = *self.allows_blocks.borrow() && table.order.is_some();
+        self.reader.allow_blocks(allows_blocks);
         self.reader.start(&self.position.cursor.after).await?;
 
         let mut id_prefix = self.id_prefix();
@@ -241,7 +245,7 @@ fn cursor_after(previous: &RowCursor, row: &Message, key: Vec<String>) -> RowCur
         0
     };
     RowCursor {
-        rows: previous.rows + 1,
+        rows: previous.rows + row.row_count() as u64,
         after: key,
         checksum,
     }

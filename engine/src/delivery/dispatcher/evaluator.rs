@@ -2,6 +2,7 @@
 //! failed messages.
 
 mod deferred;
+mod gaps;
 mod guarded;
 mod lookups;
 mod parallel;
@@ -33,6 +34,7 @@ use crate::{
     },
 };
 use deferred::DeferredObserver;
+use gaps::RouteGaps;
 pub(crate) use parallel::{EvaluatedPart, ParallelEvaluator};
 
 /// I9: output size at which a chunk ends early. Steps can turn a MiB of small messages into
@@ -79,6 +81,7 @@ pub(crate) struct ChunkEvaluator {
     compute: Option<Arc<ComputePool>>,
     is_busy: bool,
     failures: FailureRecorder,
+    progress: Arc<DeliveryProgress>,
 }
 
 /// The part of an evaluator that runs the steps. It never writes to the log, because it can outlive
@@ -95,6 +98,7 @@ struct GraphEvaluator {
     filtered: IntCounter,
     taps: Arc<TapRegistry>,
     out: EvaluationOutput,
+    gaps: RouteGaps,
     counters: EvaluatorCounters,
     tap_sessions: Vec<TapChunkSession>,
     deferred_events: DeferredObserver,
@@ -167,6 +171,7 @@ impl ChunkEvaluator {
             compute: cx.versions.computes().then(|| cx.compute.clone()),
             is_busy: false,
             failures: FailureRecorder::new(&cx),
+            progress: cx.progress.clone(),
             graph: Some(Box::new(GraphEvaluator::new(cx))),
         }
     }
@@ -189,6 +194,7 @@ impl ChunkEvaluator {
         let interrupted =
             || StopReason::failed("an earlier evaluation of the steps was interrupted");
         let mut graph = self.graph.take().ok_or_else(interrupted)?;
+        let first = entries.first().map_or(0, BufferEntry::first_seq);
         let evaluation = async move {
             let evaluated = graph.evaluate(entries, enabled_sinks).await;
             (graph, evaluated)
@@ -199,25 +205,41 @@ impl ChunkEvaluator {
             Some(pool) => pool.run(Box::pin(evaluation), &mut self.is_busy).await?,
             None => evaluation.await,
         };
-        self.graph = Some(graph);
+        let graph = self.graph.insert(graph);
         let (chunk, failures) = evaluated?;
         self.failures.record(failures).await?;
+        // After the dead letters, so that a failed message never appears as filtered.
+        graph.gaps.record(
+            &(first..chunk.next),
+            &chunk.records,
+            enabled_sinks,
+            self.progress.outcomes(),
+        );
         Ok(chunk)
     }
 
     /// Stores the dead letters of a part that was evaluated in parallel, and returns its records.
     pub(crate) async fn complete(
         &mut self,
-        part: EvaluatedPart,
+        mut part: EvaluatedPart,
     ) -> Result<EvaluatedChunk, StopReason> {
         self.failures.record(part.failures).await?;
+        part.gaps.record(
+            &(part.first..part.chunk.next),
+            &part.chunk.records,
+            part.sinks,
+            self.progress.outcomes(),
+        );
         Ok(part.chunk)
     }
 }
 
 impl GraphEvaluator {
     fn new(cx: EvaluatorContext) -> Self {
+        let mut out = EvaluationOutput::default();
+        out.by_sink.resize_with(cx.sinks.len(), Vec::new);
         Self {
+            gaps: RouteGaps::new(cx.sinks.len()),
             filtered: cx.metrics.filtered.with_label_values(&[&*cx.workflow]),
             crash_watch: cx.crash_watch.filter(|_| cx.versions.computes()),
             versions: cx.versions,
@@ -228,7 +250,7 @@ impl GraphEvaluator {
             metrics: cx.metrics,
             workflow: cx.workflow,
             taps: cx.taps,
-            out: EvaluationOutput::default(),
+            out,
             counters: EvaluatorCounters::default(),
             tap_sessions: Vec::new(),
             deferred_events: DeferredObserver::default(),
@@ -420,7 +442,10 @@ impl GraphEvaluator {
             message,
             replay,
         } = entry;
-        let replay_of = replay.as_ref().and_then(|replay| replay.origin);
+        let replay_of = replay.as_ref().and_then(|replay| {
+            self.gaps.has_replays = true;
+            replay.origin
+        });
         if let Some(ReplayInfo {
             target: ReplayTarget::Sinks(names),
             ..
@@ -434,7 +459,8 @@ impl GraphEvaluator {
         let (graph, out, counters) = (&version.graph, &mut self.out, &mut self.counters);
         counters.seq = seq;
         let filtered = out.filtered;
-        if self.tap_sessions.is_empty() && !version.has_lookups {
+        // A tap that was opened after a block was read starts with the next one.
+        if (self.tap_sessions.is_empty() || message.block().is_some()) && !version.has_lookups {
             if let Some(sink) = graph.passthrough_sink(&message, enabled_sinks, counters) {
                 if let Some(output) = output.records.get_mut(sink) {
                     output.push(SinkRecord { seq, message });
@@ -471,15 +497,24 @@ impl GraphEvaluator {
         if out.filtered > filtered && !counters.claim_filtered(&version.counters) {
             out.filtered = filtered;
         }
-        for (messages, output) in self.out.by_sink.iter_mut().zip(output.records.iter_mut()) {
-            output.extend(
-                messages
-                    .drain(..)
-                    .map(|message| SinkRecord { seq, message }),
-            );
-        }
+        self.take_records(seq, output);
         self.take_failures(seq, replay_of, output);
         true
+    }
+
+    fn take_records(&mut self, seq: u64, output: &mut ChunkOutput<'_>) {
+        let by_sink = self.out.by_sink.iter_mut().zip(output.records.iter_mut());
+        for (sink, (messages, records)) in by_sink.enumerate() {
+            if messages.is_empty() {
+                self.gaps.insert(sink, seq);
+            } else {
+                records.extend(
+                    messages
+                        .drain(..)
+                        .map(|message| SinkRecord { seq, message }),
+                );
+            }
+        }
     }
 
     fn take_failures(

@@ -13,7 +13,7 @@ use crate::{
     buffer::progress::DeliveryProgress,
     dead_letter::{
         self, APPROVAL, DeadLetterOrigin, DeadLetterQueue, QUARANTINED, QUARANTINED_REPLAY,
-        UNDECODED, store_dead_letters,
+        UNDECODED, store_dead_letters_with,
     },
     graph::{FailureCause, StepFailure},
     observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
@@ -114,12 +114,24 @@ impl FailureRecorder {
             entries.push(entry);
         }
         let (status, metrics, workflow) = (&self.status, &self.metrics, &self.workflow);
-        store_dead_letters(&dead_letters, &entries, status, metrics, workflow).await
+        let ledger = Some(self.progress.outcomes());
+        store_dead_letters_with(
+            &dead_letters,
+            &entries,
+            status,
+            metrics,
+            workflow,
+            ledger,
+            |_, _| {},
+        )
+        .await
     }
 
     fn entry(&self, failed: FailedMessage, time_ms: i64) -> dead_letter::DeadLetterEntry {
         let FailedMessage {
-            failure, replay_of, ..
+            seq,
+            failure,
+            replay_of,
         } = failed;
         let (kind, attempts) = match failure.cause {
             FailureCause::Crashes(crashes) if failure.is_raw => (QUARANTINED, crashes),
@@ -139,7 +151,7 @@ impl FailureRecorder {
             attempts: attempts.into(),
             time_ms,
             replay_of,
-            buffer_seq: None,
+            buffer_seq: Some(seq),
         }
     }
 

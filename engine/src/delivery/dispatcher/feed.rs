@@ -9,7 +9,7 @@ use tokio::{
 
 use super::{CHUNK_LIMIT, ChunkEvaluator, DispatcherMembership, SinkWork};
 use crate::{
-    buffer::{BufferRead, BufferReader, ChunkLimit, WorkflowBuffer},
+    buffer::{BlockFilter, BufferRead, BufferReader, ChunkLimit, WorkflowBuffer},
     graph::SinkSet,
     observe::status::WorkflowStatusReporter,
     primitives::stop::StopReason,
@@ -26,6 +26,7 @@ pub(crate) struct SinkFeed {
     catch_up_reader: Option<(BufferReader, u64)>,
     // The sink has read up to here on its own, so queued work up to this point is stale.
     caught_up_to: u64,
+    block_filter: Option<BlockFilter>,
 }
 
 impl SinkFeed {
@@ -46,13 +47,29 @@ impl SinkFeed {
             status,
             catch_up_reader: None,
             caught_up_to: 0,
+            block_filter: None,
         }
+    }
+
+    /// Lets the sink read blocks whole while it lags, up to the dispatcher's claimed offset.
+    pub(crate) fn with_blocks(mut self, block_filter: Option<BlockFilter>) -> Self {
+        if let Some(keeps) = block_filter {
+            let membership = self.membership.clone();
+            self.block_filter = Some(Arc::new(move |last| {
+                last < membership.claimed() && keeps(last)
+            }));
+        }
+        self
+    }
+
+    fn reader(&self, from: u64) -> BufferReader {
+        self.buffer.reader(from, self.block_filter.clone())
     }
 
     /// Starts detached from the dispatcher, at the sink's own cursor.
     pub(crate) fn start_detached(&mut self, cursor: u64) {
         self.status.set_lagging(self.sink, true);
-        self.catch_up_reader = Some((self.buffer.reader(cursor), cursor));
+        self.catch_up_reader = Some((self.reader(cursor), cursor));
     }
 
     /// Rewinds to `cursor`, so that everything from there on is delivered again.
@@ -117,7 +134,7 @@ impl SinkFeed {
             Ok(work) => Some(work),
             Err(TryRecvError::Empty | TryRecvError::Disconnected) => {
                 let work = self.membership.take_overflow(self.sink)?;
-                self.catch_up_reader = Some((self.buffer.reader(work.next), work.next));
+                self.catch_up_reader = Some((self.reader(work.next), work.next));
                 self.try_reattach(work.next);
                 Some(work)
             }
@@ -141,7 +158,7 @@ impl SinkFeed {
                 let rest = entries.split_off(self.evaluator.chunk_len(&entries));
                 let chunk = self.evaluator.evaluate(entries, this_sink).await?;
                 if let Some(first) = chunk.rest.first().or(rest.first()) {
-                    *reader = self.buffer.reader(first.seq);
+                    *reader = self.buffer.reader(first.seq, self.block_filter.clone());
                 }
                 // There is one item per sink of the workflow, including this one.
                 let mut work = chunk.into_work();

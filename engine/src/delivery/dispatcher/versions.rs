@@ -69,6 +69,12 @@ impl GraphVersions {
         self.0.iter().any(|version| version.graph.computes())
     }
 
+    /// Returns whether every version sends messages from sources straight to sinks, unread.
+    pub(crate) fn are_direct(&self) -> bool {
+        let mut steps = self.0.iter().flat_map(|version| version.graph.steps());
+        !self.computes() && steps.all(|step| matches!(step.kind, "source" | "sink"))
+    }
+
     /// Returns the version under which new messages are accepted.
     pub(crate) fn current(&self) -> Option<&Arc<GraphVersion>> {
         self.0.last()

@@ -56,6 +56,16 @@ impl SinkTables {
         Ok(())
     }
 
+    /// Returns whether any row could overtake a dead letter, so that its key must be looked at.
+    pub(super) async fn has_failed_rows(&self) -> Result<bool, StopReason> {
+        let Some(queue) = self.overtaken_queue() else {
+            return Ok(false);
+        };
+        let mut rows = self.failed_rows.lock().await;
+        self.update_failed_rows(&mut rows, queue).await?;
+        Ok(!rows.is_empty())
+    }
+
     /// Indexes dead letters that were just stored.
     pub(in crate::delivery) async fn index_failed_rows(
         &self,

@@ -26,6 +26,9 @@ impl SinkTables {
             let is_supported = self.unsupported_event(&record.message).is_none();
             if !is_supported {
                 self.record_unsupported(&record.message);
+                self.progress
+                    .outcomes()
+                    .record_skipped(&self.sink, record.seq);
             }
             is_supported
         });
@@ -69,12 +72,13 @@ impl SinkTables {
         if !follows_row_exits(&self.terms) {
             return;
         }
-        records.retain(|SinkRecord { message, .. }| {
+        records.retain(|SinkRecord { seq, message }| {
             let reason = message.metadata.get(DIVERGED_REASON);
             let reason =
                 reason.filter(|_| message.row().is_some() && message.table_event().is_none());
             if let Some(reason) = reason {
                 self.diverge(message, DivergenceCause::Step, reason);
+                self.progress.outcomes().record_skipped(&self.sink, *seq);
             }
             reason.is_none()
         });
@@ -150,6 +154,9 @@ impl SinkTables {
                 "a schema change was replayed after newer rows"
             };
             self.diverge(message, DivergenceCause::Replay, reason);
+            if is_truncate {
+                self.progress.outcomes().record_skipped(&self.sink, *seq);
+            }
             !is_truncate
         });
     }

@@ -1,9 +1,11 @@
 //! Wraps a sink, so that each write is recorded in the state of its tables (I12).
 
+use std::sync::atomic::Ordering;
+
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, CommittedOffset, ConnectorError, ErrorKind, MessageMetadata, RecordOutcome, Sink,
-    SinkWriteResult, TableEventKind, TableNotice, Text,
+    Batch, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, MessageMetadata,
+    RecordOutcome, Sink, SinkWriteResult, TableEventKind, TableNotice, Text,
 };
 
 use super::SinkTables;
@@ -31,6 +33,18 @@ impl SinkTables {
             inner: sink,
             tables: self.clone(),
         }))
+    }
+
+    fn record_blocks(&self, batch: &Batch) {
+        let tracker = &self.store.tracker;
+        tracker.count_written(&self.sink, batch.records.iter().map(|block| &block.message));
+        if self.commits_tables {
+            tracker.record_committed(&self.sink, &batch.token.stream, batch.token.last);
+        }
+        if let Some(last) = batch.records.last() {
+            self.newest_ms
+                .store(last.message.ingest_time_ms, Ordering::Relaxed);
+        }
     }
 
     /// Records the outcome of a write, and withdraws the rejections that it has made obsolete.
@@ -102,6 +116,20 @@ impl Sink for TrackedSink {
             .record_unfollowed(&batch.records, TableEventKind::Truncate);
         if let Ok(result) = &mut result {
             self.tables.record_write(batch, result, &notices).await;
+        }
+        self.tables.save_marks().await.map_err(fatal)?;
+        result
+    }
+
+    async fn write_blocks(&mut self, batch: &Batch) -> Result<BlockWriteResult, ConnectorError> {
+        if self.tables.has_failed_rows().await.map_err(fatal)? {
+            return Ok(BlockWriteResult::Declined);
+        }
+
+        let result = self.inner.write_blocks(batch).await;
+        self.apply_notices();
+        if matches!(result, Ok(BlockWriteResult::Written)) {
+            self.tables.record_blocks(batch);
         }
         self.tables.save_marks().await.map_err(fatal)?;
         result

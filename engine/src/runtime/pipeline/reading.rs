@@ -76,6 +76,7 @@ impl Pipeline {
             marks_each: plan.acknowledge == AcknowledgmentLevel::Delivered
                 && !transactions
                 && has_transactional_sink,
+            block_gate: self.stores_blocks().then(|| self.block_gate.clone()),
             buffer: buffer.clone(),
             log: self.log.clone(),
             position_key: keys::position(&plan.id, &plan.source.id),

@@ -212,3 +212,8 @@ pub fn is_reading_snapshot(workflow: &Workflow, table: &str) -> Option<bool> {
         TablePhase::Pending | TablePhase::Snapshotting
     ))
 }
+
+/// Returns whether a crash could still undo that a table was marked as diverged.
+pub fn has_unsaved_marks(workflow: &Workflow) -> bool {
+    workflow.table_store().tracker.has_unsaved(SaveUrgency::Now)
+}

@@ -31,7 +31,7 @@ use crate::{
         tap::{LiveTap, TapError},
     },
     plan::{ExecutionPlan, WorkflowPlan},
-    storage::held,
+    storage::{held, keys},
 };
 
 /// A handle to a running workflow.
@@ -81,6 +81,22 @@ impl Workflow {
     /// Returns the sequence number of the next message.
     pub(crate) fn next_seq(&self) -> u64 {
         self.shared.buffer.bounds().1
+    }
+
+    /// Returns the name of the buffer's stream.
+    pub(crate) fn stream(&self) -> &Text {
+        self.shared.buffer.stream()
+    }
+
+    /// Returns whether the sequence numbers of the run with `epoch` refer to this run's buffer.
+    pub(crate) fn has_buffer_of(&self, epoch: u64) -> bool {
+        let first = keys::first_epoch_of(self.stream()).unwrap_or(self.epoch());
+        (first..=self.epoch()).contains(&epoch)
+    }
+
+    /// Returns when this run and its counters started, in milliseconds since the Unix epoch.
+    pub fn started_ms(&self) -> i64 {
+        self.shared.started_ms
     }
 
     /// Returns the number of active live taps.

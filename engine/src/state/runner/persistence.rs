@@ -168,7 +168,11 @@ impl OperatorRunnerInner {
         if !pending.dead_letters.is_empty() {
             self.setup
                 .dead_letters
-                .write_with(&pending.dead_letters, fill_batch)
+                .write_failures(
+                    &pending.dead_letters,
+                    Some(self.setup.progress.outcomes()),
+                    fill_batch,
+                )
                 .await?;
             return Ok(seq);
         }

@@ -174,7 +174,7 @@ impl OperatorRunnerInner {
                 reason: error.reason,
                 attempts: 1,
                 time_ms: timing.now_ms,
-                buffer_seq: None,
+                buffer_seq: Some(record.seq),
             });
         }
     }

@@ -202,6 +202,10 @@ fn workflow(request: &CopyRequest, id: &str, follow: bool) -> Result<Value, Comm
     }
     document["sink"] = with_options(sink(request), &arguments.to_option)?;
     document["buffer"] = json!({"type": "file", "bytes": BUFFER_BYTES});
+    if !follow && sources.iter().any(|it| it["type"] == "postgres_cdc") {
+        // With `delivered`, every row needs its own position, which rules out blocks.
+        document["acknowledge"] = "durable".into();
+    }
     Ok(document)
 }
 

@@ -35,6 +35,16 @@ pub(super) struct CopyVerdict {
     document: Value,
 }
 
+impl CopyVerdict {
+    /// Returns the verdict of a comparison that failed.
+    pub(super) fn inconclusive(error: &CommandError) -> Self {
+        Self {
+            exit: ProcessExit::Inconclusive,
+            document: json!({"outcome": VerificationOutcome::Inconclusive, "message": error.message}),
+        }
+    }
+}
+
 /// Compares a copy's target with its source.
 pub(super) struct CopyCheck<'a> {
     pub(super) request: &'a CopyRequest,

@@ -83,6 +83,13 @@ pub(super) async fn run(
     if summary.is_complete && !summary.has_ever_read {
         note("nothing to copy: the source has no rows");
     }
+    if check.is_resumed
+        && watch.is_following
+        && watch.verdict.is_none()
+        && request.from.is_database()
+    {
+        tracing::warn!("the verification was interrupted; the next run repeats it");
+    }
     warn_of_slot(check);
     summary.print_totals();
     Ok(TransferOutcome {
@@ -151,7 +158,8 @@ impl TransferWatch<'_> {
         }
     }
 
-    /// Verifies a resumed copy that follows changes. It keeps following whatever the result.
+    /// Verifies a resumed copy that follows changes. It keeps following whatever the result, which
+    /// becomes its exit status (I12).
     async fn verify_resumed(&mut self) {
         // The row count of a growing file is ahead of the target's.
         if !self.check.request.from.is_database() {
@@ -159,14 +167,21 @@ impl TransferWatch<'_> {
             return;
         }
 
-        match self.check.run().await {
-            Ok(verdict) if verdict.exit == ProcessExit::Different => {
+        let verdict = self.check.run().await.unwrap_or_else(|error| {
+            tracing::warn!("{}", error.message);
+            CopyVerdict::inconclusive(&error)
+        });
+        match verdict.exit {
+            ProcessExit::Success => {}
+            ProcessExit::Different => {
                 tracing::warn!("the target differs; stop, and copy again with `--replace`");
-                self.verdict = Some(verdict);
             }
-            Ok(_) => {}
-            Err(error) => tracing::warn!("{}", error.message),
+            _ => tracing::warn!(
+                "the target could not be verified, and may differ; fix the cause, and run the \
+                 command again"
+            ),
         }
+        self.verdict = Some(verdict);
     }
 
     /// Fails on an error that the engine would retry forever.

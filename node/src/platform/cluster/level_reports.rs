@@ -15,7 +15,7 @@ use super::peers;
 use crate::platform::{
     base::node_id::hex,
     context::PlatformContext,
-    documents::compatibility::{FIRST, NEWEST, OutdatedMember, REPORT_POLL_INTERVAL},
+    documents::compatibility::{BLOCKS, FIRST, NEWEST, OutdatedMember, REPORT_POLL_INTERVAL},
 };
 
 /// Key prefix of the reports; the member ID follows. Older versions treat these keys as internal
@@ -141,6 +141,10 @@ async fn refresh(context: &PlatformContext) -> bool {
         }
     }
     context.compatibility.update(outdated);
+    hermod_engine::internal::allow_blocks(
+        &context.engine,
+        context.compatibility.all_support(BLOCKS),
+    );
     is_certain
 }
 

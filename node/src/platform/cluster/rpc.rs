@@ -3,6 +3,7 @@
 pub(crate) mod buffer;
 pub(crate) mod job;
 
+use hermod_api::internal::{OutcomeQuery, ResendCommand};
 use hermod_api::platform::{
     DeadLetterActionResult, MessageQuery, PlatformError, PlatformErrorKind, ResendMessagesRequest,
     SinkControlCommand, TableQuery, TapQuery,
@@ -72,6 +73,16 @@ pub(crate) enum NodeRuntimeRequest {
         workflow: String,
         #[serde(rename = "which")]
         selection: ResendMessagesRequest,
+    },
+    /// Returns the outcomes of messages in a workflow's buffer on the node.
+    Outcomes {
+        workflow: String,
+        query: OutcomeQuery,
+    },
+    /// Reads, starts or cancels the resend job of a workflow's buffer on the node.
+    ResendJob {
+        workflow: String,
+        command: ResendCommand,
     },
     /// A job request.
     Job(job::NodeJobRequest),

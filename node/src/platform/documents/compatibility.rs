@@ -14,7 +14,7 @@
 //! | 5 | `keep` | 0.2.0 |
 //! | 6 | `allowed_domains` and `ignore_unverified_email` in the `oidc` setting; the `file_buffer` buffer type | `333a044` |
 //! | 7 | the cluster buffer, `idempotency`, `buffer.failover`, `verify`, the `outbox` step, table status, `envelope`, `include_schema`, and the source, sink and format keys missing from `f3fb254` | `333a044` |
-//! | 8 | Kafka topic templates, and the keys missing from `333a044` | 0.3.0 |
+//! | 8 | Kafka topic templates, snapshot blocks, and the keys missing from `333a044` | 0.3.0 |
 
 mod checks;
 
@@ -63,6 +63,9 @@ pub(crate) const CLUSTER_BUFFER: u32 = 7;
 /// First level that knows the alert and the timeline events about tables.
 pub(crate) const TABLE_STATUS: u32 = 7;
 
+/// First level that continues a resend job after a failover.
+pub(crate) const RESEND_JOBS: u32 = 8;
+
 /// The alerts `clock_skew` and `replica_conflict`.
 pub(crate) const INTEGRITY_ALERTS: u32 = 8;
 
@@ -74,6 +77,9 @@ const NAMED_CONNECTIONS: u32 = 8;
 
 /// First level that has window time zones and offsets, Excel dates, and `unnest` that splits messages.
 const STEP_SETTINGS: u32 = 8;
+
+/// First level that reads blocks of snapshot rows in a buffer.
+pub(crate) const BLOCKS: u32 = 8;
 
 /// The level of a member that publishes none.
 pub(crate) const FIRST: u32 = 1;

@@ -49,6 +49,7 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
             lagging: sink.lagging,
         });
         sink.more.delivered = Some(delivered);
+        sink.more.delivered_since_ms = Some(workflow.started_ms().cast_unsigned());
         sink.more.breaker = Some(flow.breaker.as_str().to_owned());
         sink.more.batch_messages = Some(flow.batch_messages as u64);
         sink.more.paused = flow.is_paused;

@@ -112,6 +112,12 @@ impl NodeRequestHandler {
                 workflow,
                 selection,
             } => to_json(&retained::resend(context, &workflow, &selection).await?),
+            NodeRuntimeRequest::Outcomes { workflow, query } => {
+                to_json(&retained::outcomes(context, &workflow, &query))
+            }
+            NodeRuntimeRequest::ResendJob { workflow, command } => {
+                to_json(&retained::command_job(context, &workflow, command).await?)
+            }
             NodeRuntimeRequest::BufferGroups => to_json(&buffer_groups::local(context).await?),
             NodeRuntimeRequest::HandOverGroups => {
                 buffer_groups::hand_over_local(context).await;

@@ -1,12 +1,25 @@
-//! Lists and resends the messages retained in this node's buffers.
+//! Lists and resends the messages retained in this node's buffers, and tells their outcomes.
 
-use hermod_api::platform::{
-    BufferScanPosition, BufferedMessagePage, BufferedMessageView, MessageQuery, MessageView,
-    PlatformError, PlatformErrorKind, ResendMessagesRequest, ResendMessagesResponse,
+use hermod_api::{
+    internal::{OutcomePage, OutcomeQuery, ResendCommand, ResendStatus},
+    platform::{
+        BufferScanPosition, BufferedMessagePage, BufferedMessageView, MessageQuery, MessageView,
+        PlatformError, PlatformErrorKind, ResendMessagesRequest, ResendMessagesResponse,
+    },
 };
-use hermod_engine::{BrowseFilter, LogError, MessagePreview, ResendRequest, browse};
+use hermod_engine::{
+    BrowseFilter, LogError, ResendRequest, browse,
+    internal::{
+        ResendJobError, ResendJobRequest, cancel_resend_job, resend_job, run_outcomes,
+        stored_outcomes,
+    },
+};
 
-use crate::platform::context::PlatformContext;
+use crate::platform::{
+    context::PlatformContext,
+    documents::compatibility::RESEND_JOBS,
+    scheduler::resend_job::{matches_text, start},
+};
 
 /// Maximum payload length in a list.
 const PREVIEW_BYTES: usize = 4_000;
@@ -109,9 +122,6 @@ pub(crate) async fn resend(
             request.sinks.iter().map(|id| id.as_str().into()).collect()
         },
     };
-    // Match exactly the messages that a search for this text lists (I10).
-    let matches_text =
-        |message: &MessagePreview, text: &str| MessageView::of(message).masked().contains(text);
     match running
         .resend(&context.log_of(workflow), &resend, matches_text)
         .await
@@ -120,13 +130,87 @@ pub(crate) async fn resend(
         Ok(None) => Err(conflict(
             "the workflow uses an in-memory buffer, which retains no messages",
         )),
-        Err(error @ LogError::Full(_)) => Err(PlatformError::new(
-            PlatformErrorKind::Unavailable,
-            error.to_string(),
-        )),
-        Err(error) => Err(PlatformError::new(
-            PlatformErrorKind::Unknown,
-            error.to_string(),
-        )),
+        Err(error) => Err(from_log_error(&error)),
     }
+}
+
+fn from_log_error(error: &LogError) -> PlatformError {
+    let kind = match error {
+        LogError::Full(_) => PlatformErrorKind::Unavailable,
+        LogError::Failed(_) => PlatformErrorKind::Unknown,
+    };
+    PlatformError::new(kind, error.to_string())
+}
+
+/// Returns the outcomes of messages in a workflow's buffer on this node.
+pub(crate) fn outcomes(
+    context: &PlatformContext,
+    workflow: &str,
+    query: &OutcomeQuery,
+) -> OutcomePage {
+    let data = match context
+        .engine
+        .workflow(workflow)
+        .filter(super::taps::is_running)
+    {
+        Some(running) => run_outcomes(&running, query.epoch, &query.seqs),
+        None => stored_outcomes(
+            &context.log_of(workflow),
+            workflow,
+            query.epoch,
+            &query.seqs,
+        ),
+    };
+    OutcomePage {
+        node: context.name.clone(),
+        data,
+    }
+}
+
+/// Applies a command to the resend job of a workflow's buffer on this node.
+pub(crate) async fn command_job(
+    context: &PlatformContext,
+    workflow: &str,
+    command: ResendCommand,
+) -> Result<ResendStatus, PlatformError> {
+    let log = context.log_of(workflow);
+    match command {
+        ResendCommand::Read => {}
+        ResendCommand::Start(request) => start_job(context, workflow, request).await?,
+        ResendCommand::Cancel => cancel_resend_job(&log, workflow)
+            .await
+            .map_err(|error| from_log_error(&error))?,
+    }
+    Ok(ResendStatus {
+        job: resend_job(&log, workflow),
+    })
+}
+
+async fn start_job(
+    context: &PlatformContext,
+    workflow: &str,
+    request: ResendJobRequest,
+) -> Result<(), PlatformError> {
+    let conflict = |message: &str| PlatformError::new(PlatformErrorKind::Conflict, message);
+    if !context.compatibility.all_support(RESEND_JOBS) {
+        return Err(conflict(
+            "resend jobs require all nodes to run version 0.3.0 or later",
+        ));
+    }
+    let running = context
+        .engine
+        .workflow(workflow)
+        .filter(super::taps::is_running)
+        .ok_or_else(|| conflict("the workflow is not running"))?;
+
+    let started = start(context, running, request)
+        .await
+        .map_err(|_| PlatformError::new(PlatformErrorKind::Unknown, "the node is shutting down"))?;
+    started.map_err(|error| match &error {
+        ResendJobError::NoSink(_) => {
+            PlatformError::new(PlatformErrorKind::Invalid, error.to_string())
+        }
+        ResendJobError::OtherBuffer | ResendJobError::Busy => conflict(&error.to_string()),
+        ResendJobError::Log(error) => from_log_error(error),
+    })
 }

@@ -20,6 +20,14 @@ use crate::{
     },
 };
 
+/// The outcome of a request to change the status of tables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StatusChange {
+    Applied,
+    /// The workflow is neither running nor a completed copy.
+    NotRunning,
+}
+
 /// Handles a request about a workflow that runs on this node.
 pub(crate) fn handle(
     context: &PlatformContext,
@@ -87,18 +95,18 @@ pub(crate) async fn mark_repaired(
     workflow: &str,
     tables: Vec<String>,
 ) -> Result<(), PlatformError> {
-    change(context, workflow, NodeTableRequest::MarkRepaired(tables)).await
+    match change(context, workflow, NodeTableRequest::MarkRepaired(tables)).await? {
+        StatusChange::Applied => Ok(()),
+        StatusChange::NotRunning => Err(not_running()),
+    }
 }
 
 /// Records the results of verifying tables, each named as at the source.
-///
-/// # Errors
-/// [`PlatformErrorKind::Conflict`] if the workflow is neither running nor a completed copy.
 pub(crate) async fn record_verifications(
     context: &PlatformContext,
     workflow: &str,
     results: Vec<(String, TableVerification)>,
-) -> Result<(), PlatformError> {
+) -> Result<StatusChange, PlatformError> {
     let request = NodeTableRequest::RecordVerifications(results);
     change(context, workflow, request).await
 }
@@ -107,12 +115,12 @@ async fn change(
     context: &PlatformContext,
     workflow: &str,
     request: NodeTableRequest,
-) -> Result<(), PlatformError> {
+) -> Result<StatusChange, PlatformError> {
     match call_owner(context, workflow, request.clone()).await {
         Err(error) if error.kind == PlatformErrorKind::Conflict => {
             change_completed(context, workflow, request).await
         }
-        result => result,
+        result => result.map(|()| StatusChange::Applied),
     }
 }
 
@@ -122,23 +130,25 @@ async fn change_completed(
     context: &PlatformContext,
     workflow: &str,
     request: NodeTableRequest,
-) -> Result<(), PlatformError> {
-    let object = context
+) -> Result<StatusChange, PlatformError> {
+    let Some(object) = context
         .store()
         .get(&stored_tables::key(workflow), ReadConsistency::Latest)
         .await
         .map_err(|error| unavailable(&error))?
-        .ok_or_else(not_running)?;
+    else {
+        return Ok(StatusChange::NotRunning);
+    };
     let plan = stored_plan(context, workflow).await?;
     let mut tables = stored_tables::decode(&object.document)
         .and_then(|status| EndedTables::decode(&plan, &status))
         .map_err(|error| unavailable(&error))?;
     if !tables.is_final() {
-        return Err(not_running());
+        return Ok(StatusChange::NotRunning);
     }
 
     match request {
-        NodeTableRequest::List(_) => return Ok(()),
+        NodeTableRequest::List(_) => return Ok(StatusChange::Applied),
         NodeTableRequest::RecordVerifications(results) => {
             for (table, verification) in results {
                 tables.record_verification(&table, verification);
@@ -164,7 +174,7 @@ async fn change_completed(
         .commit(transaction)
         .await
         .map_err(|error| from_registry_error(&error))?;
-    Ok(())
+    Ok(StatusChange::Applied)
 }
 
 fn ensure_known(tables: &[TableStatus], names: &[String]) -> Result<(), PlatformError> {

@@ -3,6 +3,7 @@
 //! A verification runs on the node that runs its workflow, and moves with it. That of a stopped
 //! workflow runs where the workflow ran last or, if that node is gone, on any other.
 
+mod recorder;
 pub(super) mod runner;
 
 use std::{collections::HashMap, sync::Arc, time::Duration};

@@ -1,8 +1,12 @@
 //! `hermod copy` with database servers.
 
-use std::process::{Child, Stdio};
+use std::{
+    fs::{self, File},
+    process::{Child, Stdio},
+};
 
 use hermod_testkit::{MariaDbTestServer, PostgresTestServer, wait_for};
+use rustix::process::{Pid, Signal, kill_process};
 
 use super::CopyDirectory;
 
@@ -98,4 +102,39 @@ fn i11_followed_copy_resumes_after_a_kill_and_drops_its_slot_on_request() {
     });
     directory.copy(&format!("{sides} --clean-up"), 0, "slot");
     assert_eq!(source.psql(slots).trim(), "");
+}
+
+/// Runs a copy until it says something, then stops it and returns its exit code.
+fn follow_until(directory: &CopyDirectory, arguments: &str, expected: &str) -> Option<i32> {
+    let log = directory.path("stderr");
+    let mut command = directory.command(arguments);
+    command
+        .stdout(Stdio::null())
+        .stderr(File::create(&log).unwrap());
+    let mut copy = RunningCopy(command.spawn().unwrap());
+
+    wait_for(expected, || {
+        fs::read_to_string(&log).unwrap().contains(expected)
+    });
+    kill_process(Pid::from_child(&copy.0), Signal::TERM).unwrap();
+    copy.0.wait().unwrap().code()
+}
+
+#[test]
+fn i12_resumed_follow_reports_an_inconclusive_check() {
+    let source = PostgresTestServer::start_with(&[("wal_level", "logical")]);
+    source.psql("CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1)");
+    let sides = format!("{} shop.db --follow", source.url());
+    let directory = CopyDirectory::new();
+    assert_eq!(
+        follow_until(&directory, &sides, "following changes"),
+        Some(0)
+    );
+
+    directory.sqlite("shop.db", "ALTER TABLE items RENAME COLUMN id TO other");
+
+    assert_eq!(
+        follow_until(&directory, &sides, "could not be verified"),
+        Some(4)
+    );
 }

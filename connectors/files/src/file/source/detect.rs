@@ -163,7 +163,7 @@ fn ambiguous_format_error(path: &Path, ambiguity: &RecordFormatError) -> Connect
 
 /// Reads and decompresses the first bytes of a file. Returns `None` if there are too few and more
 /// may arrive.
-fn sample(
+pub(super) fn sample(
     file: &File,
     config: &LocalFilesConfig,
     is_final: bool,

@@ -1,7 +1,7 @@
 //! The `file` source as registered for workflows. It detects the format of each file before reading
 //! it.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_connectors_kit::connection::offload::{BlockingState, blocking};
@@ -28,7 +28,7 @@ use super::{
     reader::{BlockingFileReader, PollOutcome},
     typed::TypedRows,
 };
-use crate::inference::DateOrder;
+use crate::inference::{DateOrder, FileColumnType};
 
 /// Configuration for the `file` source.
 ///
@@ -121,6 +121,11 @@ pub struct LocalFilesConfig {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(length(min = 1)), extend("x-group" = "Types"))]
     pub text_columns: Vec<String>,
+    /// With `infer_types`: the types of some columns, by name. A record whose value does not have
+    /// that type becomes a dead letter.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("x-group" = "Types"))]
+    pub column_types: BTreeMap<String, FileColumnType>,
     /// With `infer_types`: values that are read as null in any column, such as `NULL` or `n/a`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-group" = "Types"))]
@@ -216,6 +221,7 @@ impl LocalFilesConfig {
             infer_types: false,
             table: None,
             text_columns: Vec::new(),
+            column_types: BTreeMap::new(),
             null_values: Vec::new(),
             date_order: None,
             float_decimals: false,
@@ -259,9 +265,20 @@ impl LocalFilesConfig {
         if self.infer_types && self.format == RecordFormat::Raw {
             problems.add("/infer_types", "has no effect with `format: raw`");
         }
+        if self
+            .text_columns
+            .iter()
+            .any(|name| self.column_types.contains_key(name))
+        {
+            problems.add(
+                "/column_types",
+                "names a column that is also in `text_columns`",
+            );
+        }
         for (pointer, is_set) in [
             ("/table", self.table.is_some()),
             ("/text_columns", !self.text_columns.is_empty()),
+            ("/column_types", !self.column_types.is_empty()),
             ("/null_values", !self.null_values.is_empty()),
             ("/date_order", self.date_order.is_some()),
             ("/float_decimals", self.float_decimals),

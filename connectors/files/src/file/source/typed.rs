@@ -17,7 +17,7 @@ use super::{
 use crate::inference::{InferenceOptions, InferredTable, TableProfile};
 
 /// The first pass can be canceled between two reads of this size.
-const SCAN_LIMIT: ReadLimit = ReadLimit {
+pub(super) const SCAN_LIMIT: ReadLimit = ReadLimit {
     messages: 4096,
     bytes: 4 << 20,
 };
@@ -37,7 +37,7 @@ impl TypedRows {
             report: TableReport::new(table_name(&config), TablePhase::Pending),
             scan: BlockingState::new(ProfileScan {
                 reader: BlockingFileReader::new(config.clone(), None, 0),
-                profile: TableProfile::new(config.null_values.clone()),
+                profile: TableProfile::new(config.null_values.clone(), config.column_types.clone()),
                 config,
             }),
             table: None,
@@ -53,7 +53,7 @@ impl TypedRows {
         dataset.findings = table
             .warnings
             .into_iter()
-            .map(|text| PreflightFinding::new(FindingSeverity::Warning, text))
+            .map(|warning| PreflightFinding::new(FindingSeverity::Warning, warning.to_string()))
             .collect();
         Ok(dataset)
     }
@@ -86,7 +86,8 @@ impl TypedRows {
         Ok(())
     }
 
-    async fn infer(&mut self) -> Result<InferredTable, ConnectorError> {
+    /// Reads the files to their end, and chooses the types.
+    pub(super) async fn infer(&mut self) -> Result<InferredTable, ConnectorError> {
         loop {
             if let Some(table) = self.scan.resume_or(ProfileScan::advance).await?? {
                 return Ok(table);

@@ -259,6 +259,20 @@ impl PgWireConnection {
         }
     }
 
+    /// Consumes the next row of a COPY in place, if it has been received and needs no transcoding.
+    #[inline]
+    pub(crate) fn with_received_row<T>(&mut self, consume: impl FnOnce(&[u8]) -> T) -> Option<T> {
+        let header = *self.read_buffer.first_chunk::<5>()?;
+        if header[0] != b'd' || self.code_page.is_some() {
+            return None;
+        }
+
+        let length = frame_len(header);
+        let result = consume(self.read_buffer.get(5..length)?);
+        self.read_buffer.advance(length);
+        Some(result)
+    }
+
     /// Starts streaming replication, after which either side may send at any time.
     pub(crate) async fn start_stream(&mut self, command: &str) -> Result<(), PgWireError> {
         self.start_copy(command, b'W', "START_REPLICATION").await

@@ -1,6 +1,8 @@
 //! Converts COPY rows to the `pgoutput` tuple format, so that one encoder handles both snapshot and
 //! stream rows.
 
+use hermod_connectors_kit::block;
+
 use super::pgoutput::{TupleData, TupleValue};
 
 /// Maximum buffer capacity retained between rows.
@@ -54,23 +56,7 @@ impl PgCopyRow {
         self.bytes.push(b't');
         let length_offset = self.bytes.len();
         self.bytes.extend_from_slice(&[0; 4]);
-        let mut rest = field;
-        while let Some(index) = memchr::memchr(b'\\', rest) {
-            self.bytes.extend_from_slice(&rest[..index]);
-            // The server emits no other escapes.
-            self.bytes.push(match rest.get(index + 1) {
-                Some(b'b') => 8,
-                Some(b'f') => 12,
-                Some(b'n') => b'\n',
-                Some(b'r') => b'\r',
-                Some(b't') => b'\t',
-                Some(b'v') => 11,
-                Some(other) => *other,
-                None => b'\\',
-            });
-            rest = rest.get(index + 2..).unwrap_or_default();
-        }
-        self.bytes.extend_from_slice(rest);
+        block::unescape(field, &mut self.bytes);
         // PostgreSQL values are smaller than 1 GiB.
         let length = (self.bytes.len() - length_offset - 4) as u32;
         self.bytes[length_offset..length_offset + 4].copy_from_slice(&length.to_be_bytes());

@@ -2,7 +2,7 @@
 
 mod startup;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_connectors_kit::connection::message_queue::PositionedMessages;
@@ -37,7 +37,7 @@ use crate::source::{
     queue::ByteQueueReceiver,
     schema::status::TableStatuses,
     scope::CaptureScope,
-    snapshot::repair::RowRepair,
+    snapshot::{blocks, repair::RowRepair},
     stream::slot_monitor::RetainedWal,
 };
 
@@ -66,6 +66,7 @@ pub(crate) struct PgChangeSource {
     snapshot_error: watch::Receiver<Option<String>>,
     generation: u64,
     position_per_message: bool,
+    allows_blocks: bool,
     endpoint: PgCdcEndpoint,
     publication: String,
     /// Tables that were added to the publication later, until a position that includes them is
@@ -167,7 +168,7 @@ impl PgChangeSource {
             }
             self.ready = batch.messages;
         }
-        let (mut messages, offsets) = self.ready.take(limit);
+        let (mut messages, offsets) = self.take_ready(limit)?;
         if self.position_per_message || !self.deferred_snapshots.is_empty() {
             for (message, after) in messages.iter_mut().zip(&offsets) {
                 let has_position = message.position.is_some();
@@ -196,6 +197,18 @@ impl PgChangeSource {
             messages,
             self.base.with_offset(end),
         ))
+    }
+
+    /// Removes the next messages, each with the offset after it.
+    fn take_ready(
+        &mut self,
+        limit: ReadLimit,
+    ) -> Result<(Vec<Message>, VecDeque<PgCdcOffset>), ConnectorError> {
+        if self.base.copy.is_none() || (self.allows_blocks && !self.position_per_message) {
+            return Ok(self.ready.take(limit));
+        }
+        blocks::expand(&mut self.ready)?;
+        Ok(self.ready.take(blocks::limit_rows(limit)))
     }
 
     fn position(&self, offset: PgCdcOffset) -> Position {
@@ -265,6 +278,10 @@ impl Source for PgChangeSource {
 
     fn mark_each(&mut self, enabled: bool) {
         self.position_per_message = enabled;
+    }
+
+    fn allow_blocks(&mut self, is_allowed: bool) {
+        self.allows_blocks = is_allowed;
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {

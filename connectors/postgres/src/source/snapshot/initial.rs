@@ -27,8 +27,7 @@ use tokio::{
 };
 
 use self::session::PgSnapshotSession;
-pub(super) use self::session::parse_ctid;
-use super::{lock_waits, tracker::PgSnapshotTracker};
+use super::{blocks, lock_waits, tracker::PgSnapshotTracker};
 use crate::{
     quote::literal,
     source::{
@@ -49,10 +48,10 @@ use crate::{
 /// Number of pages per range (8 MiB).
 const RANGE_PAGES: u32 = 1024;
 /// Maximum read-ahead of a session, in chunks and in bytes.
-const READ_AHEAD_CHUNKS: usize = 16;
+const READ_AHEAD_CHUNKS: usize = 4;
 const READ_AHEAD_BYTES: u32 = 16 << 20;
 
-/// A range of a table's pages, and the statement that selects its rows.
+/// A range of a table's pages, and where its rows go.
 struct SnapshotPageRange {
     table: Arc<PgTableSchema>,
     /// The position before the table's first row.
@@ -61,7 +60,8 @@ struct SnapshotPageRange {
     leaf_name: String,
     /// The table's filenode, set on first read. It must be the same for all ranges of the table.
     filenode: Arc<OnceLock<u32>>,
-    statement: String,
+    /// The FROM and WHERE clauses that select the rows.
+    selection: String,
     /// If set, the position assigned to every row of the range, instead of each row's own location.
     fixed_position: Option<SnapshotRowOffset>,
     rows: ByteQueueSender<SnapshotRowsResult>,
@@ -137,8 +137,8 @@ pub(crate) async fn run(
         if unit.leaf == state.table && (state.page, state.row) != (0, 0) {
             filenode.set(state.file).ok();
         }
-        for (statement, fixed_position) in
-            statements(unit, &projection, &state, start, plan.is_resumed)
+        for (selection, fixed_position) in
+            selections(unit, &projection, &state, start, plan.is_resumed)
         {
             let (rows, chunks) = queue(READ_AHEAD_CHUNKS, READ_AHEAD_BYTES);
             let range = SnapshotPageRange {
@@ -146,7 +146,7 @@ pub(crate) async fn run(
                 start,
                 leaf_name: unit.leaf_name.clone(),
                 filenode: Arc::clone(&filenode),
-                statement,
+                selection,
                 fixed_position,
                 rows,
             };
@@ -282,11 +282,12 @@ async fn drain(
     match pending.pop_front() {
         Some(PendingOutput::Rows(mut chunks)) => loop {
             // I6: an unfinished range must not be mistaken for an empty one.
-            let messages = chunks.recv().await.ok_or_else(session_lost)??;
+            let mut messages = chunks.recv().await.ok_or_else(session_lost)??;
             if messages.is_empty() {
                 return Ok(());
             }
-            tracker.count(&messages);
+            let block_rows = messages.last_mut().map_or(0, |(last, _)| last.row_count());
+            tracker.count(messages.len().max(block_rows), messages.last_position());
             output.forward(replace(held_back, messages)).await?;
         },
         Some(PendingOutput::TableEnd(table, offset)) if !tracker.has_rows(table.id) => {
@@ -304,13 +305,15 @@ async fn drain(
 /// Attaches the stream's start position to the last row.
 async fn finish(
     plan: &InitialSnapshotPlan<'_>,
-    held_back: PositionedMessages<PgCdcOffset>,
+    mut held_back: PositionedMessages<PgCdcOffset>,
     output: &mut PgCdcOutput,
 ) -> Result<(), CdcStopReason> {
     let end = PgCdcOffset::Stream(plan.start_lsn, 0);
     if held_back.is_empty() {
         output.send_position(end).await?;
     }
+    // The offsets of a block's rows derive from its own, which is about to be replaced.
+    blocks::expand(&mut held_back)?;
     output.append(held_back);
     output.mark_boundary(end);
     output.send(false).await?;
@@ -328,9 +331,9 @@ fn session_lost() -> ConnectorError {
     ConnectorError::new(ErrorKind::Unavailable, message)
 }
 
-/// Returns the statements that read the rest of a unit, in order, each with the fixed position of
+/// Returns the clauses that select the rest of a unit, in order, each with the fixed position of
 /// its rows if there is one.
-fn statements(
+fn selections(
     unit: &PgSnapshotUnit,
     projection: &PublishedProjection,
     state: &PostgresSnapshotState,
@@ -341,7 +344,7 @@ fn statements(
     let has_key = !projection.table.key.is_empty();
     // Without a key, a row written since the original snapshot would be duplicated by the stream.
     let keyless_filter = visible_before.clone().filter(|_| !has_key);
-    let (mut lower_bound, mut statements) = (format!("ctid >= '({},0)'", 0), Vec::new());
+    let (mut lower_bound, mut selections) = (format!("ctid >= '({},0)'", 0), Vec::new());
     let mut page = 0;
     if unit.leaf == state.table && (state.page, state.row) != (0, 0) {
         let ctid = format!("'({},{})'", state.page, state.row);
@@ -357,8 +360,8 @@ fn statements(
                 row: state.row,
                 ..start
             };
-            statements.push((
-                statement(unit, projection, &[&condition]),
+            selections.push((
+                selection(unit, projection, &[&condition]),
                 Some(row_position),
             ));
         }
@@ -373,16 +376,16 @@ fn statements(
         // The last range is unbounded, because the table may have grown since it was measured.
         conditions.extend((!is_last).then_some(&*upper_bound));
         conditions.extend(keyless_filter.as_deref());
-        statements.push((statement(unit, projection, &conditions), None));
+        selections.push((selection(unit, projection, &conditions), None));
         if is_last {
-            return statements;
+            return selections;
         }
         lower_bound = format!("ctid >= '({next_page},0)'");
         page = next_page;
     }
 }
 
-fn statement(
+fn selection(
     unit: &PgSnapshotUnit,
     projection: &PublishedProjection,
     conditions: &[&str],
@@ -391,15 +394,7 @@ fn statement(
     if let Some(filter) = &projection.filter {
         condition = format!("{condition} AND ({filter})");
     }
-    let separator = if projection.columns.is_empty() {
-        ""
-    } else {
-        ", "
-    };
-    let (columns, leaf_name) = (&projection.columns, &unit.leaf_name);
-    format!(
-        "COPY (SELECT ctid{separator}{columns} FROM ONLY {leaf_name} WHERE {condition}) TO STDOUT"
-    )
+    format!("FROM ONLY {} WHERE {condition}", unit.leaf_name)
 }
 
 /// Returns a SQL condition that holds for row versions visible in the given snapshot, or `None` if

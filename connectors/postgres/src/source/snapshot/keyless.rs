@@ -2,7 +2,7 @@
 
 use hermod_sdk::{ConnectorError, ErrorKind};
 
-use super::initial::parse_ctid;
+use super::blocks::parse_ctid;
 use crate::{
     quote::literal,
     source::{

@@ -6,14 +6,18 @@ mod table;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use hermod_connectors_kit::block::row_values;
 use hermod_connectors_sql::snapshot_only::{
     BlocksOthers, CHUNK_BYTES, CHUNK_ROWS, OpenedTable, SnapshotListing, SnapshotOnlySource,
     SnapshotReader, SnapshotRow, SnapshotStart,
 };
-use hermod_sdk::{ConnectorError, ErrorKind, Operation, Position};
+use hermod_sdk::{BlockEncoding, ConnectorError, ErrorKind, Operation, Position};
 use tokio::{sync::watch, task::JoinSet};
 
-use super::lock_waits;
+use super::{
+    blocks::{self, BLOCK_BYTES, BLOCK_ROWS},
+    lock_waits,
+};
 use crate::source::{
     PostgresCdcConfig, PostgresCdcPosition,
     catalog::PgCatalog,
@@ -68,6 +72,8 @@ struct PgCopyReader {
     tables: Vec<u32>,
     /// The open table, until its last row has been read.
     table: Option<LockedTable>,
+    /// Set if the open table is read in blocks.
+    block_encoding: Option<BlockEncoding>,
     copy_row: PgCopyRow,
     encoder: RowMessageEncoder,
     /// PIDs of the backends that block other sessions.
@@ -104,12 +110,63 @@ impl PgCopyReader {
             catalog,
             tables: ids,
             table: None,
+            block_encoding: None,
             copy_row: PgCopyRow::default(),
             encoder: RowMessageEncoder::default(),
             blockers,
             _lock_watcher: lock_watcher,
         };
         Ok((reader, listing))
+    }
+
+    /// Releases the lock, and keeps the snapshot.
+    async fn release_table(&mut self) -> Result<(), ConnectorError> {
+        self.connection.query("ROLLBACK TO unlocked").await?;
+        self.table = None;
+        Ok(())
+    }
+
+    /// Returns a chunk with one block, or an empty one after the last row.
+    async fn next_block(
+        &mut self,
+        id: String,
+        encoding: BlockEncoding,
+    ) -> Result<Vec<SnapshotRow>, ConnectorError> {
+        let Some(table) = &self.table else {
+            return Ok(Vec::new());
+        };
+        let mut data = Vec::new();
+        let mut rows = 0;
+        let mut last_offset = 0;
+        let mut is_complete = false;
+        while !is_complete && rows < BLOCK_ROWS && data.len() < BLOCK_BYTES {
+            let copy_data = self.connection.next_copy_row().await?;
+            is_complete = copy_data.is_none();
+            if let Some(row) = copy_data.as_deref().and_then(blocks::row_of) {
+                last_offset = data.len();
+                data.extend_from_slice(row);
+                rows += 1;
+            }
+        }
+
+        let mut chunk = Vec::new();
+        if rows > 0 {
+            let message =
+                blocks::block_message(table.schema(), id.into(), encoding, data, rows, &[]);
+            let last_row = message
+                .block()
+                .and_then(|block| row_values(block, last_offset))
+                .ok_or_else(blocks::malformed_row)?;
+            let key = table
+                .key_places()
+                .map(|place| last_row[place].clone())
+                .collect();
+            chunk.push(SnapshotRow { message, key });
+        }
+        if is_complete {
+            self.release_table().await?;
+        }
+        Ok(chunk)
     }
 }
 
@@ -129,13 +186,22 @@ impl SnapshotReader for PgCopyReader {
         })
     }
 
+    fn allow_blocks(&mut self, is_allowed: bool) {
+        self.block_encoding = self
+            .table
+            .as_ref()
+            .filter(|_| is_allowed)
+            .map(|table| blocks::encoding_of(table.schema(), self.connection.encoding()));
+    }
+
     async fn start(&mut self, after: &[String]) -> Result<(), ConnectorError> {
         let Some(table) = &self.table else {
             return Err(ConnectorError::new(ErrorKind::Internal, "no table is open"));
         };
+        let encoding = self.block_encoding.unwrap_or(BlockEncoding::PostgresText);
         Ok(self
             .connection
-            .copy_out(&table.copy_statement(after))
+            .copy_out(&blocks::copy_of(&table.query(after), encoding))
             .await?)
     }
 
@@ -144,6 +210,12 @@ impl SnapshotReader for PgCopyReader {
         id_prefix: &str,
         first_number: u64,
     ) -> Result<Vec<SnapshotRow>, ConnectorError> {
+        if let Some(encoding) = self.block_encoding {
+            return self
+                .next_block(format!("{id_prefix}:{first_number}"), encoding)
+                .await;
+        }
+
         let mut rows = Vec::new();
         let mut bytes = 0;
         while let Some(table) = &self.table
@@ -151,9 +223,7 @@ impl SnapshotReader for PgCopyReader {
             && bytes < CHUNK_BYTES
         {
             let Some(line) = self.connection.next_copy_row().await? else {
-                // This releases the lock and keeps the snapshot.
-                self.connection.query("ROLLBACK TO unlocked").await?;
-                self.table = None;
+                self.release_table().await?;
                 break;
             };
             bytes += line.len();

@@ -3,7 +3,6 @@
 use std::collections::HashSet;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use hermod_connectors_kit::connection::message_queue::PositionedMessages;
 use hermod_sdk::SnapshotProgress;
 
 use crate::source::{
@@ -64,10 +63,10 @@ impl<'a> PgSnapshotTracker<'a> {
         tracker
     }
 
-    /// Counts emitted rows.
-    pub(crate) fn count(&mut self, messages: &PositionedMessages<PgCdcOffset>) {
-        self.rows += messages.len() as u64;
-        if let Some(PgCdcOffset::Snapshot(offset)) = messages.last_position() {
+    /// Counts emitted rows, given the offset after them.
+    pub(crate) fn count(&mut self, rows: usize, end: Option<&PgCdcOffset>) {
+        self.rows += rows as u64;
+        if let Some(PgCdcOffset::Snapshot(offset)) = end {
             let pages_read = self.advance_to(offset.table, offset.page);
             self.publish(pages_read);
             // Item numbers start at 1, so row 0 is a table event.
@@ -75,8 +74,7 @@ impl<'a> PgSnapshotTracker<'a> {
                 && offset.row > 0
             {
                 self.with_rows.insert(unit.published.id);
-                self.statuses
-                    .count_rows(unit.published.id, messages.len(), false);
+                self.statuses.count_rows(unit.published.id, rows, false);
             }
         }
     }

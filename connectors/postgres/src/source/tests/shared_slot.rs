@@ -83,7 +83,7 @@ async fn i2_slot_advanced_while_waiting_is_a_gap() {
 #[tokio::test(flavor = "multi_thread")]
 async fn i2_slot_advanced_during_first_snapshot_is_a_gap() {
     // The rows exceed the output queue, so the snapshot cannot finish until they are read.
-    let sql = format!("{TABLE}; INSERT INTO t SELECT generate_series(1, 20000)");
+    let sql = format!("{TABLE}; INSERT INTO t SELECT generate_series(1, 60000)");
     let fixture = CdcFixture::new(shared(), &["t"], &sql);
     let mut source = fixture.open(None).await.unwrap();
     read(&mut source, 1).await;

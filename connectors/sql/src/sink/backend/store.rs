@@ -10,8 +10,9 @@ use super::origins::{OtherWriter, TableOriginSet};
 use crate::{
     name::SqlTableName,
     sink::model::{
-        alteration::TableAlteration, configured::ConfiguredTable, error::SqlTransactionError,
-        replica::triggers_error, step::SqlWriteStep, table::SqlTargetTable,
+        alteration::TableAlteration, block::SqlBlockLoad, configured::ConfiguredTable,
+        error::SqlTransactionError, replica::triggers_error, step::SqlWriteStep,
+        table::SqlTargetTable,
     },
 };
 
@@ -217,6 +218,17 @@ pub trait SqlSinkConnection: Send + 'static {
 
     /// Abandons an insert before its commit. The transaction must then be rolled back.
     fn abort_stream(&mut self) {}
+
+    /// Returns whether the server can load blocks into their table as they are.
+    fn can_load_blocks(&self, _load: &SqlBlockLoad<'_>) -> bool {
+        false
+    }
+
+    /// Inserts blocks in the open transaction. A rejection may be reported by the commit that must
+    /// follow.
+    async fn load_blocks(&mut self, _load: &SqlBlockLoad<'_>) -> Result<(), SqlTransactionError> {
+        Err(SqlTransactionError::NeedsFallback)
+    }
 
     /// Runs a statement in the open transaction.
     async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError>;

@@ -167,6 +167,13 @@ impl SqlWriteSettings {
         self.mapping == SqlMapping::Auto && self.history.is_none() && !self.insert_only
     }
 
+    /// Returns whether a new row is stored with its own columns and no others that the sink fills.
+    pub fn stores_rows_unchanged(&self) -> bool {
+        self.mapping == SqlMapping::Auto
+            && self.history.is_none()
+            && self.on_delete != SqlDelete::Mark
+    }
+
     /// Returns whether captured rows are applied as by a replica.
     pub fn is_replica(&self) -> bool {
         self.copies_tables()

@@ -36,7 +36,7 @@ impl TableNotices {
     }
 
     /// Reports that the target of a message's table was altered.
-    pub(crate) fn changed(&mut self, source: &Message, detail: String) {
+    pub fn changed(&mut self, source: &Message, detail: String) {
         let table = source.qualified_table();
         if table.is_empty() {
             tracing::info!("{detail}");
@@ -46,7 +46,7 @@ impl TableNotices {
     }
 
     /// Reports once that the target of a message's table can no longer equal it.
-    pub(crate) fn diverged(&mut self, source: &Message, detail: String) {
+    pub fn diverged(&mut self, source: &Message, detail: String) {
         let table = source.qualified_table();
         if table.is_empty() {
             self.warn(source, &detail);
@@ -56,7 +56,7 @@ impl TableNotices {
     }
 
     /// Reports a change in the state of a message's table.
-    pub(crate) fn report(&mut self, source: &Message, kind: TableNoticeKind, detail: String) {
+    pub fn report(&mut self, source: &Message, kind: TableNoticeKind, detail: String) {
         let table = source.qualified_table();
         if !table.is_empty() {
             self.push(table, kind, detail);
@@ -64,7 +64,7 @@ impl TableNotices {
     }
 
     /// Reports that the target no longer has transactions that it had committed.
-    pub(crate) fn rolled_back(&mut self) {
+    pub fn rolled_back(&mut self) {
         let detail = "the target lacks changes that it had committed, so it was restored from a \
                       backup or failed over";
         tracing::error!("{detail}");
@@ -73,7 +73,7 @@ impl TableNotices {
     }
 
     /// Logs once a problem that may well be intended.
-    pub(crate) fn warn(&mut self, source: &Message, detail: &str) {
+    pub fn warn(&mut self, source: &Message, detail: &str) {
         let table = source.qualified_table();
         if self.is_new(table.clone(), detail) {
             tracing::warn!(source_table = %table, "{detail}");
@@ -81,19 +81,19 @@ impl TableNotices {
     }
 
     /// Lets the problems of a table that is about to be truncated be reported again.
-    pub(crate) fn forget(&mut self, source: &Message) {
+    pub fn forget(&mut self, source: &Message) {
         let table = source.qualified_table();
         self.reported.retain(|(other, _)| *other != table);
     }
 
     /// Returns the position at which the next notice is added.
-    pub(crate) fn position(&self) -> usize {
+    pub fn position(&self) -> usize {
         self.pending.len()
     }
 
     /// Reports that a table was truncated. The notice goes before those added since `position`,
     /// which may concern rows that follow the truncate.
-    pub(crate) fn reset(&mut self, source: &Message, position: usize) {
+    pub fn reset(&mut self, source: &Message, position: usize) {
         if self.pending.len() < NOTICES_MAX {
             let detail = "the target table was truncated";
             let notice = TableNotice::new(source.qualified_table(), TableNoticeKind::Reset, detail);

@@ -39,7 +39,7 @@ pub(crate) fn is_document(message: &Message) -> bool {
 }
 
 /// Returns whether a document's payload has all of its fields.
-pub(crate) fn is_complete(message: &Message) -> bool {
+pub fn is_complete(message: &Message) -> bool {
     message.metadata.get(DOCUMENT_GONE_KEY).is_none()
 }
 

@@ -1,5 +1,6 @@
 //! Maps message fields to table columns.
 
+mod block;
 pub(crate) mod body;
 mod configured;
 mod conform;

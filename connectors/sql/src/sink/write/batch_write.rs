@@ -4,6 +4,7 @@
 //! messages before the change must be committed before the table is altered.
 
 mod alike;
+mod blocks;
 mod decoding;
 mod segment;
 mod streaming;

@@ -3,7 +3,8 @@
 use std::{borrow::Cow, time::Duration};
 
 use hermod_sdk::{
-    Batch, CommittedOffset, ConnectorError, ErrorKind, SinkContext, SinkWriteResult, TableNotice,
+    Batch, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, SinkContext,
+    SinkWriteResult, TableNotice,
 };
 use tokio::time::{Instant, timeout};
 
@@ -129,28 +130,68 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
             Cow::Borrowed(batch)
         };
         let (deadline, started) = (WriteDeadline::default(), Instant::now());
-        let batch_write = SqlBatchWrite {
-            store: &mut session.store,
-            catalog: &mut session.catalog,
-            highest_seq: &mut session.highest_seq,
-            settings,
-            cx: &self.cx,
-            state: &mut self.state,
-            deadline: &deadline,
-            needs: Vec::new(),
-            rejection_reason: String::new(),
-        };
-        let write = Box::pin(batch_write.write_limited(&batch));
-        let Some(result) = deadline.run(self.timeout, write).await else {
+        let limit = self.timeout;
+        let write = Box::pin(
+            self.start_write(&mut session, &deadline)
+                .write_limited(&batch),
+        );
+        let Some(result) = deadline.run(limit, write).await else {
             self.state.batch_limit.halve(batch.records.len());
             return Err(timed_out("writing a batch", self.timeout));
         };
         let result = result?;
         self.state.search.record(&result);
+        self.keep_session(session, started);
+        Ok(result)
+    }
+
+    /// Loads blocks and their committed offset in one transaction, or declines them.
+    pub async fn write_blocks(
+        &mut self,
+        batch: &Batch,
+    ) -> Result<BlockWriteResult, ConnectorError> {
+        let mut session = self.take_session().await?;
+        session.catalog.expire();
+
+        let deadline = WriteDeadline::default();
+        let started = Instant::now();
+        let limit = self.timeout;
+        let write = Box::pin(
+            self.start_write(&mut session, &deadline)
+                .write_blocks(batch),
+        );
+        let result = deadline
+            .run(limit, write)
+            .await
+            .ok_or_else(|| timed_out("writing a batch", limit))??;
+
+        self.keep_session(session, started);
+        Ok(result)
+    }
+
+    fn start_write<'a>(
+        &'a mut self,
+        session: &'a mut SqlSinkSession<D::Store>,
+        deadline: &'a WriteDeadline,
+    ) -> SqlBatchWrite<'a, D::Store> {
+        SqlBatchWrite {
+            store: &mut session.store,
+            catalog: &mut session.catalog,
+            highest_seq: &mut session.highest_seq,
+            settings: &self.settings,
+            cx: &self.cx,
+            state: &mut self.state,
+            deadline,
+            needs: Vec::new(),
+            rejection_reason: String::new(),
+        }
+    }
+
+    /// Keeps the connection of a write that ended without an error.
+    fn keep_session(&mut self, mut session: SqlSinkSession<D::Store>, started: Instant) {
         session.catalog.schedule_expiry(started.elapsed());
         session.last_used = Instant::now();
         self.session = Some(session);
-        Ok(result)
     }
 
     /// Returns the notices since the last call.

@@ -7,7 +7,9 @@ use std::{collections::VecDeque, sync::Arc};
 
 use tokio::sync::mpsc;
 
-use super::{EvaluatedChunk, EvaluatorContext, FailedMessage, GraphEvaluator, GraphVersion};
+use super::{
+    EvaluatedChunk, EvaluatorContext, FailedMessage, GraphEvaluator, GraphVersion, RouteGaps,
+};
 use crate::{
     buffer::BufferEntry,
     graph::SinkSet,
@@ -24,6 +26,9 @@ const ENTRIES_MIN: usize = 64;
 pub(crate) struct EvaluatedPart {
     pub(super) chunk: EvaluatedChunk,
     pub(super) failures: Vec<FailedMessage>,
+    /// Sequence number of the first entry.
+    pub(super) first: u64,
+    pub(super) gaps: RouteGaps,
     /// The sinks that still await this part.
     pub(crate) sinks: SinkSet,
     is_last: bool,
@@ -171,7 +176,7 @@ async fn evaluate_parts(
 ) -> Result<(), StopReason> {
     // A workflow with a backlog queues for the processors like any other busy one.
     let mut is_busy = true;
-    while !entries.is_empty() {
+    while let Some(first) = entries.first().map(|entry| entry.seq) {
         // I9: a part is evaluated only once the one before it has been taken.
         let permit = parts.reserve().await.map_err(|_| StopReason::Cancelled)?;
         let evaluation = async move {
@@ -183,9 +188,12 @@ async fn evaluate_parts(
 
         graph = returned;
         entries = std::mem::take(&mut chunk.rest);
+        let gaps = std::mem::replace(&mut graph.gaps, RouteGaps::new(chunk.records.len()));
         permit.send(Ok(EvaluatedPart {
             chunk,
             failures,
+            first,
+            gaps,
             sinks,
             is_last: entries.is_empty(),
         }));

@@ -32,7 +32,7 @@ use crate::{
         metadata::leases::AcquiredLease,
         scheduler::{
             checkpoint::{StoredSourceCheckpoint, checkpoint_key},
-            handover, remote_buffers, source_resources, stored_tables,
+            handover, remote_buffers, resend_job, source_resources, stored_tables,
         },
     },
 };
@@ -197,6 +197,7 @@ impl WorkflowStarter {
             ),
         };
         let workflow = self.start_engine(id, plan, ownership, desired).await?;
+        hermod_engine::internal::set_run_version(&workflow, desired.revision.version);
         self.warn_of_unknown_keys(id, &unknown_keys);
         self.watch(&workflow, acquired, group_lease);
         self.record_buffer(&workflow, desired, acquired).await?;
@@ -207,6 +208,7 @@ impl WorkflowStarter {
             key_transfer::fetch(context, &workflow, node, acquired.grant.since).await;
         }
         self.backend.add(&workflow);
+        resend_job::resume(context, &workflow);
         // This queries the store, so it comes after the task that aborts the workflow on lease loss
         // (I5).
         let start_record = self.start_event(id, desired, acquired).await;

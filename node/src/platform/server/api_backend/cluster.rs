@@ -33,6 +33,13 @@ impl ClusterService for ApiBackend {
         }
     }
 
+    fn local_worker_id(&self) -> Option<&str> {
+        self.context
+            .mode
+            .has_worker()
+            .then_some(self.context.guid.as_str())
+    }
+
     fn data_dir(&self) -> Option<&Path> {
         Some(&self.data_dir)
     }

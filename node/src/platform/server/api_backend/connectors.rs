@@ -1,10 +1,12 @@
 //! The connector catalog, connection tests and discovery.
 
 use async_trait::async_trait;
+use hermod_api::internal::FilePreview;
 use hermod_api::platform::{
     ConnectorDescriptor, ConnectorDirection, ConnectorService, DatasetSampleRequest,
-    DiscoveryResponse, DocumentDiagnostic, extended,
+    DiscoveryResponse, DocumentDiagnostic, PlatformError, PlatformErrorKind, extended,
 };
+use hermod_connectors::internal::TablePreview;
 use hermod_sdk::access::ResourceUse;
 use hermod_storage::{ObjectKey, ObjectKind};
 use serde_json::Value;
@@ -79,5 +81,17 @@ impl ConnectorService for ApiBackend {
             ProbeTarget::Sink(sink) => DiscoveryTarget::Sink(sink),
         };
         discovery::discover(target, sample).await
+    }
+
+    async fn preview_file(&self, config: Value) -> Result<FilePreview, PlatformError> {
+        let invalid = |error: serde_json::Error| {
+            PlatformError::new(PlatformErrorKind::Invalid, error.to_string())
+        };
+        let preview = TablePreview::read(serde_json::from_value(config).map_err(invalid)?).await;
+
+        // The API does not depend on the connectors, so each has its own type for this document.
+        serde_json::to_value(preview)
+            .and_then(serde_json::from_value)
+            .map_err(invalid)
     }
 }

@@ -3,6 +3,7 @@
 use async_trait::async_trait;
 use hermod_api::{
     ForwardedRequest, ForwardedResponse, handle_or_forward,
+    internal::{OutcomePage, OutcomeQuery, ResendCommand, ResendStatus},
     platform::{
         BufferedMessagePage, DocumentDiagnostic, EndpointClaim, MessageQuery, PlatformError,
         ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand, TablePage, TableQuery,
@@ -227,12 +228,66 @@ impl WorkflowService for ApiBackend {
         }
     }
 
+    async fn message_outcomes(
+        &self,
+        workflow: &str,
+        query: OutcomeQuery,
+    ) -> Result<OutcomePage, PlatformError> {
+        let node = match &query.node {
+            Some(node) => node.clone(),
+            None => self
+                .owner_name(workflow)
+                .await
+                .unwrap_or_else(|| self.context.name.clone()),
+        };
+        let request = NodeRuntimeRequest::Outcomes {
+            workflow: workflow.to_owned(),
+            query,
+        };
+        let (mut pages, _) = self
+            .handler
+            .broadcast::<OutcomePage>(Some(&node), request)
+            .await?;
+        Ok(pages.pop().map(|(_, page)| page).unwrap_or_default())
+    }
+
+    async fn resend_job(
+        &self,
+        workflow: &str,
+        command: ResendCommand,
+    ) -> Result<ResendStatus, PlatformError> {
+        // Any node may have the buffer of a workflow that is not running.
+        let owner = self.owner_name(workflow).await;
+        let request = NodeRuntimeRequest::ResendJob {
+            workflow: workflow.to_owned(),
+            command,
+        };
+        let (statuses, _) = self
+            .handler
+            .broadcast::<ResendStatus>(owner.as_deref(), request)
+            .await?;
+        let job = statuses
+            .into_iter()
+            .filter_map(|(_, status)| status.job)
+            .max_by_key(|job| job.started_ms);
+        Ok(ResendStatus { job })
+    }
+
     async fn push(&self, request: ForwardedRequest) -> Result<ForwardedResponse, PlatformError> {
         Ok(handle_or_forward(&*self.server, request).await)
     }
 }
 
 impl ApiBackend {
+    /// Returns the name of the node that runs a workflow.
+    async fn owner_name(&self, workflow: &str) -> Option<String> {
+        match cluster_status::owner(&self.context, workflow).await {
+            WorkflowOwner::Peer(peer) => Some(peer.name),
+            WorkflowOwner::Local => Some(self.context.name.clone()),
+            WorkflowOwner::Unknown | WorkflowOwner::Unowned => None,
+        }
+    }
+
     /// Returns the statuses of all workflows, or of the given ones, as known to this node.
     async fn collect_statuses(
         &self,

@@ -1,24 +1,30 @@
 //! Runs one verification on this node, and saves its checkpoints.
 
-use std::{collections::HashSet, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use hermod_api::platform::verification;
-use hermod_engine::{TableVerification, VerificationVerdict, Workflow};
+use hermod_api::platform::{PlatformError, verification};
+use hermod_engine::{TableVerification, Workflow, internal::has_unsaved_marks};
 use hermod_sdk::SourceCommand;
 use hermod_storage::{ObjectKind, registry::RegistryError};
-use hermod_verify::{
-    Pipeline, PipelineStatus, SharedVerification, TableComparison, TableOutcome, VerificationState,
-};
-use tokio::time::timeout;
+use hermod_verify::{Pipeline, PipelineStatus, SharedVerification, VerificationState};
+use tokio::time::{sleep, timeout};
 
+use super::recorder::{ResultRecorder, TableStatusWriter};
 use crate::platform::{
     context::PlatformContext,
-    services::{handler::send_source_command, plans::build_plan, tables::record_verifications},
+    services::{
+        handler::send_source_command,
+        plans::build_plan,
+        tables::{StatusChange, record_verifications},
+    },
 };
 
 /// Interval between checkpoints. It is also how soon a cancellation is noticed.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Interval between attempts to record the results of a verification that has compared everything.
+const RECORD_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Continues a workflow's verification until it ends, is cancelled or taken over, or the workflow
 /// restarts, perhaps with other steps.
@@ -60,52 +66,37 @@ pub(super) async fn run(
     drop(record_verifications(context, workflow, Vec::new()).await);
 
     let shared = SharedVerification::new(current);
-    let mut recorded = HashSet::new();
-    let mut work = Box::pin(hermod_verify::verify(plan, pipeline, shared.clone()));
+    let mut recorder = ResultRecorder::default();
+    let mut work = Box::pin(hermod_verify::verify(
+        plan,
+        pipeline.clone(),
+        shared.clone(),
+    ));
+    let mut has_compared = false;
     loop {
-        let has_ended = timeout(SAVE_INTERVAL, &mut work).await.is_ok();
+        if has_compared {
+            sleep(RECORD_RETRY_INTERVAL).await;
+        } else {
+            has_compared = timeout(SAVE_INTERVAL, &mut work).await.is_ok();
+        }
         if epoch() != first_epoch {
             return Ok(());
         }
-        let current = shared.snapshot();
+
         // Before the checkpoint, so that whoever sees the outcome also sees the table's status.
-        let (ended, results): (Vec<usize>, Vec<_>) = current
-            .tables
-            .iter()
-            .enumerate()
-            .filter(|(index, _)| !recorded.contains(index))
-            .filter_map(|(index, table)| Some((index, verdict(table)?)))
-            .unzip();
-        if results.is_empty()
-            || record_verifications(context, workflow, results)
-                .await
-                .is_ok()
-        {
-            recorded.extend(ended);
-        }
+        let mut current = shared.snapshot();
+        recorder.record(&mut current, &*pipeline).await;
         version = registry
             .commit(verification::save(&current, Some(version)))
             .await?;
-        if has_ended {
+        if current.state != VerificationState::Running {
             let (rows, differences) = (current.rows, current.differences);
-            tracing::info!(workflow, outcome = ?current.outcome, rows, differences, "verification ended");
+            let outcome = serde_json::json!(current.outcome);
+            let outcome = outcome.as_str();
+            tracing::info!(workflow, outcome, rows, differences, "verification ended");
             return Ok(());
         }
     }
-}
-
-/// Converts a comparison for the table's status, where a difference marks it as diverged (I12).
-fn verdict(table: &TableComparison) -> Option<(String, TableVerification)> {
-    let verdict = match table.outcome {
-        TableOutcome::Equal => VerificationVerdict::Equal,
-        TableOutcome::Different => VerificationVerdict::Different,
-        TableOutcome::Inconclusive => VerificationVerdict::Inconclusive,
-        TableOutcome::Pending | TableOutcome::Running | TableOutcome::Skipped => return None,
-    };
-    let mut result =
-        TableVerification::new(&table.sink, verdict, table.started_ms?, table.ended_ms?);
-    (result.rows, result.differences) = (table.rows, table.difference_count());
-    Some((table.table.clone(), result))
 }
 
 struct NodePipeline {
@@ -113,8 +104,20 @@ struct NodePipeline {
     workflow: String,
 }
 
-impl NodePipeline {
-    /// Returns whether the workflow is known to be stopped or completed, on every node.
+#[async_trait]
+impl TableStatusWriter for NodePipeline {
+    async fn record(
+        &self,
+        results: Vec<(String, TableVerification)>,
+    ) -> Result<StatusChange, PlatformError> {
+        record_verifications(&self.context, &self.workflow, results).await
+    }
+
+    fn has_unsaved_marks(&self) -> bool {
+        let workflow = self.context.engine.workflow(&self.workflow);
+        workflow.as_ref().is_some_and(has_unsaved_marks)
+    }
+
     async fn is_at_rest(&self) -> bool {
         let (registry, id) = (self.context.registry(), &self.workflow);
         let workflow = registry.find(ObjectKind::Workflow, id).await;

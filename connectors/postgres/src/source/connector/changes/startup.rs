@@ -145,6 +145,7 @@ impl PgChangeSource {
             snapshot_error,
             generation,
             position_per_message: false,
+            allows_blocks: false,
             endpoint: replication.endpoint.clone(),
             publication: replication.publication.clone(),
             unconfirmed: None,

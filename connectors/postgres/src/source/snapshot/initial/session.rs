@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hermod_connectors_kit::connection::message_queue::PositionedMessages;
-use hermod_sdk::{ConnectorError, ErrorKind, Operation};
+use hermod_sdk::{ConnectorError, ErrorKind};
 use tokio::sync::{Mutex, mpsc, watch};
 
 use super::{InitialSnapshotPlan, SnapshotPageRange, lock_waits, session_lost};
@@ -15,18 +15,11 @@ use crate::{
             connect::PgCdcEndpoint,
             connection::{LONG_READ_TIMEOUT, PgWireConnection, READ_TIMEOUT},
         },
-        codec::{
-            copy_row::PgCopyRow,
-            encoder::{FetchedValues, RowChangeContext as Row, RowMessageEncoder},
-        },
         position::{PgCdcOffset, SnapshotRowOffset},
+        snapshot::blocks::{BlockBuilder, copy_statement},
     },
 };
 
-/// Number of rows per chunk.
-const CHUNK_ROWS: usize = 512;
-/// Size at which a chunk is sent even if it has fewer rows.
-const CHUNK_BYTES: usize = 512 << 10;
 /// SQLSTATE of a lock timeout.
 const LOCK_NOT_AVAILABLE: &str = "55P03";
 
@@ -40,8 +33,6 @@ pub(super) struct PgSnapshotSession {
     /// PIDs of the backends that block other sessions.
     blockers: watch::Receiver<Vec<u32>>,
     id_prefix: String,
-    copy_row: PgCopyRow,
-    encoder: RowMessageEncoder,
 }
 
 impl PgSnapshotSession {
@@ -61,8 +52,6 @@ impl PgSnapshotSession {
             begin,
             blockers,
             id_prefix: plan.start_lsn.to_string(),
-            copy_row: PgCopyRow::default(),
-            encoder: RowMessageEncoder::default(),
         })
     }
 
@@ -122,9 +111,12 @@ impl PgSnapshotSession {
     }
 
     async fn read(&mut self, range: &SnapshotPageRange) -> Result<(), ConnectorError> {
-        let mut last = None;
+        let (statement, encoding) =
+            copy_statement(&range.table, &range.selection, self.connection.encoding());
+        let id = format!("{}/{}", self.id_prefix, range.start.table);
+        let mut builder = BlockBuilder::new(&range.table, id.into(), encoding);
         loop {
-            let (messages, is_complete) = self.read_after(range, &mut last).await?;
+            let (messages, is_complete) = self.read_after(range, &statement, &mut builder).await?;
             let bytes = messages.bytes();
             if !messages.is_empty() && range.rows.send(Ok(messages), bytes).await.is_err() {
                 return Ok(());
@@ -140,55 +132,36 @@ impl PgSnapshotSession {
         }
     }
 
-    /// Reads the rows of a range that follow the `last` one read, and releases the lock. Returns
+    /// Reads the rows of a range that the builder has not had yet, and releases the lock. Returns
     /// the rows not yet sent, and whether the range is complete.
     async fn read_after(
         &mut self,
         range: &SnapshotPageRange,
-        last: &mut Option<(u32, u16)>,
+        statement: &str,
+        builder: &mut BlockBuilder<'_>,
     ) -> Result<(PositionedMessages<PgCdcOffset>, bool), ConnectorError> {
         let filenode = self.lock_table(range).await?;
         if range.fixed_position.is_some() {
             self.connection.read_timeout = LONG_READ_TIMEOUT;
         }
-        self.connection.copy_out(&range.statement).await?;
-        let mut messages = PositionedMessages::with_capacity(CHUNK_ROWS);
-        let (mut id_prefix, mut page) = (String::new(), None);
+        let is_fixed = range.fixed_position.is_some();
+        let offset = SnapshotRowOffset {
+            filenode,
+            ..range.fixed_position.unwrap_or(range.start)
+        };
+
+        self.connection.copy_out(statement).await?;
         while let Some(row) = self.connection.next_copy_row().await? {
-            let end = memchr::memchr2(b'\t', b'\n', &row).unwrap_or(row.len());
-            let (row_page, item) = parse_ctid(&row[..end]).ok_or_else(session_lost)?;
-            if Some((row_page, item)) <= *last {
-                continue;
+            builder.push(&row)?;
+            drop(row);
+            while !builder.is_full()
+                && let Some(pushed) = self.connection.with_received_row(|row| builder.push(row))
+            {
+                pushed?;
             }
-            *last = Some((row_page, item));
-            if page != Some(row_page) {
-                page = Some(row_page);
-                id_prefix = format!("{}/{}.{row_page}", self.id_prefix, range.start.table);
-            }
-            self.copy_row
-                .parse_line(row.get(end + 1..).unwrap_or_default());
-            let context = Row {
-                table: &range.table,
-                id_prefix: &id_prefix,
-                number: item.into(),
-                time_ms: None,
-            };
-            let tuple = self.copy_row.tuple();
-            let message = self.encoder.encode_row(
-                context,
-                Operation::Snapshot,
-                tuple,
-                None,
-                &FetchedValues::new(),
-            );
-            let offset = range.fixed_position.unwrap_or(SnapshotRowOffset {
-                page: row_page,
-                row: item,
-                ..range.start
-            });
-            let offset = PgCdcOffset::Snapshot(SnapshotRowOffset { filenode, ..offset });
-            messages.push(message, offset);
-            if messages.len() >= CHUNK_ROWS || messages.bytes() >= CHUNK_BYTES {
+
+            if builder.is_full() {
+                let messages = builder.finish(offset, is_fixed)?;
                 let pid = self.connection.backend_pid();
                 let permit = tokio::select! {
                     biased;
@@ -204,20 +177,11 @@ impl PgSnapshotSession {
                     self.connection = self.endpoint.connect(PgSessionMode::Sql).await?;
                     return Ok((messages, false));
                 };
-                let chunk =
-                    std::mem::replace(&mut messages, PositionedMessages::with_capacity(CHUNK_ROWS));
-                permit.send(Ok(chunk));
+                permit.send(Ok(messages));
             }
         }
         self.connection.read_timeout = READ_TIMEOUT;
         self.connection.query("COMMIT").await?;
-        Ok((messages, true))
+        Ok((builder.finish(offset, is_fixed)?, true))
     }
-}
-
-/// Parses a `ctid` such as `(12,5)` into page and item number.
-pub(in crate::source::snapshot) fn parse_ctid(text: &[u8]) -> Option<(u32, u16)> {
-    let text = std::str::from_utf8(text).ok()?;
-    let (page, row) = text.strip_prefix('(')?.strip_suffix(')')?.split_once(',')?;
-    Some((page.parse().ok()?, row.parse().ok()?))
 }

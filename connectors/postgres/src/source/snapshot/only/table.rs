@@ -96,8 +96,8 @@ impl LockedTable {
         })
     }
 
-    /// Returns the statement that reads the rows after a key, or all rows if `after` is empty.
-    pub(super) fn copy_statement(&self, after: &[String]) -> String {
+    /// Returns the query that reads the rows after a key, or all rows if `after` is empty.
+    pub(super) fn query(&self, after: &[String]) -> String {
         let mut select = format!("SELECT {} FROM {}", self.projection.columns, self.from);
         if !after.is_empty() {
             let key: Vec<_> = self.key.iter().map(|(column, _)| column).collect();
@@ -107,7 +107,7 @@ impl LockedTable {
         if let Some(columns) = self.order_by() {
             select.push_str(&format!(" ORDER BY {columns}"));
         }
-        format!("COPY ({select}) TO STDOUT")
+        select
     }
 
     pub(super) fn key_of(&self, row: TupleData<'_>) -> Vec<String> {
@@ -118,6 +118,11 @@ impl LockedTable {
                 _ => String::new(),
             })
             .collect()
+    }
+
+    /// Returns the places of the key's columns in a row, in the order of its index.
+    pub(super) fn key_places(&self) -> impl Iterator<Item = usize> {
+        self.key.iter().map(|(_, index)| *index)
     }
 
     fn order_by(&self) -> Option<String> {

@@ -1,0 +1,41 @@
+//! What inference leaves for the user to decide.
+
+use serde::Serialize;
+
+/// Why a table may not be what its user expects.
+#[derive(Debug, Serialize, thiserror::Error)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub(crate) enum InferenceWarning {
+    #[error(
+        "column name `{column}` looks like data; if the file has no header, set `has_header` to \
+         `false`, or its first row is left out"
+    )]
+    Header { column: String },
+    #[error("column `{column}` stays text: {setting}")]
+    Ambiguous { column: String, setting: Ambiguity },
+    #[error(
+        "column `{column}` stays text: unlike most, record {record} has no number or date there; \
+         if its value means that there is none, add it to `null_values`"
+    )]
+    Outlier {
+        column: String,
+        record: u64,
+        /// For previews only, because payloads are never logged.
+        value: String,
+    },
+}
+
+/// Why the values of a column can be read in two ways, serialized as the option that settles it.
+#[derive(Debug, Serialize, thiserror::Error)]
+pub(crate) enum Ambiguity {
+    #[error(
+        "its decimal mark could be a point or a comma; set `decimal_comma` to `true` or `false`"
+    )]
+    #[serde(rename = "decimal_comma")]
+    DecimalMark,
+    #[error(
+        "its dates could start with the day or the month; set `date_order` to `day_first` or `month_first`"
+    )]
+    #[serde(rename = "date_order")]
+    DateOrder,
+}

@@ -1,0 +1,87 @@
+//! Loads a batch of blocks in one transaction, or declines it.
+//!
+//! Declined blocks come back as rows, so existing keys, rejected rows and columns that need altering
+//! are all left to the ordinary write.
+
+use hermod_sdk::{Batch, BlockWriteResult, ConnectorError, SinkWriteResult};
+
+use super::{SqlBatchWrite, segment::resolve_tables};
+use crate::sink::{
+    backend::store::SqlSinkConnection,
+    model::{block::SqlBlockLoad, error::SqlTransactionError},
+    tables::target::end_transaction,
+};
+
+impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
+    pub(crate) async fn write_blocks(
+        mut self,
+        batch: &Batch,
+    ) -> Result<BlockWriteResult, ConnectorError> {
+        let takes_blocks =
+            self.settings.stores_rows_unchanged() && self.catalog.configured.is_none();
+        if !takes_blocks || self.count_committed(batch).await? > 0 {
+            return Ok(BlockWriteResult::Declined);
+        }
+
+        let mappings = resolve_tables(self.tables(batch), &batch.records).await?;
+        let Some(Ok(Some(mapping))) = mappings.first() else {
+            return Ok(BlockWriteResult::Declined);
+        };
+        let Some(load) = mapping.block_load(&batch.records) else {
+            return Ok(BlockWriteResult::Declined);
+        };
+        if !self.store.can_load_blocks(&load) || !self.state.fast_path.should_try() {
+            return Ok(BlockWriteResult::Declined);
+        }
+
+        match self.attempt_blocks(batch, &load).await {
+            Ok(()) => {
+                self.record_loaded(batch);
+                return Ok(BlockWriteResult::Written);
+            }
+            Err(SqlTransactionError::Other(error)) => return Err(error),
+            Err(SqlTransactionError::Rejected(rejection)) if rejection.is_unique_violation => {
+                self.state.fast_path.record_failure();
+            }
+            // The table may have been altered since it was described.
+            Err(_) => {
+                self.catalog.forget(&mapping.target_name);
+            }
+        }
+        end_transaction(&mut *self.store, "ROLLBACK").await?;
+        Ok(BlockWriteResult::Declined)
+    }
+
+    async fn attempt_blocks(
+        &mut self,
+        batch: &Batch,
+        load: &SqlBlockLoad<'_>,
+    ) -> Result<(), SqlTransactionError> {
+        // I5: this fails for a fenced writer, and no other can commit until the transaction ends.
+        let offset = self.store.begin(self.cx, batch).await?;
+        if offset.unwritten(batch).len() < batch.records.len() {
+            return Err(SqlTransactionError::NeedsFallback);
+        }
+
+        self.store.load_blocks(load).await?;
+        self.store
+            .commit(
+                self.cx,
+                batch,
+                batch.token.last,
+                batch.token.position.as_ref(),
+            )
+            .await
+    }
+
+    fn record_loaded(&mut self, batch: &Batch) {
+        let state = &mut *self.state;
+        state.fast_path.record_success();
+        state.fault_attribution.record_success();
+        state.failing_tables.record_success();
+        state
+            .streaks
+            .end(&batch.records, &SinkWriteResult::All, &mut state.notices);
+        state.confirmed = state.confirmed.max(Some(batch.token.last));
+    }
+}

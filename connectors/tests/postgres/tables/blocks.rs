@@ -1,0 +1,164 @@
+//! Loading snapshot blocks without parsing them.
+
+use hermod_sdk::{
+    Batch, BlockColumn,
+    BlockEncoding::{self, PostgresBinary, PostgresText},
+    BlockWriteResult::{Declined, Written},
+    ErrorKind, Operation, RowBlock,
+};
+use serde_json::json;
+
+use super::{
+    batch, context, create_schema, minimal_config, note_change, open, open_as, outcome_codes,
+    select, write,
+};
+
+/// Builds a batch for the table `t` with a block for each list of IDs. Every note is `a `.
+fn blocks(encoding: BlockEncoding, first: u64, ids: &[&[i64]]) -> Batch {
+    let row = |id: &i64| match encoding {
+        PostgresBinary => [&b"\0\x02\0\0\0\x08"[..], &id.to_be_bytes(), b"\0\0\0\x02a "].concat(),
+        _ => format!("{id}\ta \n").into_bytes(),
+    };
+    let messages = ids.iter().map(|ids| {
+        let bigint_and_text = vec![BlockColumn::new(20, -1), BlockColumn::new(25, -1)];
+        let block = RowBlock::new(
+            encoding,
+            ids.len() as u32,
+            bigint_and_text,
+            ids.iter().flat_map(row).collect(),
+        );
+        note_change("shop", "t", Operation::Snapshot, 0, "").with_block(block)
+    });
+
+    let mut blocks = batch(first, messages);
+    let mut next = first;
+    for record in &mut blocks.records {
+        record.seq = next;
+        next += record.message.row_count() as u64;
+    }
+    blocks.token.last = next - 1;
+    blocks
+}
+
+fn ids_and_offset(schema: &str) -> String {
+    select(&format!(
+        "SELECT ARRAY(SELECT id FROM {schema}.t WHERE note = 'a ' ORDER BY id), max(sequence) FROM {schema}.hermod_tokens"
+    ))
+}
+
+#[tokio::test]
+async fn i3_blocks_create_their_table_and_commit_all_rows_or_none() {
+    for encoding in [PostgresText, PostgresBinary] {
+        let schema = create_schema();
+        let mut sink = open(&minimal_config(&schema, json!({}))).await;
+        let first = blocks(encoding, 1, &[&[1, 2], &[3]]);
+        assert_eq!(sink.write_blocks(&first).await.unwrap(), Written);
+
+        select(&format!("ALTER TABLE {schema}.t ADD CHECK (id < 9)"));
+        for violation in [9, 3] {
+            let failing = blocks(encoding, 4, &[&[4], &[violation]]);
+            assert_eq!(sink.write_blocks(&failing).await.unwrap(), Declined);
+            assert_eq!(ids_and_offset(&schema), "{1,2,3}|3");
+        }
+
+        let rows = [4, 3].map(|id| note_change("shop", "t", Operation::Snapshot, id, "a "));
+        assert_eq!(
+            outcome_codes(&write(&mut sink, &batch(4, rows)).await),
+            "ww"
+        );
+        assert_eq!(
+            sink.write_blocks(&blocks(encoding, 6, &[&[5]]))
+                .await
+                .unwrap(),
+            Written
+        );
+        assert_eq!(ids_and_offset(&schema), "{1,2,3,4,5}|6");
+    }
+}
+
+#[tokio::test]
+async fn i5_blocks_are_neither_repeated_nor_loaded_by_a_fenced_owner() {
+    let schema = create_schema();
+    select(&format!(
+        "CREATE TABLE {schema}.t (note varchar, own int, id bigint)"
+    ));
+    let config = minimal_config(&schema, json!({}));
+    let mut sink = open(&config).await;
+
+    let first = blocks(PostgresBinary, 1, &[&[1, 2]]);
+    assert_eq!(sink.write_blocks(&first).await.unwrap(), Written);
+    for repeated in [first, blocks(PostgresBinary, 2, &[&[2, 3]])] {
+        assert_eq!(sink.write_blocks(&repeated).await.unwrap(), Declined);
+    }
+
+    open_as(&config, context(2)).await.unwrap();
+    let error = sink
+        .write_blocks(&blocks(PostgresBinary, 4, &[&[4]]))
+        .await
+        .unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Fenced);
+    assert_eq!(ids_and_offset(&schema), "{1,2}|2");
+}
+
+#[tokio::test]
+async fn i12_blocks_are_declined_unless_the_table_stores_them_unchanged() {
+    for (columns, mut overrides) in [
+        ("id bigint, note varchar(1)", json!({})),
+        ("id double precision, note text", json!({})),
+        ("id bigint", json!({"on_new_column": "ignore"})),
+        ("id bigint, note text", json!({"on_delete": "mark"})),
+        ("id bigint, note text", json!({"history": {}})),
+    ] {
+        let schema = create_schema();
+        select(&format!("CREATE TABLE {schema}.t ({columns})"));
+        overrides["on_schema_change"] = "ignore".into();
+        let mut sink = open(&minimal_config(&schema, overrides)).await;
+
+        for encoding in [PostgresText, PostgresBinary] {
+            let result = sink.write_blocks(&blocks(encoding, 1, &[&[1]])).await;
+            assert_eq!(result.unwrap(), Declined, "{columns}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn i12_binary_block_is_not_loaded_into_a_column_whose_type_has_changed() {
+    let schema = create_schema();
+    let mut sink = open(&minimal_config(&schema, json!({}))).await;
+    assert_eq!(
+        sink.write_blocks(&blocks(PostgresBinary, 1, &[&[1]]))
+            .await
+            .unwrap(),
+        Written
+    );
+
+    select(&format!(
+        "ALTER TABLE {schema}.t ALTER id TYPE double precision"
+    ));
+    assert_eq!(
+        sink.write_blocks(&blocks(PostgresBinary, 2, &[&[2]]))
+            .await
+            .unwrap(),
+        Declined
+    );
+    assert_eq!(ids_and_offset(&schema), "{1}|1");
+}
+
+#[tokio::test]
+async fn replica_loads_blocks_before_the_rows_that_they_reference() {
+    let schema = create_schema();
+    select(&format!(
+        "CREATE TABLE {schema}.parent (id bigint PRIMARY KEY); \
+         CREATE TABLE {schema}.t (id bigint PRIMARY KEY REFERENCES {schema}.parent, note text)"
+    ));
+
+    for (mode, expected) in [("client", Declined), ("replica", Written)] {
+        let mut sink = open(&minimal_config(&schema, json!({"apply_as": mode}))).await;
+        assert_eq!(
+            sink.write_blocks(&blocks(PostgresBinary, 1, &[&[1]]))
+                .await
+                .unwrap(),
+            expected
+        );
+    }
+}

@@ -1,0 +1,3 @@
+//! Connectors for analytical databases.
+//!
+//! This crate is internal; programs use `hermod-connectors`.

@@ -1,0 +1,149 @@
+//! Records what became of a buffer's messages at each sink.
+//!
+//! A cursor passes delivered, filtered, skipped and dead-lettered messages alike, and evaluating a
+//! message again may give another result. The ledger therefore notes which ranges were routed to a
+//! sink, and the exceptions. Any number of consecutive deliveries is one entry.
+//!
+//! If the workflow retains messages, the ledger is stored in the same write as the cursors. It is
+//! bounded (I9), and a message that it does not cover has an unknown outcome.
+
+mod entries;
+mod run;
+mod stored;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    ops::Range,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use hermod_sdk::Text;
+use hermod_wal::Log;
+
+use super::WorkflowBuffer;
+use crate::plan::ExecutionPlan;
+use entries::{EntryKind, LedgerEntries};
+
+pub(crate) use entries::{SeqBits, SinkEvidence, insert_seq};
+pub(crate) use run::{RunRecord, RunSink};
+pub(crate) use stored::LedgerUpdate;
+
+/// Maximum number of runs that are remembered.
+const RUNS_MAX: usize = 50;
+
+/// The outcomes of one buffer's messages. The default ledger has no sinks and records nothing.
+#[derive(Default)]
+pub(crate) struct OutcomeLedger {
+    /// The sinks of this run, in plan order.
+    sinks: Vec<Text>,
+    is_stored: bool,
+    state: Mutex<LedgerState>,
+}
+
+#[derive(Default)]
+struct LedgerState {
+    entries: LedgerEntries,
+    runs: Vec<RunRecord>,
+    has_unsaved_runs: bool,
+    /// Where the dead-letter queue ends if the ledger knows of every dead letter.
+    dead_letters_end: u64,
+}
+
+impl OutcomeLedger {
+    /// Opens the ledger for a new run.
+    pub(crate) fn open(plan: &ExecutionPlan, scope: &str, buffer: &WorkflowBuffer) -> Self {
+        let (_, end) = buffer.bounds();
+        let mut ledger = match buffer {
+            WorkflowBuffer::File(file) if *plan.id == *scope => Self {
+                is_stored: plan.options.retention.is_some(),
+                ..Self::load(file.log(), scope, file.name(), end)
+            },
+            _ => Self::default(),
+        };
+        ledger.sinks = plan.sinks.iter().map(|sink| sink.id.clone()).collect();
+
+        let mut state = ledger.lock();
+        state.entries.set_limits(plan.sinks.len(), ledger.is_stored);
+        state.runs.retain(|run| run.from < end);
+        if state.runs.len() >= RUNS_MAX {
+            state.runs.remove(0);
+        }
+        state.runs.push(RunRecord::new(plan, end));
+        state.has_unsaved_runs = true;
+        drop(state);
+        ledger
+    }
+
+    /// Reads the stored ledger of the buffer `stream`, which ends at `end`.
+    pub(crate) fn load(log: &Log, workflow: &str, stream: &str, end: u64) -> Self {
+        Self {
+            state: Mutex::new(stored::load(log, workflow, stream, end)),
+            ..Self::default()
+        }
+    }
+
+    /// Names the workflow version that accepts messages in this run.
+    pub(crate) fn set_version(&self, version: u64) {
+        let mut state = self.lock();
+        if let Some(run) = state.runs.last_mut() {
+            run.version = Some(version);
+        }
+        state.runs.dedup_by(|later, earlier| {
+            later.version == earlier.version && later.sinks == earlier.sinks
+        });
+        state.has_unsaved_runs = true;
+    }
+
+    /// Records that the messages in `seqs` were routed to a sink, except for those in `filtered`.
+    pub(crate) fn record_routed(&self, sink: usize, seqs: Range<u64>, filtered: &[SeqBits]) {
+        if let Some(sink) = self.sinks.get(sink) {
+            self.lock().entries.push_routed(sink, seqs, filtered);
+        }
+    }
+
+    /// Records that a message was routed to a sink, but deliberately not written.
+    pub(crate) fn record_skipped(&self, sink: &Text, seq: u64) {
+        self.lock()
+            .entries
+            .push(sink, seq..seq + 1, EntryKind::Skipped);
+    }
+
+    /// Records that a sink may have confirmed a message without writing it.
+    pub(crate) fn record_uncertain(&self, sink: &Text, seq: u64) {
+        self.lock()
+            .entries
+            .push(sink, seq..seq + 1, EntryKind::Uncertain);
+    }
+
+    /// Records that dead letter `number` is stored in place of the message `seq`.
+    pub(crate) fn record_dead_letter(&self, sinks: &[Text], seq: Option<u64>, number: u64) {
+        let mut state = self.lock();
+        state.dead_letters_end += 1;
+
+        let Some(seq) = seq else { return };
+        for sink in sinks {
+            state
+                .entries
+                .push(sink, seq..seq + 1, EntryKind::DeadLettered(number));
+        }
+    }
+
+    /// Returns the run that accepted a message.
+    pub(crate) fn run_of(&self, seq: u64) -> Option<RunRecord> {
+        self.lock()
+            .runs
+            .iter()
+            .rfind(|run| run.from <= seq)
+            .cloned()
+    }
+
+    /// Returns what is recorded about a message at a sink.
+    pub(crate) fn evidence(&self, sink: &str, seq: u64) -> SinkEvidence {
+        self.lock().entries.evidence(sink, seq)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, LedgerState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

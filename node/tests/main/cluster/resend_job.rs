@@ -1,0 +1,38 @@
+//! A resend job and the outcomes of messages move with the cluster buffer.
+
+use serde_json::{Value, json};
+
+use super::{MockHttpService, NodeProcessCluster};
+use crate::message_outcomes::{WORKFLOW, finish_resend, resend_bundle, start_stalled_resend};
+
+fn request(cluster: &NodeProcessCluster, path: &str, body: &Value) -> Value {
+    let (index, node) = cluster.running_nodes().next().unwrap();
+    let url = format!("{WORKFLOW}{path}");
+    if body.is_null() {
+        cluster.get(node, &url)
+    } else if path.starts_with("/sinks/") {
+        cluster.post(&url, body);
+        Value::Null
+    } else {
+        cluster.post_to(index, &url, body)
+    }
+}
+
+#[test]
+fn resend_job_continues_after_a_failover_and_repeats_nothing() {
+    let mut cluster = NodeProcessCluster::start();
+    cluster.wait_for_workers();
+    let service = MockHttpService::default();
+    let mut bundle = resend_bundle(&service);
+    bundle["workflow"]["buffer"] = json!({"type": "cluster"});
+    cluster.post("/api/workflows/import", &bundle);
+    cluster.post("/api/workflows/orders/start", &json!({}));
+    cluster.wait_for_owner();
+    let job = start_stalled_resend(|path, body| request(&cluster, path, body));
+
+    let owner = cluster.wait_for_owner();
+    cluster.nodes[owner].take().unwrap().kill();
+    cluster.wait_for_owner();
+    finish_resend(|path, body| request(&cluster, path, body), &job, &service);
+    cluster.finish();
+}

@@ -1,0 +1,172 @@
+"""Serves ClickHouse's embedded engine, chdb, over a subset of ClickHouse's HTTP interface.
+
+Usage: server.py PORT DIRECTORY
+
+URL parameters become settings. Tests inject faults with `POST /control/COMMAND`.
+"""
+
+import contextlib
+import gzip
+import importlib
+import re
+import sys
+import tempfile
+import threading
+from collections import deque
+from dataclasses import dataclass, field
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qsl, urlsplit
+
+# These exist only in the server's own environment, where the type checker does not look.
+chdb_session = importlib.import_module("chdb.session")
+zstandard = importlib.import_module("zstandard")
+
+INSERT = re.compile(r"(INSERT\s.*)\sFORMAT\s+(\w+)\s*", re.DOTALL)
+
+
+class StatementError(Exception):
+    """The engine refused a statement."""
+
+
+@dataclass
+class Statement:
+    sql: str
+    settings: dict[str, str] = field(default_factory=dict)
+    data: bytes = b""
+
+    def assignments(self) -> str:
+        return ", ".join(f"{name}='{value}'" for name, value in self.settings.items())
+
+
+class Engine:
+    """A chdb session and its faults. Callers hold `lock`."""
+
+    def __init__(self, directory: str) -> None:
+        self.lock = threading.Lock()
+        self.session = chdb_session.Session(directory)
+        self.faults: list[tuple[str, str]] = []
+        self.held: list[Statement] = []
+        self.log: deque[str] = deque(maxlen=20_000)
+
+    def run(self, statement: Statement) -> bytes:
+        try:
+            if insert := INSERT.fullmatch(statement.sql):
+                self.insert(insert[1], insert[2], statement)
+                return b""
+            return self.query(statement)
+        except Exception as error:
+            raise StatementError(str(error)) from error
+
+    def insert(self, head: str, data_format: str, statement: Statement) -> None:
+        # chdb's `send_insert` reports success even if the table refuses the rows, so they go through a file.
+        settings = f"SETTINGS {statement.assignments()}" if statement.settings else ""
+        with tempfile.NamedTemporaryFile(suffix=".rows") as file:
+            file.write(statement.data)
+            file.flush()
+            self.session.query(f"{head} FROM INFILE '{file.name}' {settings} FORMAT {data_format}")
+
+    def query(self, statement: Statement) -> bytes:
+        # Not every statement takes a SETTINGS clause.
+        if statement.settings:
+            self.session.query(f"SET {statement.assignments()}")
+        try:
+            return bytes(self.session.query(statement.sql, "TabSeparated").bytes())
+        finally:
+            if statement.settings:
+                self.session.query("SET " + ", ".join(f"{name}=DEFAULT" for name in statement.settings))
+
+    def serve(self, statement: Statement) -> bytes | None:
+        """Runs a client's statement. Returns None if the client must get no response."""
+        line = f"{statement.sql[:2000]} -- {statement.assignments()}".replace("\n", " ")
+        self.log.append(line)
+
+        fault = next((fault for fault in self.faults if fault[1] in line), None)
+        if fault is None:
+            return self.run(statement)
+
+        self.faults.remove(fault)
+        if fault[0] == "hold":
+            self.held.append(statement)
+        else:
+            self.run_unobserved(statement)
+        return None
+
+    def run_unobserved(self, statement: Statement) -> None:
+        with contextlib.suppress(StatementError):
+            self.run(statement)
+
+    def control(self, command: str, argument: str) -> bytes:
+        match command:
+            case "query":
+                return self.run(Statement(argument))
+            case "pending":
+                return str(len(self.faults)).encode()
+            case "statements":
+                return "\n".join(self.log).encode()
+            case "lose" | "hold":
+                self.faults.append((command, argument))
+            case "clear":
+                self.faults.clear()
+            case "release":
+                while self.held:
+                    self.run_unobserved(self.held.pop(0))
+            case _:
+                raise StatementError(f"unknown command `{command}`")
+        return b""
+
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    engine: Engine
+
+    def do_GET(self) -> None:
+        self.respond(200, b"Ok.\n")
+
+    def do_POST(self) -> None:
+        length = int(self.headers.get("Content-Length", 0))
+        body = self.rfile.read(length)
+        try:
+            result = self.dispatch(self.decompress(body)) if len(body) == length else None
+        except StatementError as error:
+            self.respond(500, str(error).encode())
+            return
+
+        if result is None:
+            self.close_connection = True
+        else:
+            self.respond(200, result)
+
+    def decompress(self, body: bytes) -> bytes:
+        match self.headers.get("Content-Encoding"):
+            case "gzip":
+                return gzip.decompress(body)
+            case "zstd":
+                return bytes(zstandard.decompress(body))
+            case _:
+                return body
+
+    def dispatch(self, body: bytes) -> bytes | None:
+        url = urlsplit(self.path)
+        settings = dict(parse_qsl(url.query))
+        with self.engine.lock:
+            if url.path.startswith("/control/"):
+                return self.engine.control(url.path.removeprefix("/control/"), body.decode())
+            if sql := settings.pop("query", None):
+                return self.engine.serve(Statement(sql, settings, body))
+            return self.engine.serve(Statement(body.decode(), settings))
+
+    def respond(self, status: int, body: bytes) -> None:
+        self.send_response_only(status)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+class Server(ThreadingHTTPServer):
+    request_queue_size = 128
+
+
+if __name__ == "__main__":
+    Handler.engine = Engine(sys.argv[2])
+    Server(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
