@@ -78,12 +78,12 @@ function packed(): Plugin {
  * canvas and the text editor, stays separate.
  */
 const SHARED = new RegExp(
-  "node_modules/(@mantine|@tabler|@tanstack/(?!(react-)?virtual)|lossless-json)/|/src/(api|app|format|forms|components|status|text)/(?![Dd]iff|ThreeWay|Conflict|FormDialog|users|alerts|audit|schemas|settings|logs|cluster|discovery)",
+  "node_modules/(@mantine|@tabler|@tanstack/(?!(react-)?virtual)|lossless-json)/|/src/(api|app|format|forms|components|status|text)/(?![Dd]iff|ThreeWay|Conflict|FormDialog|users|alerts|audit|schemas|settings|logs|cluster|discovery|ConnectorFields|essentials|[Ss]avedConnection)",
 );
 /** Code that only forms need. */
 const FORMS = new RegExp(
   "@mantine/core/.*/(TagsInput|Select|MultiSelect|Autocomplete|Combobox|Pill|PillsInput|NumberInput|NativeSelect|Switch|Pagination)/" +
-    "|/src/forms/(containers|scalars|Field|schema|JsonText|ProgramField|MessageWithKeyLinks|NewId|suggest|fieldErrors|drafts|Listing)|/src/editor/described|/src/components/(listing|bulk|labels/Tags(Field|Dialog))|/src/text/(editor|users|schemas|settings)",
+    "|/src/forms/(containers|scalars|Field|schema|JsonText|ProgramField|MessageWithKeyLinks|NewId|suggest|fieldErrors|drafts|Listing|Fold|HostField|address|[Qq]uantity)|/src/editor/described|/src/components/(listing|bulk|labels/Tags(Field|Dialog))|/src/text/(editor|users|schemas|settings)",
 );
 const groups = [
   { name: "frame", tags: ["$initial" as const] },

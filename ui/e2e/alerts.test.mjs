@@ -6,7 +6,6 @@ import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 import { apiRequest, launchBrowser, openPage, completeSetup, newPage } from "./fixtures/browser.mjs";
 import { startNode } from "./fixtures/node.mjs";
-import { waitForValue } from "./fixtures/wait.mjs";
 
 let node, browser, page;
 const notifications = [];
@@ -31,22 +30,22 @@ after(async () => {
   hook.close();
 });
 
-test("a notification channel can be configured and tested, and keeps its secret", async () => {
+test("a notification channel can be tested before it is saved, and keeps its secret", async () => {
   await openPage(page, "/settings");
   const form = page.getByRole("region", { name: "Notifications" });
   await form.getByLabel("Webhook URL", { exact: true }).fill(`http://127.0.0.1:${hook.address().port}/`);
-  await form.getByRole("button", { name: "Save" }).click();
-  await page.getByText("Notification settings saved").waitFor();
   await form.getByRole("button", { name: "Send test notification" }).click();
   await form.getByText(/^Webhook: sent in/).waitFor();
   await form.getByText(/^Email: not configured/).waitFor();
   assert.equal(notifications.length, 1);
-  await waitForValue(() => form.getByLabel("Webhook URL", { exact: true }).inputValue(), "");
-  // The secret survives a save that does not change it.
-  await form.getByLabel("SMTP host").fill("mail.example.org");
   await form.getByRole("button", { name: "Save" }).click();
-  // Once saved, the form is reset, along with the results of any test.
-  await form.getByText(/^Webhook: sent in/).waitFor({ state: "detached" });
+  await page.getByText("Notification settings saved").waitFor();
+  await form.getByRole("button", { name: "Replace: Webhook URL" }).waitFor();
+
+  // The secret survives a save that does not change it.
+  await form.getByLabel("Telegram bot token", { exact: true }).fill("unused without a chat");
+  await form.getByRole("button", { name: "Save" }).click();
+  await form.getByRole("button", { name: "Replace: Telegram bot token" }).waitFor();
   await form.getByRole("button", { name: "Send test notification" }).click();
   await form.getByText(/^Webhook: sent in/).waitFor();
   assert.equal(notifications.length, 2);
@@ -55,4 +54,22 @@ test("a notification channel can be configured and tested, and keeps its secret"
 test("shows an empty state when there are no alerts", async () => {
   await openPage(page, "/alerts");
   await page.getByText("No active alerts").waitFor();
+});
+
+test("alert rules are edited in their units, and an error appears at its field", async () => {
+  await openPage(page, "/alerts");
+  const lag = page.getByRole("group", { name: "Sink lagging" });
+  const limit = lag.getByRole("textbox", { name: "More than" });
+  assert.equal(await limit.inputValue(), "5");
+  await limit.fill("soon");
+  await page.getByRole("button", { name: "Save rules" }).click();
+  await lag.getByText("must be a non-negative integer").waitFor();
+
+  await limit.fill("1.5");
+  await lag.getByLabel("Unit: More than").selectOption("h");
+  await page.getByRole("checkbox", { name: "Node down" }).uncheck();
+  await page.getByRole("button", { name: "Save rules" }).click();
+  await page.getByText("Alert rules saved").waitFor();
+  const { value } = await apiRequest(page, "GET", "/api/settings/alert_rules");
+  assert.deepEqual(value, { disk: false, lag: { limit: 5400 }, node_gone: { enabled: false } });
 });

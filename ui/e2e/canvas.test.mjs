@@ -12,15 +12,11 @@ import {
   DESKTOP,
 } from "./fixtures/browser.mjs";
 import { startNode } from "./fixtures/node.mjs";
-import { startPostgres } from "./fixtures/postgres.mjs";
 import { waitForValue } from "./fixtures/wait.mjs";
 import { waitForFocus } from "./journeys/first-message.mjs";
-import { ORDERS, buildWebhookToPostgres } from "./journeys/webhook-to-postgres.mjs";
 
-let node, browser, page, server;
+let node, browser, page;
 before(async () => {
-  server = await startPostgres();
-  server.sql(ORDERS);
   node = await startNode();
   browser = await launchBrowser();
   page = await newPage(browser, node);
@@ -29,18 +25,10 @@ before(async () => {
 after(async () => {
   await browser?.close();
   await node?.stop();
-  await server?.stop();
 });
 
 const button = (name) => page.getByRole("button", { name, exact: true });
 const note = (id) => page.locator(`[data-note="${id}"]`);
-
-test("builds a workflow into a ten-column PostgreSQL table in at most 25 interactions", async () => {
-  const count = await buildWebhookToPostgres(page, server.url());
-  const row = "7|Ann|ann@example.com|12.50|EUR|paid|2026-12-20 10:00:00+00|NO|3|by the door";
-  assert.equal(server.sql("SET timezone = 'UTC'; SELECT * FROM orders"), row);
-  assert.ok(count <= 25, `${count} interactions`);
-});
 
 test("notes can be written, moved, colored, copied and undone by keyboard and pointer", async () => {
   await apiRequest(page, "POST", "/api/workflows/import", {

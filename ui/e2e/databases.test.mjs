@@ -224,6 +224,7 @@ test("matches columns by exact and normalized name, and marks type mismatches", 
   await openPage(page, "/sinks/sales");
   await page.getByRole("button", { name: "Select table" }).click();
   await page.getByRole("option", { name: /^sales/ }).click();
+  await page.getByRole("button", { name: "Map from a source table" }).click();
   await page.getByLabel("Source", { exact: true }).selectOption("typed");
   await page.getByLabel("Source table").selectOption("public.orders");
   await page.getByRole("button", { name: "Suggest mapping" }).click();

@@ -39,10 +39,10 @@ after(async () => {
 
 test("selects and publishes a dead-letter sink that is not in the graph", async () => {
   await openPage(page, "/workflows/orders/edit?settings=true");
-  const sink = page.getByLabel("dead_letter_sink_id");
+  const sink = page.getByLabel("Dead-letter sink");
   await sink.selectOption("letters");
   assert.equal(await sink.getByRole("option", { name: "lines", includeHidden: true }).count(), 0);
-  await page.getByLabel("prioritize_dlq").selectOption({ label: "Yes" });
+  await page.getByLabel("Prioritize DLQ").selectOption({ label: "Yes" });
   await page.getByRole("button", { name: "Publish", exact: true }).click();
   await page.getByRole("button", { name: "Publish only" }).click();
   await page.getByText("v2 published").waitFor();

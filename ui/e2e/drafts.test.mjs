@@ -68,11 +68,11 @@ test("D8: a type error is found without running, links to its field and blocks p
   await apiRequest(page, "PUT", "/api/workflows/faulty/draft", { document });
   await openPage(page, "/workflows/faulty/edit");
   await page.getByTestId("problems").click();
-  await page.getByRole("button", { name: "/nodes/1/config/operator" }).click();
+  await page.getByRole("button", { name: "mark › Operator" }).click();
   await waitForFocus(page, "select[aria-invalid=true]");
   await button("Publish").click();
   await button("Publish and start").click();
-  await page.getByRole("dialog").getByRole("button", { name: "/nodes/1/config/" }).first().waitFor();
+  await page.getByRole("dialog").getByRole("button", { name: "mark › " }).first().waitFor();
   assert.equal((await apiRequest(page, "GET", "/api/workflows?search=faulty")).total, 0);
 });
 

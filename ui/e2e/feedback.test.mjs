@@ -159,12 +159,12 @@ test("detects a file's format and links to the keys that override it", async () 
   const rows = ["Bestellungen im März", "", "Nr;Kunde;Betrag", "1;Müller;1.234,56", "2;Café;99,90"];
   writeFileSync(file, rows.join("\r\n"), "latin1");
   await openPage(page, "/sources/-new?type=file");
-  await page.getByLabel("local_path").fill(file);
+  await page.getByLabel("File or directory").fill(file);
   const found = page.getByTestId("found");
   await found.getByText("not JSON").waitFor();
   await found.getByRole("button", { name: "format" }).click();
   await waitForFocus(page, "select");
-  await page.getByLabel("format", { exact: true }).selectOption("csv");
+  await page.getByLabel("Format", { exact: true }).selectOption("csv");
   for (const text of ["windows-1252", "semicolons", "decimal comma", "on line 3"])
     await found.getByText(text).waitFor();
   // The field is collapsed until the link is clicked.
@@ -176,7 +176,7 @@ test("a filter accepts a decimal separator", async () => {
   const big = { id: "big", type: "filter", config: { field: "total", operator: ">", value: "1000" } };
   await startWorkflow("comma", { type: "file", config: { filename: "comma.ndjson" } }, { steps: [big] });
   await openPage(page, "/workflows/comma/edit?node=big");
-  await page.getByRole("button", { name: "Advanced settings (1)" }).first().click();
+  await page.getByRole("button", { name: "Advanced" }).first().click();
   await page.getByLabel("decimal").selectOption("comma");
   await button("Publish").click();
   await page.getByRole("dialog").getByRole("button", { name: "Publish", exact: true }).click();

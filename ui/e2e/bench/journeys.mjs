@@ -15,7 +15,7 @@ import {
   diagnoseUnreachableSink,
 } from "../journeys/diagnose-alert.mjs";
 import { fixAndReplayAll, seedRejectedOrders } from "../journeys/replay-dead-letters.mjs";
-import { ORDERS, buildWebhookToPostgres } from "../journeys/webhook-to-postgres.mjs";
+import { buildWebhookToPostgres } from "../journeys/webhook-to-postgres.mjs";
 import { expectSearchResults, PARCELS, buildPostgresToSearch } from "../journeys/postgres-to-search.mjs";
 import { options } from "./report.mjs";
 
@@ -55,15 +55,14 @@ async function webhookToPostgres(report, browser) {
   const server = await startPostgres();
   const node = await startNode();
   try {
-    server.sql(ORDERS);
     const page = await newPage(browser, node);
     await completeSetup(page, node);
     report.add(
       "interactions",
       "webhook to ten columns",
       "",
-      await buildWebhookToPostgres(page, server.url()),
-      25,
+      (await buildWebhookToPostgres(page, server.url())).length,
+      18,
     );
     await page.context().close();
   } finally {

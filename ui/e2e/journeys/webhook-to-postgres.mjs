@@ -1,6 +1,7 @@
-// A new user's path from an empty list to a row in PostgreSQL: webhook, filter, mapping and ten columns.
+// A new user's path from an empty list to a row in PostgreSQL: webhook, filter and ten typed columns.
 import { openPage } from "../fixtures/browser.mjs";
 import { countingUser } from "./counting-user.mjs";
+import { waitForFocus } from "./first-message.mjs";
 
 const button = (page, name) => page.getByRole("button", { name, exact: true });
 /** A field of the step's sample message. */
@@ -8,6 +9,7 @@ const field = (page, name) =>
   page
     .getByRole("region", { name: /^Message fields/ })
     .getByRole("button", { name: new RegExp(`^${name} `) });
+const paletteItem = (page, name) => page.locator(".palette").getByRole("button", { name }).first();
 const option = (page, name) => page.getByRole("option", { name }).first();
 
 /** An example order. */
@@ -24,13 +26,9 @@ export const ORDER = {
   note: "by the door",
 };
 
-/** The target table. */
-export const ORDERS = `CREATE TABLE orders (id bigint PRIMARY KEY, name text, email text, amount numeric(12,2), currency text,
-  status text, created_at timestamptz, country text, quantity integer, note text)`;
-
 /**
- * Uses a sample message to build a workflow that writes paid orders, in euros, to the `orders` table at
- * `url`, then sends the sample. Returns the interaction count.
+ * Uses a sample message to build and name a workflow that writes paid orders to a new `orders` table at
+ * `url`, then sends the sample. Returns the interactions.
  */
 export async function buildWebhookToPostgres(page, url) {
   await openPage(page, "/workflows");
@@ -39,27 +37,21 @@ export async function buildWebhookToPostgres(page, url) {
   await user.click(page.getByRole("menuitem", { name: "From scratch" }));
   await user.click(option(page, /^Webhook/));
   await user.click(button(page, "Edit message"));
-  await user.type(JSON.stringify(ORDER));
-  await user.click(button(page, "Add after webhook"));
-  await user.click(option(page, /^Filter/));
+  await user.paste(JSON.stringify(ORDER));
+  await user.click(paletteItem(page, /^Filter(?! and route)/));
   await user.click(field(page, "status"));
   await user.click(button(page, "Add after filter"));
-  await user.click(option(page, /^Set fields/));
-  await user.click(field(page, "currency"));
-  await user.type("EUR");
-  await user.click(button(page, "Add after mapping"));
   await user.click(option(page, /^PostgreSQL/));
-  await page.waitForFunction(() => document.activeElement?.id === "/config/connection_string");
-  await user.type(url);
-  await user.click(button(page, "Select table"));
-  await user.click(option(page, /^orders/));
+  await page.waitForFunction(() => document.activeElement?.id === "/config/host");
+  await user.paste(url);
+  await user.fill(page.getByRole("textbox", { name: "Table", exact: true }), "orders");
   await user.click(button(page, "Infer columns from message"));
-  await page.getByLabel("Target column for note").waitFor();
-  await user.click(button(page, "Save"));
-  await page.getByRole("button", { name: /^Settings for/ }).waitFor();
+  await user.see(page.getByLabel("Type: note"));
   await user.click(button(page, "Publish"));
+  await waitForFocus(page, "[role=dialog] input");
+  await user.fill(page.getByRole("dialog").getByLabel("Name"), "Paid orders");
   await user.click(button(page, "Publish and start"));
   await user.click(button(page, "Send test message"));
-  await page.getByTestId("accepted").locator('[data-delivery="delivered"]').waitFor();
-  return user.count();
+  await user.see(page.getByTestId("accepted").locator('[data-delivery="delivered"]'));
+  return user.steps();
 }

@@ -1,5 +1,5 @@
 import { queryOptions } from "@tanstack/react-query";
-import { api, data, csrfHeader, type Schemas } from "./client";
+import { api, data, csrfHeader, rawBody, type Schemas } from "./client";
 
 export type Alert = Schemas["Alert"];
 export type Notice = Schemas["Notice"];
@@ -20,10 +20,8 @@ export const noticesQuery = queryOptions({
   refetchInterval: POLL_INTERVAL_MS,
 });
 
-export const rulesQuery = queryOptions({
-  queryKey: ["alert-rules"],
-  queryFn: () => data(api.GET("/api/alerts/rules")),
-});
+/** The alert rules in effect. */
+export const readRules = () => data(api.GET("/api/alerts/rules"));
 
 /** Suppresses notifications for an alert for a duration such as `4h`. */
 export const silence = (id: string, duration: string) =>
@@ -37,4 +35,6 @@ export const silence = (id: string, duration: string) =>
 export const unsilence = (id: string) =>
   data(api.DELETE("/api/alerts/{id}/silence", { params: { ...csrfHeader, path: { id } } }));
 
-export const testNotifications = () => data(api.POST("/api/settings/test", { params: csrfHeader }));
+/** Tests the notification channels in a request body, without saving them. */
+export const testNotifications = (body: string) =>
+  data(api.POST("/api/settings/notifications/test", { params: csrfHeader, ...rawBody(body) }));

@@ -167,9 +167,16 @@ export async function saveEdit(
 export const deleteConnection = (side: Side, id: string, etag: string) =>
   data(api.DELETE(PATHS[side].one, { params: { path: { id }, ...ifMatch(etag) } }));
 
+/** The request for a test or discovery. A document's `draft` names the draft that holds its secrets. */
+export function probeRequest({ draft, ...document }: JsonObject) {
+  return { query: typeof draft === "string" ? { draft } : {}, body: rawBody(printExact(document)) };
+}
+
 /** Tests the form's configuration. Secrets that were not retyped use their stored values. */
-export const testConnection = (side: Side, document: JsonObject) =>
-  data(api.POST(PATHS[side].test, { params: csrfHeader, ...rawBody(printExact(document)) }));
+export function testConnection(side: Side, document: JsonObject) {
+  const { query, body } = probeRequest(document);
+  return data(api.POST(PATHS[side].test, { params: { ...csrfHeader, query }, ...body }));
+}
 
 /** Tests the saved configuration of a source or sink. */
 export const testSaved = (side: Side, id: string) =>

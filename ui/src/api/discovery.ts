@@ -1,6 +1,6 @@
-import { isObject, member, parseExact, printExact, type Json, type JsonObject } from "../format/exact";
-import { api, rawBody, data, csrfHeader, type Schemas } from "./client";
-import type { Side } from "./connections";
+import { isObject, member, parseExact, type Json, type JsonObject } from "../format/exact";
+import { api, data, csrfHeader, type Schemas } from "./client";
+import { probeRequest, type Side } from "./connections";
 
 export type Dataset = Omit<Schemas["Dataset"], "columns">;
 export type Finding = Schemas["Finding"];
@@ -31,20 +31,26 @@ const DIRECTION = { sources: "source", sinks: "sink" } as const;
 
 /** Lists the datasets that a source or sink can see. */
 export async function listDatasets(side: Side, document: JsonObject): Promise<readonly Dataset[]> {
-  const params = { ...csrfHeader, path: { direction: DIRECTION[side] }, query: { brief: true } };
+  const probe = probeRequest(document);
+  const params = {
+    ...csrfHeader,
+    path: { direction: DIRECTION[side] },
+    query: { ...probe.query, brief: true },
+  };
   const request = api.POST("/api/connectors/{direction}/discover", {
     params,
-    ...rawBody(printExact(document)),
+    ...probe.body,
   });
   return (await data(request)).datasets;
 }
 
 /** The columns of a table and, for a source, its first rows. */
 export async function sampleTable(side: Side, document: JsonObject, sample: string): Promise<Sample> {
-  const query = { brief: true, sample, messages: SAMPLE_ROWS };
+  const probe = probeRequest(document);
+  const query = { ...probe.query, brief: true, sample, messages: SAMPLE_ROWS };
   const request = api.POST("/api/connectors/{direction}/discover", {
     params: { ...csrfHeader, path: { direction: DIRECTION[side] }, query },
-    ...rawBody(printExact(document)),
+    ...probe.body,
     parseAs: "text",
   });
   const response = parseExact(await data<string>(request));

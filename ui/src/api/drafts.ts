@@ -1,7 +1,8 @@
 import { queryOptions } from "@tanstack/react-query";
 import { isObject, member, parseExact, printExact, type JsonObject } from "../format/exact";
-import { api, rawBody, data, csrfHeader, type Schemas } from "./client";
+import { api, rawBody, data, csrfHeader, versioned, type Schemas } from "./client";
 import { asProblem } from "./problem";
+import { parseWorkflow } from "./workflows";
 
 /** A draft's metadata, without its content. */
 export type DraftSummary = Schemas["DraftNote"];
@@ -51,15 +52,52 @@ export const draftQuery = (id: string) =>
     },
   });
 
-/** Saves a draft. */
-export async function saveDraft(id: string, base: number | undefined, document: JsonObject): Promise<void> {
-  const body = { ...(base === undefined ? {} : { base_version: base }), document };
+/** Browsers let a request outlive its page only if it has at most 64 KiB. */
+const KEEPALIVE_BYTES_MAX = 60_000;
+
+const draftBody = (base: number | undefined, document: JsonObject) =>
+  printExact({ ...(base === undefined ? {} : { base_version: base }), document });
+
+/** Saves a draft. With `isLeaving`, the request continues after the page is closed. */
+export async function saveDraft(
+  id: string,
+  base: number | undefined,
+  document: JsonObject,
+  isLeaving: boolean,
+): Promise<void> {
+  const body = draftBody(base, document);
   await data(
     api.PUT("/api/workflows/{id}/draft", {
       params: { ...csrfHeader, ...pathParams(id) },
-      ...rawBody(printExact(body)),
+      ...rawBody(body),
+      keepalive: isLeaving && new Blob([body]).size <= KEEPALIVE_BYTES_MAX,
     }),
   );
+}
+
+/** Returns the errors and warnings of a draft's document, which is given as text. */
+export const validateDraft = (id: string, document: string) =>
+  data(
+    api.POST("/api/workflows/{id}/draft/validate", {
+      params: { ...csrfHeader, ...pathParams(id) },
+      ...rawBody(`{"document":${document}}`),
+    }),
+  );
+
+/** Publishes a draft with its sources and sinks. Fails with 412 if `base` is not the latest version. */
+export async function publishDraft(
+  id: string,
+  base: number | undefined,
+  document: JsonObject,
+  message: string,
+) {
+  const request = api.POST("/api/workflows/{id}/draft/publish", {
+    params: { ...csrfHeader, ...pathParams(id), query: message === "" ? {} : { message } },
+    ...rawBody(draftBody(base, document)),
+    parseAs: "text",
+  });
+  const published = await versioned<string>(request);
+  return parseWorkflow(published.document, published.etag);
 }
 
 export const deleteDraft = (id: string) =>

@@ -1178,6 +1178,58 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/workflows/{id}/messages/outcomes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Returns what became of messages at each sink */
+        post: operations["getMessageOutcomes"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/workflows/{id}/resend-job": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the latest job that resends a workflow's retained messages */
+        get: operations["getResendJob"];
+        put?: never;
+        /** Resends retained messages in the background, each once, also across restarts */
+        post: operations["startResendJob"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/workflows/{id}/resend-job/cancel": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Cancels a workflow's resend job; messages that it has queued are still delivered */
+        post: operations["cancelResendJob"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/workflows/{id}/tables": {
         parameters: {
             query?: never;
@@ -1451,6 +1503,58 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/uploads": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the files that were uploaded to this node, newest first */
+        get: operations["listUploads"];
+        put?: never;
+        /** Stores a file on this node, for a `file` source to read */
+        post: operations["uploadFile"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/uploads/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Deletes an uploaded file */
+        delete: operations["deleteUpload"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/uploads/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Returns the dialect, column types and first rows of the file that a `file` source would read on this node */
+        post: operations["previewFile"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/drafts": {
         parameters: {
             query?: never;
@@ -1482,6 +1586,40 @@ export interface paths {
         post?: never;
         /** Deletes the caller's draft of a workflow */
         delete: operations["deleteDraft"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/workflows/{id}/draft/validate": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Validates a draft with its `sources` and `sinks`; masked secrets are taken from the stored draft */
+        post: operations["validateDraft"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/workflows/{id}/draft/publish": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Saves a draft as the workflow's next version, atomically with its `sources` and `sinks`: one with an `etag` is updated, and one without is created under a free ID */
+        post: operations["publishDraft"];
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -1791,6 +1929,23 @@ export interface paths {
         put?: never;
         /** Sends a test notification over every channel in `notification_settings`, in order; a slow channel delays the next by at most one second */
         post: operations["testNotifications"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/settings/notifications/test": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Sends a test notification with an unsaved value of `notification_settings` */
+        post: operations["testUnsavedNotifications"];
         delete?: never;
         options?: never;
         head?: never;
@@ -2640,6 +2795,12 @@ export interface components {
              */
             delivered?: number | null;
             /**
+             * Format: uint64
+             * @description Start of the run that `delivered` and the step and edge counts cover, in milliseconds since
+             *     the Unix epoch. A new version, a restart and a failover each start a new run.
+             */
+            delivered_since_ms?: number | null;
+            /**
              * @description Circuit breaker state: `closed` during normal operation, `open` while writes are suspended
              *     after an outage, or `half_open` while a small batch tests for recovery.
              */
@@ -3097,9 +3258,120 @@ export interface components {
              */
             next?: number | null;
         };
+        /** @description The outcomes of messages. */
+        OutcomePage: {
+            /** @description The node that has the messages and their dead letters. */
+            node: string;
+            /** @description The outcomes, in the order of the request. */
+            data: components["schemas"]["MessageOutcome"][];
+        };
+        /** @description What became of a message. */
+        MessageOutcome: {
+            /**
+             * Format: uint64
+             * @description Sequence number.
+             */
+            seq: number;
+            /**
+             * Format: uint64
+             * @description The workflow version that handled the message. Absent if unknown.
+             */
+            version?: number | null;
+            /** @description The outcome at each sink of that version. Empty if nothing is known. */
+            sinks: components["schemas"]["SinkOutcome"][];
+        };
+        /** @description What became of a message at one sink. */
+        SinkOutcome: {
+            /** @description Sink ID. */
+            sink: string;
+            /** @description The outcome. */
+            outcome: components["schemas"]["DeliveryOutcome"];
+            /**
+             * Format: uint64
+             * @description Number of messages ahead of a pending one.
+             */
+            ahead?: number | null;
+            /**
+             * Format: uint64
+             * @description Sequence number of the message's dead letter, while that is open.
+             */
+            dead_letter?: number | null;
+            /**
+             * @description The stateful step that the message went to. What that step emits are new messages, with
+             *     outcomes of their own.
+             */
+            step?: string | null;
+        };
+        /** @description The outcome of a message at a sink. */
+        DeliveryOutcome: "delivered" | "filtered" | "dead_lettered" | "replayed" | "skipped" | "pending" | "unknown";
+        /** @description The state of resending in a workflow. */
+        ResendStatus: {
+            /** @description The latest job. Absent if the workflow's buffer has had none. */
+            job?: components["schemas"]["ResendJob"] | null;
+        };
+        /** @description A background job that resends retained messages. */
+        ResendJob: {
+            /** @description The request that started the job. */
+            request: components["schemas"]["ResendJobRequest"];
+            /** @description Job state. */
+            state: components["schemas"]["ResendJobState"];
+            /** @description The buffer that the sequence numbers refer to. */
+            stream: string;
+            /**
+             * Format: uint64
+             * @description Sequence number of the next message to read.
+             */
+            next: number;
+            /**
+             * Format: uint64
+             * @description Sequence number at which the job ends.
+             */
+            end: number;
+            /**
+             * Format: uint64
+             * @description Number of messages added to the sinks' backlogs.
+             */
+            sent: number;
+            /**
+             * Format: uint64
+             * @description Number of messages that were no longer retained when the job reached them.
+             */
+            expired: number;
+            /**
+             * Format: uint64
+             * @description Start time, in milliseconds since the Unix epoch.
+             */
+            started_ms: number;
+        };
+        /** @description A request to resend retained messages in the background. */
+        ResendJobRequest: {
+            /** @description An ID of the client's choice. Repeating the request of the latest job returns that job. */
+            id: string;
+            /**
+             * Format: uint64
+             * @description The `epoch` with which the messages were listed.
+             */
+            epoch: number;
+            /**
+             * Format: uint64
+             * @description First sequence number, inclusive.
+             */
+            from: number;
+            /**
+             * Format: uint64
+             * @description End sequence number, exclusive.
+             */
+            until: number;
+            /** @description Only messages whose ID, key or payload contains this string. */
+            contains?: string | null;
+            /** @description The sinks to resend to. Defaults to all of the workflow's sinks. */
+            sinks?: string[];
+        };
+        /** @description The state of a resend job. */
+        ResendJobState: "running" | "done" | "cancelled";
         /**
-         * @description A page of a workflow's tables: first the diverged ones, then those that are not captured, each
-         *     ordered by name.
+         * @description A page of a workflow's tables: first the diverged ones, then those that are not captured or
+         *     paused, each ordered by name.
          */
         TablePage: {
             /** @description The tables on this page. */
@@ -3119,6 +3391,8 @@ export interface components {
              *     changes or lag.
              */
             live: boolean;
+            /** @description The totals of all tables, whether they match or not. Absent if an older node answered. */
+            progress?: components["schemas"]["CopyProgress"] | null;
         };
         /** @description The status of one table of a workflow. */
         TableStatus: {
@@ -3237,6 +3511,49 @@ export interface components {
         };
         /** @description What detected a divergence. */
         DivergenceCause: "source" | "sink" | "step" | "skipped" | "replay" | "dead_letters" | "verification" | "unverified";
+        /** @description How far the copy of all of a workflow's tables has come. */
+        CopyProgress: {
+            /**
+             * Format: uint
+             * @description Number of tables.
+             */
+            tables: number;
+            /**
+             * Format: uint
+             * @description Number of tables that stay wrong or incomplete until a user acts.
+             */
+            need_attention: number;
+            /**
+             * Format: uint
+             * @description Number of other tables whose snapshot or repair has yet to reach every sink.
+             */
+            copying: number;
+            /**
+             * Format: uint
+             * @description Number of remaining tables that their latest verification found equal.
+             */
+            verified: number;
+            /**
+             * Format: uint64
+             * @description When the oldest of those verifications ended, in milliseconds since the Unix epoch.
+             */
+            verified_ms: number | null;
+            /**
+             * Format: uint64
+             * @description Number of snapshot rows that every sink has written.
+             */
+            rows_copied: number;
+            /**
+             * Format: uint64
+             * @description Estimated number of snapshot rows that have yet to be written.
+             */
+            rows_left: number;
+            /**
+             * Format: uint64
+             * @description The highest lag of any table, in milliseconds.
+             */
+            lag_ms: number;
+        };
         /** @description How far a wait for a workflow's sinks has come. */
         WaitProgress: {
             /** @description Whether the wait has ended, and how. */
@@ -3726,6 +4043,128 @@ export interface components {
             expected?: string | null;
             /** @description The copy's value. */
             actual?: string | null;
+        };
+        /** @description The files that were uploaded to a node. */
+        UploadList: {
+            /** @description The files, newest first. */
+            data: components["schemas"]["UploadedFile"][];
+            /**
+             * @description The `worker_id` that a source needs in order to read this node's files. Absent if the node
+             *     has no worker.
+             */
+            worker_id: string | null;
+            /**
+             * Format: uint64
+             * @description Maximum size of a file.
+             */
+            file_bytes_max: number;
+            /** @description Why an upload would be refused. */
+            refusal: string | null;
+        };
+        /** @description A file that was uploaded to a node. */
+        UploadedFile: {
+            /** @description The upload's ID. */
+            id: string;
+            /** @description The file's name, with `_` for each character that is unsafe in a path. */
+            name: string;
+            /** @description The `local_path` with which a `file` source reads it. */
+            path: string;
+            /**
+             * Format: uint64
+             * @description Its size.
+             */
+            bytes: number;
+            /**
+             * Format: uint64
+             * @description When it was uploaded, in milliseconds since the Unix epoch.
+             */
+            uploaded_ms: number;
+        };
+        /** @description The table that a file makes. Types and counts are based on all of its records. */
+        FilePreview: {
+            /** @description Why the file cannot be read with these options. */
+            error: string | null;
+            /** @description The sheets of a workbook. */
+            sheets: string[];
+            /** @description The sheet that was read. */
+            sheet: string | null;
+            /** @description How the file was read, whether detected or configured. */
+            dialect: components["schemas"]["FileDialect"] | null;
+            /** @description The columns, in the file's order. */
+            columns: components["schemas"]["FileColumn"][];
+            /**
+             * Format: uint64
+             * @description Number of records, including rejected ones.
+             */
+            records: number;
+            /** @description The first rows after conversion, as text. Long values are shortened. */
+            sample: (string | null)[][];
+            /** @description What the user should review. */
+            warnings: components["schemas"]["FileWarning"][];
+            /**
+             * Format: uint64
+             * @description Number of records that would become dead letters.
+             */
+            rejected: number;
+            /** @description The first of those. */
+            rejections: components["schemas"]["FileRejection"][];
+        };
+        /** @description How a file's text is split and its values are written. */
+        FileDialect: {
+            /** @description The text encoding. */
+            encoding: string;
+            /** @description The field delimiter. */
+            delimiter: string;
+            /** @description `double`, `single` or `none`. */
+            quote: string;
+            /**
+             * Format: uint32
+             * @description Number of lines above the header.
+             */
+            skipped_lines: number;
+            /** @description Whether numbers have a decimal comma, if that matters and all columns agree. */
+            decimal_comma: boolean | null;
+            /** @description `day_first` or `month_first`, if that matters and all columns agree. */
+            date_order: string | null;
+        };
+        /** @description A column of a file. */
+        FileColumn: {
+            /** @description Its name. */
+            name: string;
+            /** @description Its type, named as in the source's `column_types`. */
+            kind: string;
+        };
+        /** @description Why a table may not be what its user expects. */
+        FileWarning: {
+            /** @constant */
+            kind: "header";
+            column: string;
+        } | {
+            /** @constant */
+            kind: "ambiguous";
+            column: string;
+            setting: string;
+        } | {
+            /** @constant */
+            kind: "outlier";
+            column: string;
+            /** Format: uint64 */
+            record: number;
+            value: string;
+        };
+        /** @description A record that would become a dead letter. */
+        FileRejection: {
+            /**
+             * Format: uint64
+             * @description Its 1-based number, not counting the header.
+             */
+            record: number;
+            /** @description Why it is rejected. */
+            reason: string;
+            /** @description The column whose value does not have its type. */
+            column: string | null;
+            /** @description That value. */
+            value: string | null;
         };
         /** @description A complete list that is short enough not to need pagination. */
         Whole6: {
@@ -4459,7 +4898,7 @@ export interface components {
              *     omitted, it can access all of them.
              * @default null
              */
-            scopes?: ("alerts" | "audit" | "backlogs" | "cluster" | "config" | "connections" | "connectors" | "dead-letters" | "drafts" | "events" | "history" | "jobs" | "logs" | "notices" | "overview" | "schemas" | "settings" | "sinks" | "sources" | "tags" | "timeline" | "users" | "workers" | "workflows")[] | null;
+            scopes?: ("alerts" | "audit" | "backlogs" | "cluster" | "config" | "connections" | "connectors" | "dead-letters" | "drafts" | "events" | "history" | "jobs" | "logs" | "notices" | "overview" | "schemas" | "settings" | "sinks" | "sources" | "tags" | "timeline" | "uploads" | "users" | "workers" | "workflows")[] | null;
         };
         /** @description A request to create a user. */
         NewUser: {
@@ -4719,6 +5158,18 @@ export interface components {
             /** @description The sinks to resend to. Defaults to all of the workflow's sinks. */
             sinks?: string[];
         };
+        /** @description Selects messages whose outcomes are wanted. */
+        OutcomeQuery: {
+            /** @description The node that listed the messages. Defaults to the node that runs the workflow. */
+            node?: string | null;
+            /**
+             * Format: uint64
+             * @description The epoch that the sequence numbers belong to.
+             */
+            epoch: number;
+            /** @description The sequence numbers. */
+            seqs: number[];
+        };
         /** @description A request to clear the divergence of tables that were repaired by other means. */
         MarkRepairedRequest: {
             /** @description The tables, as `schema.table`. */
@@ -4776,7 +5227,8 @@ export interface components {
             base_version?: number | null;
             /**
              * @description The draft's content, which may be incomplete or invalid. Secrets in its `sources` and
-             *     `sinks` are stored encrypted.
+             *     `sinks` are stored encrypted. `{"$secret": "set"}` keeps the draft's secret, and
+             *     `{"$secret": "saved"}` stands for that of the saved source or sink.
              */
             document: {
                 [key: string]: unknown;
@@ -8788,7 +9240,10 @@ export interface operations {
     };
     testSource: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description ID of a workflow; masked secrets are taken from the caller's draft of it */
+                draft?: string;
+            };
             header?: {
                 /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
@@ -9936,7 +10391,10 @@ export interface operations {
     };
     testSink: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description ID of a workflow; masked secrets are taken from the caller's draft of it */
+                draft?: string;
+            };
             header?: {
                 /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
@@ -14904,6 +15362,498 @@ export interface operations {
             };
         };
     };
+    getMessageOutcomes: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OutcomeQuery"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OutcomePage"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    getResendJob: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResendStatus"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    startResendJob: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ResendJobRequest"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResendStatus"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    cancelResendJob: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ResendStatus"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
     listTables: {
         parameters: {
             query?: {
@@ -16912,6 +17862,469 @@ export interface operations {
             };
         };
     };
+    listUploads: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UploadList"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    uploadFile: {
+        parameters: {
+            query: {
+                /** @description The file's name */
+                name: string;
+            };
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/octet-stream": unknown;
+            };
+        };
+        responses: {
+            /** @description Success */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UploadedFile"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    deleteUpload: {
+        parameters: {
+            query?: {
+                /** @description Whether to delete it even if a source reads it */
+                force?: boolean;
+            };
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    previewFile: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ConnectionDraft"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FilePreview"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
     listDrafts: {
         parameters: {
             query?: never;
@@ -17267,6 +18680,311 @@ export interface operations {
             };
             /** @description A problem document */
             404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    validateDraft: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DraftBody"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Findings"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    publishDraft: {
+        parameters: {
+            query?: {
+                /** @description A description of the change, shown in the version history */
+                message?: string;
+            };
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DraftBody"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    ETag?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["WorkflowView"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -19544,6 +21262,132 @@ export interface operations {
             };
         };
     };
+    testUnsavedNotifications: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SettingDraft"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Tested"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
     listAlerts: {
         parameters: {
             query?: never;
@@ -20009,6 +21853,8 @@ export interface operations {
                 messages?: number;
                 /** @description Whether to omit column details. With `sample`, returns only that dataset, including its columns */
                 brief?: boolean;
+                /** @description ID of a workflow; masked secrets are taken from the caller's draft of it */
+                draft?: string;
             };
             header?: {
                 /** @description Required with a session: the `csrf_token` from `GET /api/me` */

@@ -119,18 +119,6 @@ export const resnapshot = (id: string, tables: string[]) =>
     api.POST("/api/workflows/{id}/snapshot", { params: { path: { id }, ...csrfHeader }, body: { tables } }),
   );
 
-/** Creates a stopped workflow from a document. */
-export async function createWorkflow(text: string, message: string): Promise<LoadedWorkflow> {
-  const query = message === "" ? {} : { message };
-  const request = api.POST("/api/workflows", {
-    params: { query, ...csrfHeader },
-    ...rawBody(text),
-    parseAs: "text",
-  });
-  const created = await versioned<string>(request);
-  return parseWorkflow(created.document, created.etag);
-}
-
 /** Updates a workflow. Fails with 412 if a newer version exists. */
 export async function saveWorkflow(
   id: string,

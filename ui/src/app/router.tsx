@@ -90,6 +90,15 @@ const alerts = createRoute({
   component: lazyRouteComponent(() => import("../pages/alerts/AlertsPage"), "AlertsPage"),
 });
 
+const savedConnections = createRoute({
+  getParentRoute: () => authenticated,
+  path: "/connections",
+  component: lazyRouteComponent(
+    () => import("../pages/saved-connections/SavedConnectionsPage"),
+    "SavedConnectionsPage",
+  ),
+});
+
 const logs = createRoute({
   getParentRoute: () => authenticated,
   path: "/logs",
@@ -246,6 +255,7 @@ const tree = root.addChildren([
     schemas,
     schema,
     deadLetters,
+    savedConnections,
     alerts,
     logs,
     cluster,

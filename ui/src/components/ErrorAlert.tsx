@@ -1,6 +1,7 @@
-import { Alert, Button, Code, CopyButton, Group, List, Stack, Text } from "@mantine/core";
+import { Alert, Button, CopyButton, Group, List, Stack, Text } from "@mantine/core";
 import { IconAlertTriangle, IconLock, IconPlugConnectedX } from "@tabler/icons-react";
 import { asProblem } from "../api/problem";
+import { describePointer } from "../forms/labels";
 import { text } from "../text/en";
 import { CodeLink } from "./CodeLink";
 import { ServerMessage } from "./ServerMessage";
@@ -36,7 +37,7 @@ export function ErrorAlert({ error, retry }: { error: unknown; retry?: (() => vo
           <List size="sm">
             {problem.errors.map((fieldError) => (
               <List.Item key={fieldError.pointer + fieldError.message}>
-                {fieldError.pointer && <Code>{fieldError.pointer}</Code>}{" "}
+                {describePointer(fieldError.pointer) && <b>{describePointer(fieldError.pointer)}: </b>}
                 <ServerMessage>{fieldError.message}</ServerMessage>
               </List.Item>
             ))}

@@ -11,6 +11,7 @@ export function FormDialog({
   onSubmit,
   onClose,
   size = "md",
+  noValidate = false,
 }: {
   title: string;
   submit: string;
@@ -19,6 +20,8 @@ export function FormDialog({
   onSubmit: () => void;
   onClose: () => void;
   size?: string;
+  /** Leaves validation to the server, for forms with required fields in optional groups. */
+  noValidate?: boolean;
 }) {
   return (
     <Modal
@@ -31,8 +34,11 @@ export function FormDialog({
       closeButtonProps={{ "aria-label": text.action.close }}
     >
       <form
+        noValidate={noValidate}
         onSubmit={(event) => {
           event.preventDefault();
+          // React passes events through portals, so a form behind the dialog would be submitted too.
+          event.stopPropagation();
           onSubmit();
         }}
       >

@@ -1,97 +1,118 @@
-import { Box, Button, Collapse, Stack, Text } from "@mantine/core";
-import { useDisclosure } from "@mantine/hooks";
-import { useContext } from "react";
-import { createPortal } from "react-dom";
+import { Button, Group, Input, Stack, Text } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+import { useContext, useMemo } from "react";
 import type { Side } from "../api/connections";
-import { FormContext, SchemaField, useInput, type FieldProps } from "../forms/Field";
-import { member, scalar, type Json, type JsonObject } from "../format/exact";
+import { sampleTable } from "../api/discovery";
+import { ErrorAlert } from "../components/ErrorAlert";
 import { ServerMessage } from "../components/ServerMessage";
+import { isObject, member, scalar, type Json, type JsonObject } from "../format/exact";
+import { useInput, type FieldProps } from "../forms/Field";
+import { Fold } from "../forms/Fold";
 import { databaseText } from "../text/databases";
-import { entriesOf } from "./columns";
-import { ColumnsFromMessage } from "./ColumnsFromMessage";
+import { ColumnEntries } from "./ColumnEntries";
 import { ColumnLookup, type ColumnPair } from "./ColumnLookup";
 import { ColumnMatches } from "./ColumnMatches";
+import { entriesOf } from "./columns";
+import { discoveryConfigOf, hasAddress, namingRulesOf } from "./discoveryConfig";
+import { inferColumns } from "./infer";
 import { suggestMatches } from "./match";
-import { IncomingMessageContext } from "./message";
+import { columnsOf, IncomingMessageContext } from "./message";
+import { datasetNameOf, parseTableName } from "./names";
 
 const text = databaseText.columns;
 
-/** Maps message fields to a sink's columns, from editable suggestions or manually. */
+/** Maps message fields to a sink's columns: from the sample message, from a source table, or by hand. */
 export function ColumnsField({
   side,
   document,
   ...props
 }: FieldProps & { side: Side; document: JsonObject }) {
-  const { readOnly } = useInput(props);
+  const { readOnly, props: input } = useInput(props);
+  const payload = useContext(IncomingMessageContext);
+  const fields = useMemo(() => columnsOf(payload ?? ""), [payload]);
+  const entries = Array.isArray(props.value) ? props.value.filter(isObject) : [];
   const table = scalar(member(member(document, "config"), "table"));
-  const isSingleTable = table !== "" && !table.includes("{");
-  const incoming = useContext(IncomingMessageContext);
-  const applySuggestions = ({ source, target }: ColumnPair) => {
+  const { quote, defaultSchema } = namingRulesOf(side, document);
+  const name = table === "" || table.includes("{") ? undefined : parseTableName(table, quote);
+
+  const applyMatches = ({ source, target }: ColumnPair) => {
     // A table that does not exist yet gets the source's column names.
     const matches = suggestMatches(source, target.length > 0 ? target : source);
     if (source.length > 0) props.onChange(entriesOf(matches, target) as unknown as Json);
   };
+  const lookup = useMutation({
+    mutationFn: async () => {
+      const sample =
+        name &&
+        (await sampleTable(side, discoveryConfigOf(side, document), datasetNameOf(name, defaultSchema)));
+      return { table, source: fields, target: sample?.columns ?? [] };
+    },
+    onSuccess: (columns) => {
+      if (columns.target.length > 0) applyMatches(columns);
+      else props.onChange(inferColumns(fields, name?.table ?? "") as unknown as Json);
+    },
+  });
+  const found = lookup.data?.table === table ? lookup.data : undefined;
+  const exists = found !== undefined && found.target.length > 0;
+  const canInfer = name !== undefined && hasAddress(document);
+  const hasKey = entries.some((entry) => entry["is_primary_key"] === true);
+
   return (
-    <Stack gap="xs">
+    <Stack gap={6} id={props.pointer} tabIndex={-1} role="group" aria-label={props.label}>
+      <Input.Label labelElement="div">{props.label}</Input.Label>
       {!readOnly && (
-        <Stack gap={6} component="section" aria-label={text.title}>
-          <Text size="sm" fw={600}>
-            {text.title}
-          </Text>
-          <Text size="xs" c="dimmed">
-            <ServerMessage>{text.hint}</ServerMessage>
-          </Text>
-          {!isSingleTable ? (
-            <Text size="xs">
-              <ServerMessage>{text.needsTable}</ServerMessage>
-            </Text>
-          ) : (
-            <ColumnLookup
-              side={side}
-              document={document}
-              table={table}
-              submitLabel={text.suggest}
-              onLoad={applySuggestions}
+        <Group gap="xs">
+          {fields.length > 0 && (
+            <Button
+              size="compact-sm"
+              variant="light"
+              disabled={!canInfer}
+              loading={lookup.isPending}
+              onClick={() => lookup.mutate()}
             >
-              {(columns) => <ColumnMatches columns={columns} value={props.value} onChange={props.onChange} />}
-            </ColumnLookup>
+              {text.fromMessage}
+            </Button>
           )}
-        </Stack>
+          <Button
+            size="compact-sm"
+            variant="default"
+            onClick={() => {
+              lookup.reset();
+              props.onChange([...entries, {}]);
+            }}
+          >
+            {text.add}
+          </Button>
+        </Group>
       )}
-      {incoming?.container &&
-        isSingleTable &&
-        !readOnly &&
-        createPortal(
-          <ColumnsFromMessage
-            key={table}
+      {entries.length === 0 && !readOnly && (
+        <Text size="xs" c="dimmed">
+          <ServerMessage>{canInfer ? text.hint : text.needsTable}</ServerMessage>
+        </Text>
+      )}
+      {lookup.error && <ErrorAlert error={lookup.error} />}
+      {found && !exists && <Text size="xs">{text.inferred}</Text>}
+      {input.error && (
+        <Input.Error role="alert">{hasKey || entries.length === 0 ? input.error : text.needsKey}</Input.Error>
+      )}
+      {exists ? (
+        <ColumnMatches columns={found} value={props.value} onChange={props.onChange} />
+      ) : (
+        <ColumnEntries pointer={props.pointer} entries={entries} onChange={props.onChange} />
+      )}
+      {!readOnly && name && (
+        <Fold label={text.title}>
+          <ColumnLookup
             side={side}
             document={document}
             table={table}
-            fields={incoming.fields}
-            value={props.value}
-            onChange={props.onChange}
-          />,
-          incoming.container,
-        )}
-      <ManualColumns {...props} />
+            submitLabel={text.suggest}
+            onLoad={applyMatches}
+          >
+            {(columns) => <ColumnMatches columns={columns} value={props.value} onChange={props.onChange} />}
+          </ColumnLookup>
+        </Fold>
+      )}
     </Stack>
-  );
-}
-
-/** The full form for each column, collapsed because it can be long. */
-function ManualColumns(props: FieldProps) {
-  const { problems } = useContext(FormContext);
-  const hasError = problems.some((problem) => problem.pointer.startsWith(props.pointer));
-  const [isOpen, { toggle }] = useDisclosure(false);
-  const columns = Array.isArray(props.value) ? props.value.length : 0;
-  return (
-    <Box data-fold>
-      <Button size="compact-sm" variant="subtle" aria-expanded={isOpen || hasError} onClick={toggle} mb="xs">
-        {text.manual(columns)}
-      </Button>
-      <Collapse expanded={isOpen || hasError}>
-        <SchemaField {...props} />
-      </Collapse>
-    </Box>
   );
 }

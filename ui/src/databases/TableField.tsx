@@ -23,7 +23,7 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
   const namingRules = namingRulesOf(side, document);
   const selection = new TableSelection([scalar(props.value)], namingRules);
   const datasets = listing.query.data;
-  const { setContainer } = useContext(IncomingMessageContext) ?? {};
+  const isInEditor = useContext(IncomingMessageContext) !== undefined;
   return (
     <Stack gap="xs">
       <SchemaField {...props} />
@@ -52,7 +52,7 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
                 if (!table) return;
                 props.onChange(formatTableName(table, namingRules.quote));
                 // Close the list so that it does not push the next field out of view.
-                if (setContainer) close();
+                if (isInEditor) close();
               }}
               multiple={false}
             />
@@ -64,7 +64,6 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
           </Group>
         </>
       )}
-      {setContainer && <div ref={setContainer} />}
     </Stack>
   );
 }

@@ -10,9 +10,10 @@ test("infers column types from message fields", () => {
     at: '"2026-12-20T10:00:00Z"',
     local: '"2026-12-20 10:00"',
     "customer.name": '"Ann"',
-    tags: "[]",
+    tags: "[1, 2]",
   };
-  expect(columnsOf(new Map(Object.entries(values))).map(({ kind }) => kind)).toEqual([
+  const members = Object.entries(values).map(([name, json]) => `"${name}": ${json}`);
+  expect(columnsOf(`{${members.join(",")}}`).map(({ kind }) => kind)).toEqual([
     "integer",
     "decimal",
     "boolean",

@@ -1,5 +1,6 @@
 import { isObject, printExact, scalar, type JsonObject } from "../format/exact";
 import { changedText as text } from "../text/editor";
+import { draftedConnectors, workflowOf } from "./drafted";
 import { graphOf, type Graph, type GraphNode } from "./graph";
 import { positionOf } from "./layout";
 
@@ -43,7 +44,7 @@ function countMoved(before: Graph, after: Graph): number {
 /** Describes each difference between two workflow documents. */
 export function differences(before: JsonObject, after: JsonObject): string[] {
   const [old, current] = [graphOf(before), graphOf(after)];
-  const keys = new Set([...Object.keys(before), ...Object.keys(after)]);
+  const keys = new Set([...Object.keys(before), ...Object.keys(workflowOf(after))]);
   const settings = [...keys].filter((name) => {
     if (["nodes", "edges", "notes"].includes(name)) return false;
     const [oldValue, newValue] = [before, after].map((item) => JSON.stringify(item[name]));
@@ -52,6 +53,9 @@ export function differences(before: JsonObject, after: JsonObject): string[] {
   const movedCount = countMoved(old, current);
   return [
     ...compare(text.node, old.nodes, current.nodes),
+    ...draftedConnectors(after)
+      .filter(({ isNew }) => !isNew)
+      .map(({ node }) => text.changed(node.type, node.ref_id ?? "")),
     ...compare(text.edge, old.edges, current.edges),
     ...compare(text.note, notesOf(before), notesOf(after)),
     ...settings.map((name) => text.changed(text.setting, name)),

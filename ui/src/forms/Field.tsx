@@ -16,6 +16,8 @@ import {
   TextField,
 } from "./scalars";
 import { ProgramField } from "./ProgramField";
+import { UNITS } from "./quantity";
+import { QuantityField } from "./QuantityField";
 import { kindOf, resolveSchema, type Schema } from "./schema";
 
 /** Context shared by all fields of a form. */
@@ -45,7 +47,12 @@ export interface FieldProps {
 }
 
 /** Common input props: label, description and server validation error. */
-export function useInput({ schema: rawSchema, label, pointer, required }: FieldProps) {
+export function useInput({
+  schema: rawSchema,
+  label,
+  pointer,
+  required,
+}: Omit<FieldProps, "value" | "onChange">) {
   const { root, problems, readOnly, fields } = useContext(FormContext);
   const schema = resolveSchema(root, rawSchema);
   const unit = schema["x-unit"];
@@ -94,6 +101,9 @@ export function Field(props: FieldProps) {
 export function SchemaField(props: FieldProps) {
   const { root } = useContext(FormContext);
   const kind = kindOf(root, props.schema);
+  const units = UNITS[resolveSchema(root, props.schema)["x-unit"] ?? ""];
+  if (units && kind.kind === "integer") return <QuantityField {...props} units={units} />;
+
   switch (kind.kind) {
     case "secret":
       return <SecretField {...props} />;
@@ -117,6 +127,8 @@ export function SchemaField(props: FieldProps) {
     case "map":
       return <MapField {...props} values={kind.values} />;
     case "object":
+      // A row is one line of a list, and a frame of its own would only narrow it.
+      if (props.schema["x-row"]) return <ObjectField {...props} />;
       return (
         <FieldGroup {...props}>
           <ObjectField {...props} />
@@ -137,7 +149,7 @@ export function SchemaField(props: FieldProps) {
 export function FieldGroup({ children, ...props }: FieldProps & { children: ReactNode }) {
   const { props: input } = useInput(props);
   return (
-    <Fieldset legend={props.label} id={props.pointer} tabIndex={-1} p="sm">
+    <Fieldset legend={props.label} id={props.pointer} tabIndex={-1} p="sm" miw={0}>
       <Stack gap="sm">
         {input.description && (
           <Text size="xs" c="dimmed">
@@ -145,7 +157,7 @@ export function FieldGroup({ children, ...props }: FieldProps & { children: Reac
           </Text>
         )}
         {input.error && (
-          <Text size="xs" c="red" role="alert">
+          <Text size="xs" c="var(--mantine-color-red-text)" role="alert">
             {input.error}
           </Text>
         )}

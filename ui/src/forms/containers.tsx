@@ -1,21 +1,12 @@
-import {
-  ActionIcon,
-  Box,
-  Button,
-  Collapse,
-  Group,
-  NativeSelect,
-  Stack,
-  Text,
-  TextInput,
-} from "@mantine/core";
-import { useDisclosure } from "@mantine/hooks";
+import { ActionIcon, Box, Button, Group, NativeSelect, Stack, Text, TextInput } from "@mantine/core";
 import { IconPlus, IconTrash } from "@tabler/icons-react";
 import { Fragment, useContext, useState } from "react";
 import { isObject, member, scalar, type Json } from "../format/exact";
 import { childPointer } from "../format/jsonLocation";
 import { connectionText as text } from "../text/connections";
 import { Field, FormContext, FieldGroup, type FieldProps } from "./Field";
+import { Fold } from "./Fold";
+import { labelOf } from "./labels";
 import {
   isStoredSecret,
   kindOf,
@@ -38,13 +29,12 @@ export function ObjectField({ schema: rawSchema, pointer, value, onChange }: Fie
       member(value, name) !== undefined ||
       problems.some((problem) => problem.pointer.startsWith(childPointer(pointer, name))),
   );
-  const [open, more] = useDisclosure(false);
   const unknown = unknownKeys(root, rawSchema, value);
   const field = ([name, property]: [string, Schema]) => (
     <Fragment key={name}>
       <Field
         schema={property}
-        label={name}
+        label={labelOf(name)}
         pointer={childPointer(pointer, name)}
         value={member(value, name)}
         onChange={(next) => onChange(withMember(value, name, next))}
@@ -58,7 +48,7 @@ export function ObjectField({ schema: rawSchema, pointer, value, onChange }: Fie
       {schema["x-row"] ? (
         <Group gap="xs" align="flex-start">
           {common.map((item) => (
-            <Box key={item[0]} style={{ flex: "1 1 84px", minWidth: 0 }}>
+            <Box key={item[0]} style={{ flex: "1 1 180px", minWidth: 0 }}>
               {field(item)}
             </Box>
           ))}
@@ -67,16 +57,13 @@ export function ObjectField({ schema: rawSchema, pointer, value, onChange }: Fie
         common.map(field)
       )}
       {advanced.length > 0 && (
-        <Box data-fold>
-          {!hasAdvancedValues && (
-            <Button size="compact-sm" variant="subtle" aria-expanded={open} onClick={more.toggle} mb="xs">
-              {text.advanced} ({advanced.length})
-            </Button>
-          )}
-          <Collapse expanded={open || hasAdvancedValues}>
-            <Stack gap="sm">{advanced.map(field)}</Stack>
-          </Collapse>
-        </Box>
+        <Fold
+          label={text.advanced(0)}
+          reveal={hasAdvancedValues}
+          pointers={advanced.map(([name]) => childPointer(pointer, name))}
+        >
+          {advanced.map(field)}
+        </Fold>
       )}
       {unknown.length > 0 && (
         <Text size="xs" c="dimmed">
@@ -251,7 +238,7 @@ export function VariantsField({
     <Stack gap="sm">
       <NativeSelect
         id={childPointer(pointer, discriminator)}
-        label={discriminator}
+        label={labelOf(discriminator)}
         disabled={readOnly}
         value={selected?.value ?? ""}
         onChange={(event) =>

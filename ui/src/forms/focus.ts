@@ -3,10 +3,21 @@ const FRAMES_MAX = 60;
 
 /** Focuses the field at a pointer, or its nearest ancestor, expanding collapsed sections. */
 export function focusField(pointer: string): void {
+  const toggles = document.querySelectorAll<HTMLElement>("[data-fold] > button[aria-expanded=false]");
+  const closed = [...toggles].find((toggle) =>
+    toggle.parentElement?.dataset["fold"]
+      ?.split(" ")
+      .some((field) => field && `${pointer}/`.startsWith(`${field}/`)),
+  );
+  if (closed) {
+    closed.click();
+    requestAnimationFrame(() => focusField(pointer));
+    return;
+  }
+
   for (let current = pointer; current !== ""; current = current.slice(0, current.lastIndexOf("/"))) {
     const field = document.getElementById(current);
     if (!field) continue;
-    field.closest("[data-fold]")?.querySelector<HTMLElement>(":scope > button[aria-expanded=false]")?.click();
     focusWhenVisible(field);
     return;
   }

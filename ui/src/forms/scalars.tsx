@@ -5,7 +5,7 @@ import { parseExact, printExact, scalar, type Json } from "../format/exact";
 import { ServerMessage } from "../components/ServerMessage";
 import { connectionText as text } from "../text/connections";
 import { useInput, type FieldProps } from "./Field";
-import { isStoredSecret, type Choice } from "./schema";
+import { isStoredSecret, SAVED_SECRET, type Choice } from "./schema";
 
 /**
  * A string input that suggests known message fields. An empty value is omitted, so that the default applies.
@@ -169,11 +169,11 @@ export function ChoiceField({ choices, ...props }: FieldProps & { choices: reado
  * in full.
  */
 export function SecretField(props: FieldProps) {
-  const { props: input, readOnly } = useInput(props);
+  const { props: input, readOnly, schema } = useInput(props);
   const { value, onChange, label } = props;
   const [storedSecret] = useState<Json | undefined>(() =>
     // Only a stored secret can be marked for removal.
-    value === null ? { $secret: "set" } : isStoredSecret(value) ? value : undefined,
+    value === null ? SAVED_SECRET : isStoredSecret(value) ? value : undefined,
   );
   const [replacing, setReplacing] = useState(false);
   // After a button press, focus moves to the control that replaces it.
@@ -188,7 +188,7 @@ export function SecretField(props: FieldProps) {
     onChange(next);
   };
   const removed = storedSecret !== undefined && value === null;
-  if ((isStoredSecret(value) && !replacing) || removed) {
+  if ((isStoredSecret(value) && !replacing && !input.error) || removed) {
     return (
       <Input.Wrapper
         id={input.id}
@@ -231,9 +231,11 @@ export function SecretField(props: FieldProps) {
         onChange={(event) => onChange(event.currentTarget.value || storedSecret)}
       />
       <Group gap="xs" mt={4}>
-        <Text size="xs" c="dimmed">
-          <ServerMessage>{text.secret.hint}</ServerMessage>
-        </Text>
+        {schema.description && (
+          <Text size="xs" c="dimmed">
+            <ServerMessage>{text.secret.hint}</ServerMessage>
+          </Text>
+        )}
         {storedSecret !== undefined && (
           <FieldButton label={label} onClick={() => commit(storedSecret)}>
             {text.secret.keep}

@@ -154,9 +154,23 @@ function variantsOf(root: Schema, schema: Schema): InputKind | undefined {
   return { kind: "variants", discriminator, variants };
 }
 
+/** The marker of a saved source's or sink's secret. In a draft, `set` marks the draft's own. */
+export const SAVED_SECRET: JsonObject = { $secret: "saved" };
+
 /** Whether a value is the marker of a stored secret. */
 export function isStoredSecret(value: Json | undefined): boolean {
   return isObject(value) && member(value, "$secret") !== undefined;
+}
+
+/** Replaces every marker of a stored secret in a value, or removes it if `replacement` is `undefined`. */
+export function mapStoredSecrets(value: Json, replacement: Json | undefined): Json | undefined {
+  if (isStoredSecret(value)) return replacement;
+  if (Array.isArray(value)) return value.map((item) => mapStoredSecrets(item, replacement) ?? null);
+  if (!isObject(value)) return value;
+  return Object.entries(value).reduce(
+    (mapped, [name, item]) => withMember(mapped, name, mapStoredSecrets(item, replacement)),
+    value,
+  );
 }
 
 /** Keys that the schema does not define. They are preserved. */

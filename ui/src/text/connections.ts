@@ -39,16 +39,19 @@ export const connectionText = {
   idHint:
     "Workflows refer to this ID, so it cannot be changed later. Defaults to one derived from the name. Use letters, digits, hyphens, underscores and periods.",
   name: "Name",
-  nameHint: "Display name.",
   config: "Configuration",
-  advanced: "Advanced settings",
+  advanced: (changed: number) => (changed === 0 ? "Advanced" : `Advanced (${changed} set)`),
+  missing: "A required value is missing",
+  unit: (label: string) => `Unit: ${label}`,
+  host: {
+    placeholder: "Host name, or paste a connection URL",
+    invalid: "Enter a host name, or a URL such as postgres://user:password@host/database.",
+  },
   delivery: "Delivery",
   deliveryHint: {
     sources: "How to handle messages that cannot be ingested.",
     sinks: "Batching, and how to handle rejected messages and outages.",
   },
-  usesConnection: (id: string) =>
-    `The connection “${id}” supplies the address, credentials and TLS settings. Leave those fields empty.`,
   unknownConnector: (type: string) =>
     `The ${type} connector is not available on this node, so there is no form for it. Its configuration is preserved.`,
   unknownKeys: (keys: string) => `These keys have no form field and are preserved: ${keys}.`,

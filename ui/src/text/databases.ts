@@ -47,9 +47,17 @@ export const databaseText = {
     copyShort: "Copy",
     copied: "Copied",
   },
+  entries: {
+    source_field: "Field",
+    target_column: "Column",
+    data_type: "Type",
+    defaultType: "text, if new",
+    key: "Key",
+    remove: (name: string) => `Remove column ${name}`,
+  },
   columns: {
-    title: "Map columns between two tables",
-    hint: "Suggests a target column for each source column. Without a mapping, the table has an `id` column and a column for the whole message.",
+    title: "Map from a source table",
+    hint: "By default, the table has an `id` column and a `data` column with the whole message.",
     source: "Source",
     table: "Source table",
     suggest: "Suggest mapping",
@@ -64,14 +72,16 @@ export const databaseText = {
     similarColumn: (similarName: string, here: string) =>
       `A similar column \`${similarName}\` exists. Add a mapping step to write \`source.${here}\` to it.`,
     noColumns: (table: string) => `\`${table}\` is not visible to the source.`,
-    needsTable: "Set `table` to a single table first, not a placeholder such as `{table}`.",
+    needsTable: "To map fields to columns, first enter the connection and a single table.",
+    needsKey: "Map and select the key columns, or set Operation mode to insert under Advanced.",
+    inferred: "The table will be created with these columns. A message replaces the row with the same key.",
     noSource: "No saved source has tables yet.",
     label: "Column mapping",
     from: "Source column",
     to: "Target column",
     target: (column: string) => `Target column for ${column}`,
     skip: "Skip",
-    manual: (columns: number) => (columns === 0 ? "Map columns manually" : `Edit columns (${columns})`),
+    add: "Add column",
     typeMismatch: (from: string, to: string) =>
       `${from} to ${to}: rows with incompatible values are rejected`,
     unmapped: (columns: string) =>

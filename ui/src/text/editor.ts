@@ -223,8 +223,8 @@ export const editorText = {
   },
   connection: {
     label: { source: "Source", sink: "Sink" },
-    settings: (id: string) => `Settings for ${id}`,
-    hint: "Saved separately from the workflow. Other workflows may use it, and changes take effect as soon as you save.",
+    shared: (workflows: string) =>
+      `Also used by ${workflows}. Publishing a change here applies it there too.`,
     choose: "Select an existing one or create a new one",
     saved: "Existing",
     new: "Create new",

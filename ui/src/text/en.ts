@@ -7,6 +7,7 @@ export const text = {
     workflows: "Workflows",
     sources: "Sources",
     sinks: "Sinks",
+    connections: "Connections",
     schemas: "Schemas",
     deadLetters: "Dead letters",
     alerts: "Alerts",

@@ -4,6 +4,7 @@ import { Empty } from "../../components/Empty";
 import { Loaded } from "../../components/Loaded";
 import { Page } from "../../components/Page";
 import { alertsText } from "../../text/alerts";
+import { AlertRules } from "./AlertRules";
 import { AlertTable } from "./AlertTable";
 import { NotificationHistory } from "./NotificationHistory";
 
@@ -22,6 +23,7 @@ export function AlertsPage() {
         }
       </Loaded>
       <NotificationHistory />
+      <AlertRules />
     </Page>
   );
 }

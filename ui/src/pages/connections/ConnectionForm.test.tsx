@@ -28,7 +28,7 @@ const orders = { id: "orders", type: "file", config: {} };
 test("a source form offers a policy for oversized messages", async () => {
   const onChange = renderForm("sources", { push: false }, orders);
   await userEvent.click(screen.getByRole("button", { name: "Delivery" }));
-  await userEvent.selectOptions(screen.getByLabelText("on_oversized"), "stop");
+  await userEvent.selectOptions(screen.getByLabelText("On oversized messages"), "stop");
   expect(onChange).toHaveBeenCalledExactlyOnceWith({ ...orders, on_oversized: "stop" });
 });
 
@@ -40,15 +40,14 @@ test("a push source has no oversized message policy", () => {
 test("delivery settings are expanded if any is set", () => {
   renderForm("sinks", {}, { ...orders, on_table_event: "ignore" });
   expect(screen.getByRole("button", { name: "Delivery" }).getAttribute("aria-expanded")).toBe("true");
-  expect(screen.getByLabelText<HTMLSelectElement>("on_table_event").value).toBe("ignore");
+  expect(screen.getByLabelText<HTMLSelectElement>("On table event").value).toBe("ignore");
 });
 
 test("an edit keeps the named connection", async () => {
   const source = { ...orders, connection: "shop" };
   const onChange = renderForm("sources", { push: false }, source);
-  expect(screen.queryByText(/“shop” supplies the address/)).not.toBeNull();
 
   await userEvent.click(screen.getByRole("button", { name: "Delivery" }));
-  await userEvent.selectOptions(screen.getByLabelText("on_oversized"), "stop");
+  await userEvent.selectOptions(screen.getByLabelText("On oversized messages"), "stop");
   expect(onChange).toHaveBeenCalledExactlyOnceWith({ ...source, on_oversized: "stop" });
 });

@@ -1,164 +1,179 @@
-import { Alert, Box, Button, Collapse, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
-import { useDisclosure } from "@mantine/hooks";
-import { useMemo } from "react";
+import { Alert, Button, Stack, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { useMemo, useState } from "react";
 import type { Connector, Side } from "../../api/connections";
 import type { ProblemAt } from "../../api/problem";
+import { savedConnectionsQuery } from "../../api/savedConnections";
+import { useCan } from "../../app/session";
 import { databaseFields } from "../../databases/fields";
+import { ConnectorFields } from "../../forms/ConnectorFields";
 import { ObjectField } from "../../forms/containers";
-import { FormContext } from "../../forms/Field";
+import { Field, FormContext } from "../../forms/Field";
+import { problemsAt } from "../../forms/fieldErrors";
+import { Fold } from "../../forms/Fold";
+import { CONNECTION_KEYS, connectionTypesFor, isConnectionKey } from "../../forms/savedConnection";
+import { SavedConnectionSelect } from "../../forms/SavedConnectionSelect";
 import { JsonField } from "../../forms/scalars";
 import { withNewDefaults, withMember, type Schema } from "../../forms/schema";
 import { newIdOf } from "../../format/connection";
-import { member, scalar, type JsonObject } from "../../format/exact";
-import { ServerMessage } from "../../components/ServerMessage";
+import { isObject, scalar, without, type Json, type JsonObject } from "../../format/exact";
 import { connectionText as text } from "../../text/connections";
+import { savedConnectionText } from "../../text/savedConnections";
+import { SavedConnectionDialog } from "../saved-connections/SavedConnectionDialog";
 import { deliverySchema } from "./delivery";
 import { DetectedSettings, probedField } from "./DetectedSettings";
 import { useReferences } from "./references";
 
-/** The form for a source or sink: name and ID, then the connector's schema fields. */
-export function ConnectionForm({
-  side,
-  connector,
-  value,
-  onChange,
-  problems,
-  readOnly,
-  isNew,
-}: {
-  side: Side;
-  connector: Connector | undefined;
-  value: JsonObject;
-  onChange: (next: JsonObject) => void;
-  problems: readonly ProblemAt[];
-  readOnly: boolean;
-  isNew: boolean;
-}) {
+interface Props {
+  readonly side: Side;
+  readonly connector: Connector | undefined;
+  readonly value: JsonObject;
+  readonly onChange: (next: JsonObject) => void;
+  readonly problems: readonly ProblemAt[];
+  readonly readOnly: boolean;
+  readonly isNew: boolean;
+  /** The workflow whose draft holds the value, if the form is in the editor. */
+  readonly draft?: string | undefined;
+}
+
+const configOf = ({ config }: JsonObject) => (isObject(config) ? config : {});
+
+/** The form for a source or sink: a saved connection or the required fields, then the rest. */
+export function ConnectionForm(props: Props) {
+  const { side, connector, value, onChange, problems, readOnly, isNew, draft } = props;
   const connectorSchema = connector?.schema as Schema | undefined;
   const formSchema = useMemo(
     () => (connectorSchema && isNew ? withNewDefaults(connectorSchema) : connectorSchema),
     [connectorSchema, isNew],
   );
-  const schema = useReferences(formSchema, scalar(member(value, "id")));
+  const schema = useReferences(formSchema, scalar(value["id"]));
+
+  const probed = withMember(value, "draft", draft);
   const probedPointer = probedField(side, value);
   const note =
     probedPointer === undefined
       ? undefined
-      : { pointer: probedPointer, content: <DetectedSettings value={value} /> };
-  const customFields = databaseFields(side, connector, value);
-  const namedConnection = scalar(member(value, "connection"));
+      : { pointer: probedPointer, content: <DetectedSettings value={probed} /> };
+  const customFields = databaseFields(side, connector, probed);
   const delivery = deliverySchema(side, connector);
-  const form = { root: schema ?? {}, problems, readOnly, note, customFields };
-  const errorAt = (pointer: string) => {
-    const error = problems.find((problem) => problem.pointer === pointer && !problem.warning);
-    return error && <ServerMessage>{error.message}</ServerMessage>;
-  };
-  const config = {
-    label: text.config,
-    pointer: "/config",
-    value: member(value, "config"),
-    onChange: (next: ReturnType<typeof member>) => onChange(withMember(value, "config", next ?? {})),
-  };
+
+  const config = configOf(value);
+  const setConfig = (next: Json | undefined) => onChange({ ...value, config: next ?? {} });
+  const connection = scalar(value["connection"]) || undefined;
+  const { data: connections } = useQuery({ ...savedConnectionsQuery, enabled: false });
+  const suppliedBy = (id: string | undefined) =>
+    id === undefined
+      ? []
+      : [...CONNECTION_KEYS, ...Object.keys(connections?.find((item) => item.id === id)?.config ?? {})];
+  const setConnection = (id: string | undefined) =>
+    onChange({ ...withMember(value, "connection", id), config: without(config, suppliedBy(id)) });
+  // A sink that serves its own stream shares a type with a source that connects to one.
+  const connects =
+    connectionTypesFor(connector?.type ?? "").length > 0 &&
+    Object.keys(schema?.properties ?? {}).some(isConnectionKey);
+
+  const textField = (key: "id" | "name", hints: Schema = {}) => (
+    <Field
+      schema={{ type: "string", ...hints }}
+      label={text[key]}
+      pointer={`/${key}`}
+      value={value[key]}
+      onChange={(next) => onChange(withMember(value, key, next))}
+    />
+  );
+  const more =
+    draft === undefined
+      ? {
+          pointers: ["/id"],
+          fields: isNew && textField("id", { description: text.idHint, default: newIdOf(value) }),
+        }
+      : { pointers: ["/name"], fields: textField("name") };
   return (
-    <FormContext value={form}>
-      <Paper withBorder p="md" component={Stack} gap="sm">
-        {isNew && (
-          <TextInput
-            id="/id"
-            label={text.id}
-            description={text.idHint}
-            placeholder={newIdOf(value)}
-            autoComplete="off"
-            error={errorAt("/id")}
-            value={scalar(member(value, "id"))}
-            onChange={(event) => onChange(withMember(value, "id", event.currentTarget.value || undefined))}
+    <FormContext value={{ root: schema ?? {}, problems, readOnly, note, customFields }}>
+      <Stack gap="xs">
+        {draft === undefined && textField("name")}
+        {connector && connects && (
+          <SavedConnectionSelect
+            type={connector.type}
+            pointer="/connection"
+            value={connection}
+            onChange={setConnection}
           />
         )}
-        <TextInput
-          id="/name"
-          label={text.name}
-          description={text.nameHint}
-          placeholder={text.optional}
-          autoComplete="off"
-          disabled={readOnly}
-          error={errorAt("/name")}
-          value={scalar(member(value, "name"))}
-          onChange={(event) => onChange(withMember(value, "name", event.currentTarget.value || undefined))}
-        />
-        <Title order={2}>{text.config}</Title>
-        {namedConnection !== "" && <Text size="sm">{text.usesConnection(namedConnection)}</Text>}
-        {schema ? (
-          <ObjectField {...config} schema={schema} />
+        {connector ? (
+          <ConnectorFields
+            key={connection}
+            connector={connector}
+            offers={(key) => !suppliedBy(connection).includes(key)}
+            config={config}
+            onChange={setConfig}
+            more={more}
+          />
         ) : (
           <>
-            <Alert color="yellow">{text.unknownConnector(scalar(member(value, "type")))}</Alert>
-            <JsonField {...config} schema={{}} />
+            <Alert color="yellow">{text.unknownConnector(scalar(value["type"]))}</Alert>
+            <JsonField
+              schema={{}}
+              label={text.config}
+              pointer="/config"
+              value={config}
+              onChange={setConfig}
+            />
           </>
         )}
-        {delivery && (
-          <Delivery
-            schema={delivery}
-            hint={text.deliveryHint[side]}
-            value={value}
-            onChange={onChange}
-            problems={problems}
-          />
+        {delivery && <Delivery {...props} schema={delivery} />}
+        {connects && !readOnly && connection === undefined && (
+          <SaveAsConnection value={value} onSaved={setConnection} />
         )}
-      </Paper>
+      </Stack>
     </FormContext>
   );
 }
 
-/** Delivery settings. Expanded if any is set or invalid. */
-function Delivery({
-  schema,
-  hint,
-  value,
-  onChange,
-  problems,
-}: {
-  schema: Schema;
-  hint: string;
-  value: JsonObject;
-  onChange: (next: JsonObject) => void;
-  problems: readonly ProblemAt[];
-}) {
-  const names = Object.keys(schema.properties ?? {});
-  const touched = names.some(
-    (name) =>
-      member(value, name) !== undefined || problems.some((problem) => problem.pointer.startsWith(`/${name}`)),
-  );
-  const [open, toggle] = useDisclosure(touched);
-  const shown = Object.fromEntries(Object.entries(value).filter(([name]) => names.includes(name)));
-  const applyChange = (next: ReturnType<typeof member>) => {
-    const others = Object.entries(value).filter(([name]) => !names.includes(name));
-    onChange({ ...Object.fromEntries(others), ...(next as JsonObject | undefined) });
-  };
+/** Creates a saved connection from the form's address and credentials. */
+function SaveAsConnection({ value, onSaved }: { value: JsonObject; onSaved: (id: string) => void }) {
+  const can = useCan()("createConnection");
+  const [isOpen, setOpen] = useState(false);
+  if (!can) return null;
+
+  const config = configOf(value);
+  const types = connectionTypesFor(scalar(value["type"]));
+  const driver = scalar(config["driver"]);
   return (
-    <Box data-fold>
-      <Button
-        variant="subtle"
-        size="compact-sm"
-        aria-expanded={open || touched}
-        onClick={toggle.toggle}
-        mb="xs"
-      >
-        {text.delivery}
+    <div>
+      <Button size="compact-sm" variant="subtle" onClick={() => setOpen(true)}>
+        {savedConnectionText.saveAs}
       </Button>
-      <Collapse expanded={open || touched}>
-        <Stack gap="sm">
-          <Text size="sm" c="dimmed">
-            {hint}
-          </Text>
-          <ObjectField
-            schema={schema}
-            label={text.delivery}
-            pointer=""
-            value={shown}
-            onChange={applyChange}
-          />
-        </Stack>
-      </Collapse>
-    </Box>
+      {isOpen && (
+        <SavedConnectionDialog
+          types={types.includes(driver) ? [driver] : types}
+          initialConfig={config}
+          onSaved={onSaved}
+          onClose={() => setOpen(false)}
+        />
+      )}
+    </div>
+  );
+}
+
+/** Delivery settings. Expanded if any is set or invalid. */
+function Delivery({ schema, side, value, onChange, problems }: Props & { schema: Schema }) {
+  const names = Object.keys(schema.properties ?? {});
+  const isTouched = names.some(
+    (name) => value[name] !== undefined || problemsAt(problems, `/${name}`).length > 0,
+  );
+  return (
+    <Fold label={text.delivery} reveal={isTouched} pointers={names.map((name) => `/${name}`)}>
+      <Text size="sm" c="dimmed">
+        {text.deliveryHint[side]}
+      </Text>
+      <ObjectField
+        schema={schema}
+        label={text.delivery}
+        pointer=""
+        value={Object.fromEntries(Object.entries(value).filter(([name]) => names.includes(name)))}
+        onChange={(next) => onChange({ ...without(value, names), ...(next as JsonObject | undefined) })}
+      />
+    </Fold>
   );
 }

@@ -45,6 +45,7 @@ function sinkSchema(connector: Connector | undefined): Schema {
           bytes: {
             type: "integer",
             default: size("bytes"),
+            "x-unit": "bytes",
             description: text.batchBytes,
           },
           wait: {

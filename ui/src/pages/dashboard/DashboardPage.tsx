@@ -9,6 +9,7 @@ import { count } from "../../format/numbers";
 import { RangeSelect, useHistorySearch } from "../../history/HistoryPanel";
 import { Empty } from "../../components/Empty";
 import { Loaded } from "../../components/Loaded";
+import { NoWorkerNotice } from "../../components/NoWorkerNotice";
 import { Page } from "../../components/Page";
 import { dashboardText } from "../../text/dashboard";
 import { text } from "../../text/en";
@@ -34,6 +35,7 @@ export function DashboardPage() {
       title={text.nav.dashboard}
       actions={hasWorkflows && <RangeSelect range={range} onChange={setRange} />}
     >
+      <NoWorkerNotice />
       <Loaded query={query}>{({ data }) => <Overview workflows={data} />}</Loaded>
     </Page>
   );

@@ -42,7 +42,7 @@ export function AddStep({
           label={text.first}
           items={itemsAllowedAt(all, "first")}
           targets={[]}
-          onSelectItem={(item) => void actions.add(item, undefined)}
+          onSelectItem={(item) => actions.add(item, undefined)}
           onSelectTarget={close}
           onClose={close}
         />
@@ -67,7 +67,7 @@ export function AddStep({
         type: node.type,
         description: describeNode(node) || node.type,
       }))}
-      onSelectItem={(item) => void actions.add(item, insertionPoint)}
+      onSelectItem={(item) => actions.add(item, insertionPoint)}
       onSelectTarget={(to) => {
         if (start) editing.onConnect({ ...start, to });
       }}

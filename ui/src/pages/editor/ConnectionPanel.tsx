@@ -1,15 +1,32 @@
-import { Button, Select, Stack, Text } from "@mantine/core";
-import { useDisclosure } from "@mantine/hooks";
-import { useQuery } from "@tanstack/react-query";
-import { connectionQuery, connectionsQuery, connectorsQuery, documentOf } from "../../api/connections";
-import { useCan } from "../../app/session";
+import { Alert, Button, Group, Select, Stack } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+import {
+  connectionQuery,
+  connectionsQuery,
+  connectorsQuery,
+  documentOf,
+  testConnection,
+  usedByQuery,
+  type Connector,
+  type LoadedConnection,
+} from "../../api/connections";
+import { asProblem, type ProblemAt } from "../../api/problem";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { Loaded } from "../../components/Loaded";
+import { ServerMessage } from "../../components/ServerMessage";
+import { withDrafted, type DraftedConnector } from "../../editor/drafted";
 import type { GraphNode } from "../../editor/graph";
 import { namesOf } from "../../format/connection";
-import type { JsonObject } from "../../format/exact";
-import { Loaded } from "../../components/Loaded";
+import { printExact, scalar, type JsonObject } from "../../format/exact";
+import { attachToFields, problemsAt } from "../../forms/fieldErrors";
+import { mapStoredSecrets, SAVED_SECRET } from "../../forms/schema";
+import { connectionText } from "../../text/connections";
 import { editorText } from "../../text/editor";
-import { EditConnection } from "../connections/EditConnection";
-import { NewConnection } from "../connections/NewConnection";
+import { ConnectionForm } from "../connections/ConnectionForm";
+import { ConnectionTestResult } from "../connections/ConnectionTestResult";
+import type { EditSession } from "./session";
+import type { Actions } from "./useActions";
 
 const text = editorText.connection;
 
@@ -22,90 +39,148 @@ function labelOf(connection: JsonObject): string {
 /** Prefix of the options that create a new source or sink. */
 const NEW = "+";
 
-/** Selects or creates the source or sink that a step references. */
-export function ConnectionSettings({
-  node,
-  type,
-  readOnly,
-  onChoose,
-  onCreate,
-}: {
-  node: GraphNode & { readonly type: "source" | "sink" };
-  /** The connector type being created. */
-  type: string | undefined;
-  readOnly: boolean;
-  onChoose: (id: string) => void;
-  onCreate: (type: string | undefined) => void;
-}) {
+interface Props {
+  readonly session: EditSession;
+  readonly node: GraphNode & { readonly type: "source" | "sink" };
+  readonly drafted: DraftedConnector | undefined;
+  /** The step's errors, relative to it. */
+  readonly problems: readonly ProblemAt[];
+  readonly readOnly: boolean;
+  readonly actions: Actions;
+}
+
+/** A saved source or sink as a draft holds it. */
+const toDrafted = ({ document, etag }: LoadedConnection): JsonObject => ({
+  ...(mapStoredSecrets(document, SAVED_SECRET) as JsonObject),
+  etag,
+});
+
+/** Selects and configures a step's source or sink. Every change goes into the draft. */
+export function ConnectionSettings(props: Props) {
+  const { node, drafted, problems, readOnly, actions } = props;
   const side = `${node.type}s` as const;
-  const can = useCan();
-  const [isOpen, { toggle }] = useDisclosure(false);
-  const { data: connectors = [] } = useQuery(connectorsQuery);
+  const savedId = drafted?.isNew ? "" : (node.ref_id ?? "");
+  const { data: connectors } = useQuery(connectorsQuery);
   const { data: all } = useQuery(connectionsQuery(side, { page: 1, limit: 200 }));
+  const loaded = useQuery({ ...connectionQuery(side, savedId), enabled: savedId !== "" });
+  if (!connectors) return null;
+
   const available = connectors.filter((connector) => connector.direction === node.type);
-  const newConnector = available.find((item) => item.type === type);
-  const loaded = useQuery({
-    ...connectionQuery(side, node.ref_id ?? ""),
-    enabled: Boolean(node.ref_id) && !newConnector,
-  });
-  const existingOptions =
-    all?.data.map((item) => ({ value: item.id, label: labelOf(documentOf(item)) })) ?? [];
-  const isListed = !node.ref_id || existingOptions.some(({ value }) => value === node.ref_id);
-  const options = isListed
-    ? existingOptions
-    : [{ value: node.ref_id ?? "", label: node.ref_id ?? "" }, ...existingOptions];
+  const existing = all?.data.map((item) => ({ value: item.id, label: labelOf(documentOf(item)) })) ?? [];
+  if (savedId !== "" && !existing.some(({ value }) => value === savedId)) {
+    existing.unshift({ value: savedId, label: savedId });
+  }
+
+  const saved = loaded.data && toDrafted(loaded.data);
+  const value = drafted?.value ?? saved;
+  const error = problems.find(
+    ({ pointer, warning }) => !warning && ["/ref_id", "/connector", "/connector/config"].includes(pointer),
+  );
   return (
-    <Stack gap="sm">
+    <Stack gap="xs">
       <Select
         label={text.label[node.type]}
         placeholder={text.choose}
         searchable
+        allowDeselect={false}
         disabled={readOnly}
-        value={newConnector ? `${NEW}${newConnector.type}` : node.ref_id || null}
+        error={error && <ServerMessage>{error.message}</ServerMessage>}
+        value={drafted?.isNew ? NEW + scalar(drafted.value["type"]) : savedId || null}
         data={[
-          { group: text.saved, items: options },
+          { group: text.saved, items: existing },
           {
             group: text.new,
-            items: available.map((item) => ({
-              value: `${NEW}${item.type}`,
-              label: text.newOption(item.title),
-            })),
+            items: available.map((item) => ({ value: NEW + item.type, label: text.newOption(item.title) })),
           },
         ]}
-        onChange={(value) => {
-          if (value === null) return;
-          if (value.startsWith(NEW)) onCreate(value.slice(NEW.length));
-          else onChoose(value);
+        onChange={(selected) => {
+          const connector = available.find((item) => NEW + item.type === selected);
+          if (connector) actions.createConnector(node.id, connector);
+          else if (selected !== null) actions.setReference(node.id, selected);
         }}
       />
-      {newConnector && can(side === "sources" ? "createSource" : "createSink") && (
-        <NewConnection
-          key={newConnector.type}
-          side={side}
-          connector={newConnector}
-          onChangeConnector={() => onCreate(undefined)}
-          onCreated={onChoose}
+      {value ? (
+        <DraftedForm
+          {...props}
+          key={`${node.ref_id ?? ""} ${scalar(value["etag"])}`}
+          connector={available.find((item) => item.type === value["type"])}
+          value={value}
+          saved={saved}
         />
-      )}
-      {!newConnector && node.ref_id && (
-        <div>
-          <Button size="compact-sm" variant="subtle" aria-expanded={isOpen} onClick={toggle}>
-            {text.settings(loaded.data ? namesOf(loaded.data.document).title : node.ref_id)}
-          </Button>
-          {isOpen && (
-            <Stack gap="xs" mt="xs">
-              <Text size="xs" c="dimmed">
-                {text.hint}
-              </Text>
-              <Loaded query={loaded}>
-                {(connection) => (
-                  <EditConnection key={node.ref_id} side={side} id={node.ref_id ?? ""} loaded={connection} />
-                )}
-              </Loaded>
-            </Stack>
-          )}
-        </div>
+      ) : (
+        savedId !== "" && <Loaded query={loaded}>{() => null}</Loaded>
       )}
     </Stack>
+  );
+}
+
+function DraftedForm({
+  session,
+  node,
+  drafted,
+  problems,
+  readOnly,
+  connector,
+  value,
+  saved,
+}: Props & { connector: Connector | undefined; value: JsonObject; saved: JsonObject | undefined }) {
+  const side = `${node.type}s` as const;
+  const id = node.ref_id ?? "";
+  const client = useQueryClient();
+  const [resetKey, setResetKey] = useState(0);
+  const test = useMutation({ mutationFn: () => testConnection(side, { ...value, draft: session.id }) });
+  const { data: users = [] } = useQuery({
+    ...usedByQuery(side, id),
+    enabled: saved !== undefined && !readOnly,
+  });
+  const others = users.filter((workflow) => workflow !== session.id);
+
+  const change = (next: JsonObject | undefined) => {
+    const isUnchanged = next && saved && printExact(next) === printExact(saved);
+    test.reset();
+    session.draft
+      .getState()
+      .edit((draft) => withDrafted(draft, side, id, isUnchanged ? undefined : next), next && `${side}/${id}`);
+  };
+  const discard = () => {
+    change(undefined);
+    setResetKey(resetKey + 1);
+    void client.invalidateQueries({ queryKey: [side] });
+  };
+  return (
+    <>
+      {others.length > 0 && (
+        <Alert color="yellow" p="xs" role="note">
+          {text.shared(others.join(", "))}
+        </Alert>
+      )}
+      <ConnectionForm
+        key={resetKey}
+        side={side}
+        connector={connector}
+        value={value}
+        onChange={change}
+        problems={
+          test.error ? attachToFields(asProblem(test.error).errors) : problemsAt(problems, "/connector")
+        }
+        readOnly={readOnly}
+        isNew={drafted?.isNew ?? false}
+        draft={session.id}
+      />
+      {!readOnly && (
+        <Group gap="xs">
+          <Button size="xs" variant="default" loading={test.isPending} onClick={() => test.mutate()}>
+            {connectionText.test.run}
+          </Button>
+          {drafted?.isNew === false && (
+            <Button size="xs" variant="subtle" onClick={discard}>
+              {connectionText.discard}
+            </Button>
+          )}
+        </Group>
+      )}
+      {test.error && <ErrorAlert error={test.error} />}
+      {test.data && <ConnectionTestResult probe={test.data} />}
+    </>
   );
 }

@@ -17,9 +17,14 @@ function EditorLoader({ id, onReload }: { id: string; onReload: () => void }) {
   const { session, loaded, error } = useOpened(id);
   const navigate = useNavigate();
   if (session) {
-    const onRenamed = (name: string) => {
+    const onRenamed = (name: string, node: string | undefined) => {
       endSession(session);
-      void navigate({ to: "/workflows/$id/edit", params: { id: name }, replace: true });
+      void navigate({
+        to: "/workflows/$id/edit",
+        params: { id: name },
+        search: node === undefined ? {} : { node },
+        replace: true,
+      });
     };
     return <Workbench session={session} loaded={loaded} onReload={onReload} onRenamed={onRenamed} />;
   }

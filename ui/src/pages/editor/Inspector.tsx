@@ -32,9 +32,10 @@ export function Inspector({
     event.preventDefault();
   };
   const onEscape = (event: KeyboardEvent) => {
-    // An open dropdown inside the panel closes first.
+    // An open dropdown or dialog inside the panel closes first.
     const isHandled =
-      event.target instanceof Element && event.target.closest("[data-mantine-stop-propagation=true]");
+      event.target instanceof Element &&
+      event.target.closest("[data-mantine-stop-propagation=true], [role=dialog]");
     if (event.key === "Escape" && !isHandled) onClose();
   };
   return (

@@ -5,7 +5,6 @@ import { configOf, schemaOf } from "../../editor/settings";
 import type { Graph, GraphNode } from "../../editor/graph";
 import { ObjectField } from "../../forms/containers";
 import { FormContext } from "../../forms/Field";
-import { attachToFields } from "../../forms/fieldErrors";
 import { JsonField } from "../../forms/scalars";
 import { isObject, type Json } from "../../format/exact";
 import { childPointer } from "../../format/jsonLocation";
@@ -33,7 +32,7 @@ export function NodeSettings({
   actions: Actions;
 }) {
   const schema = schemaOf(node);
-  const fieldErrors = attachToFields(problems).map((problem) => ({
+  const fieldErrors = problems.map((problem) => ({
     ...problem,
     pointer: fieldOf(problem.pointer),
   }));

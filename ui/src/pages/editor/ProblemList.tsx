@@ -1,6 +1,8 @@
 import { Button, Popover } from "@mantine/core";
 import { useDisclosure } from "@mantine/hooks";
 import type { ProblemAt } from "../../api/problem";
+import type { Graph } from "../../editor/graph";
+import { describeInGraph } from "../../editor/problems";
 import { Problems } from "../../forms/Problems";
 import { editorText } from "../../text/editor";
 
@@ -8,9 +10,11 @@ const text = editorText.problems;
 
 /** Validation errors, each linked to its field. */
 export function ProblemList({
+  graph,
   problems,
   onNavigate,
 }: {
+  graph: Graph;
   problems: readonly ProblemAt[];
   onNavigate: (pointer: string) => void;
 }) {
@@ -34,6 +38,7 @@ export function ProblemList({
         <Problems
           title={text.title}
           problems={problems}
+          describe={(pointer) => describeInGraph(graph, pointer)}
           onNavigate={(pointer) => {
             close();
             onNavigate(pointer);

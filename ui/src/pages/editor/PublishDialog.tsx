@@ -3,20 +3,23 @@ import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useMemo, useState } from "react";
 import { deleteDraft } from "../../api/drafts";
-import { asProblem } from "../../api/problem";
+import { asProblem, Problem } from "../../api/problem";
 import type { LoadedWorkflow } from "../../api/workflows";
+import { withWorkflow, workflowOf } from "../../editor/drafted";
 import { mergeDocuments } from "../../editor/merge";
+import { describeInGraph, locateProblems, missingAddresses } from "../../editor/problems";
 import { Diff } from "../../forms/Diff";
 import { NewId } from "../../forms/NewId";
 import { Problems } from "../../forms/Problems";
 import { ThreeWayDiff } from "../../forms/ThreeWayDiff";
-import { isObject, parseExact, scalar, type JsonObject } from "../../format/exact";
+import { isObject, parseExact, printExact, scalar, type JsonObject } from "../../format/exact";
 import { Conflict } from "../../components/Conflict";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { editorText } from "../../text/editor";
 import { text as base } from "../../text/en";
 import { newIdOf, publish, type PublishResult, type PublishOptions } from "./publish";
 import type { EditSession } from "./session";
+import type { DraftView } from "./useGraph";
 
 const text = editorText.publish;
 
@@ -29,7 +32,7 @@ function documentOf(json: string): JsonObject {
 export function PublishDialog({
   session,
   loaded,
-  mine,
+  view: { document, graph, connectors },
   changes,
   onNavigate,
   onUseTheirs,
@@ -38,8 +41,7 @@ export function PublishDialog({
 }: {
   session: EditSession;
   loaded: LoadedWorkflow | undefined;
-  /** The draft as text. */
-  mine: string;
+  view: DraftView;
   changes: readonly string[];
   /** Navigates to a validation error. */
   onNavigate: (pointer: string) => void;
@@ -51,9 +53,14 @@ export function PublishDialog({
   const client = useQueryClient();
   const { base: baseVersion } = session.saved();
   const [name, setName] = useState(() => scalar(session.draft.getState().document["name"]) || session.id);
+  const mine = useMemo(() => printExact(workflowOf(document)), [document]);
   const [note, setNote] = useState("");
   const save = useMutation({
-    mutationFn: (options: PublishOptions) => publish(session, loaded, options),
+    mutationFn: (options: PublishOptions) => {
+      const errors = missingAddresses(document, connectors);
+      if (errors.length > 0) throw new Problem(422, { errors });
+      return publish(session, loaded, options);
+    },
     onSuccess: async (result) => {
       const { view } = result.loaded;
       client.setQueryData(["workflow", view.id], result.loaded);
@@ -61,7 +68,7 @@ export function PublishDialog({
       notifications.show({ message: text.done(view.version) });
       // If the start failed, stay open to show the error.
       if (result.startError === undefined) onDone(result);
-      for (const key of ["workflow", "workflows", "drafts", "sources", "sinks"]) {
+      for (const key of ["sources", "sinks", "workflow", "workflows", "drafts"]) {
         await client.invalidateQueries({ queryKey: [key] });
       }
     },
@@ -104,7 +111,7 @@ export function PublishDialog({
               pending={save.isPending}
               onUseTheirs={onUseTheirs}
               onMerge={() => {
-                session.draft.getState().edit(() => merged.document);
+                session.draft.getState().edit((before) => withWorkflow(before, merged.document));
                 rebase(theirs);
               }}
               onKeepMine={() => {
@@ -128,6 +135,8 @@ export function PublishDialog({
               label={text.name}
               description={<NewId id={newIdOf(session, name)} />}
               required
+              data-autofocus
+              onFocus={(event) => event.currentTarget.select()}
               autoComplete="off"
               value={name}
               onChange={(event) => setName(event.currentTarget.value)}
@@ -142,7 +151,12 @@ export function PublishDialog({
             value={note}
             onChange={(event) => setNote(event.currentTarget.value)}
           />
-          <Problems title={text.invalid} problems={problem?.errors ?? []} onNavigate={onNavigate} />
+          <Problems
+            title={text.invalid}
+            problems={locateProblems(document, problem?.errors ?? [])}
+            describe={(pointer) => describeInGraph(graph, pointer)}
+            onNavigate={onNavigate}
+          />
           {problem && !problem.isConflict && problem.errors.length === 0 && <ErrorAlert error={problem} />}
           {published?.startError !== undefined && (
             <>

@@ -6,6 +6,7 @@ import type { ProblemAt } from "../../api/problem";
 import type { LoadedWorkflow } from "../../api/workflows";
 import { IncomingMessageContext } from "../../databases/message";
 import { fieldsOf } from "../../editor/compare";
+import { draftedFor } from "../../editor/drafted";
 import {
   branchOf,
   graphOf,
@@ -19,8 +20,10 @@ import { settingsOf, withSettings, workflowSchema } from "../../editor/settings"
 import { stepResultAt } from "../../editor/trace";
 import { ObjectField } from "../../forms/containers";
 import { FormContext } from "../../forms/Field";
+import { problemsAt } from "../../forms/fieldErrors";
 import { focusField } from "../../forms/focus";
 import { isObject } from "../../format/exact";
+import { connectionText } from "../../text/connections";
 import { editorText as text } from "../../text/editor";
 import { ConnectionSettings } from "./ConnectionPanel";
 import { SampleFields } from "./fields/SampleFields";
@@ -29,7 +32,7 @@ import { Inspector } from "./Inspector";
 import { liveSample } from "./liveSample";
 import { NodeName, NodeSettings } from "./NodePanel";
 import { Preview, SampleMessage } from "./Preview";
-import { useSample } from "./sample";
+import { rememberSample, useSample } from "./sample";
 import { TestMessagePanel } from "./TestMessagePanel";
 import type { EditSession } from "./session";
 import { fieldOf } from "./useFindings";
@@ -112,16 +115,17 @@ function NodeInspector({
   const { graph, document } = view;
   const { actions } = workbench;
   const containerRef = useRequestedFocus(workbench, id);
-  const [sample, setSample] = useSample(session.id);
+  const [sample, setSample] = useSample(session);
   const { data: traced, error } = useTrace(document, sample, !readOnly);
   const pointer = `/nodes/${index}`;
   const input = traced && stepResultAt(graph, traced.trace, id).input;
   const fields = useMemo(() => (input && fieldsOf(input.payload)) ?? NO_FIELDS, [input]);
-  const [container, setContainer] = useState<HTMLElement | null>(null);
-  const incoming = useMemo(
-    () => (fields.size > 0 ? { fields, container, setContainer } : undefined),
-    [fields, container],
-  );
+  const drafted = draftedFor(document, node);
+  // A step that was just added is not faulted for what the user has yet to type.
+  const [isFresh] = useState(workbench.focusPointer === id);
+  const shown = isFresh
+    ? problems.filter(({ message }) => !message.startsWith(connectionText.missing))
+    : problems;
   return (
     <Inspector
       title={
@@ -139,17 +143,25 @@ function NodeInspector({
       onClose={workbench.close}
     >
       <Stack gap="md" ref={containerRef}>
+        {node.type === "source" && node.ref_id && (
+          <TestMessagePanel
+            loaded={loaded}
+            source={node.ref_id}
+            unsaved={drafted?.isNew ? drafted.value : undefined}
+            autoFocus={workbench.focusPointer === FOCUS_SEND_BUTTON}
+            sample={sample}
+            onSent={(payload) => rememberSample(session.id, { payload, origin: "pinned" })}
+          />
+        )}
         {isConnectionNode(node) ? (
-          <IncomingMessageContext value={incoming}>
+          <IncomingMessageContext value={input?.payload}>
             <ConnectionSettings
               node={node}
-              type={workbench.creatingTypes[id]}
+              session={session}
+              drafted={drafted}
+              problems={problemsAt(shown, pointer)}
               readOnly={readOnly}
-              onCreate={(type) => workbench.setCreatingType(id, type)}
-              onChoose={(ref) => {
-                actions.setReference(id, ref);
-                workbench.setCreatingType(id, undefined);
-              }}
+              actions={actions}
             />
           </IncomingMessageContext>
         ) : (
@@ -157,7 +169,7 @@ function NodeInspector({
             <NodeSettings
               node={node}
               pointer={pointer}
-              problems={problems}
+              problems={shown}
               fields={[...fields.keys()]}
               readOnly={readOnly}
               actions={actions}
@@ -176,15 +188,6 @@ function NodeInspector({
               {text.node.addOutput[branch]}
             </Button>
           ))}
-        {node.type === "source" && node.ref_id && (
-          <TestMessagePanel
-            loaded={loaded}
-            source={node.ref_id}
-            autoFocus={workbench.focusPointer === FOCUS_SEND_BUTTON}
-            sample={sample}
-            onSent={(payload) => setSample({ payload, origin: "pinned" })}
-          />
-        )}
         {!readOnly && (
           <Stack gap="xs" component="section" aria-label={text.preview.title}>
             <SampleMessage sample={sample} onChange={setSample} onCapture={liveCaptureOf(loaded)} />

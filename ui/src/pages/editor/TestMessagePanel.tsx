@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import { connectionQuery } from "../../api/connections";
 import type { LoadedWorkflow } from "../../api/workflows";
 import { graphOf } from "../../editor/graph";
+import type { JsonObject } from "../../format/exact";
 import { editorText } from "../../text/editor";
 import { Text } from "@mantine/core";
 import { entryPoint } from "../workflow/entry-point";
@@ -12,19 +13,23 @@ import type { Sample } from "./sample";
 export function TestMessagePanel({
   loaded,
   source,
+  unsaved,
   autoFocus,
   sample,
   onSent,
 }: {
   loaded: LoadedWorkflow | undefined;
   source: string;
+  /** The source, if it exists only in the draft. */
+  unsaved: JsonObject | undefined;
   autoFocus: boolean;
   /** The preview sample. If the user entered it, it becomes the default test message. */
   sample: Sample;
   onSent: (body: string) => void;
 }) {
-  const { data } = useQuery(connectionQuery("sources", source));
-  const entry = data && entryPoint(data.document);
+  const { data } = useQuery({ ...connectionQuery("sources", source), enabled: !unsaved });
+  const document = unsaved ?? data?.document;
+  const entry = document && entryPoint(document);
   if (!entry) return null;
   const isLive = loaded && graphOf(loaded.document).nodes.some((node) => node.ref_id === source);
   if (!isLive) return <Text size="sm">{editorText.connection.notLive}</Text>;

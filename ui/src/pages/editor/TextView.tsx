@@ -2,7 +2,9 @@ import { Alert, Stack } from "@mantine/core";
 import { useState } from "react";
 import type { ProblemAt } from "../../api/problem";
 import type { DraftStore } from "../../editor/draft";
-import { invalidEntries } from "../../editor/graph";
+import { withWorkflow, workflowOf } from "../../editor/drafted";
+import { graphOf, invalidEntries } from "../../editor/graph";
+import { describeInGraph } from "../../editor/problems";
 import { Problems } from "../../forms/Problems";
 import { isObject, parseExact, printExact } from "../../format/exact";
 import { locate, type JsonLocation } from "../../format/jsonLocation";
@@ -23,7 +25,7 @@ export function TextView({
   readOnly: boolean;
   problems: readonly ProblemAt[];
 }) {
-  const [inputText, setInputText] = useState(() => printExact(draft.getState().document));
+  const [inputText, setInputText] = useState(() => printExact(workflowOf(draft.getState().document)));
   const [initial] = useState(inputText);
   const [error, setError] = useState<string>();
   const [selection, setSelection] = useState<JsonLocation>();
@@ -33,7 +35,8 @@ export function TextView({
       const document = parseExact(next);
       const invalid = isObject(document) ? invalidEntries(document) : ["/"];
       setError(invalid.length > 0 ? text.invalidEntries(invalid.join(", ")) : undefined);
-      if (isObject(document) && invalid.length === 0) draft.getState().edit(() => document, "text");
+      if (isObject(document) && invalid.length === 0)
+        draft.getState().edit((before) => withWorkflow(before, document), "text");
     } catch (thrown) {
       setError(`${text.syntax}: ${thrown instanceof Error ? thrown.message : String(thrown)}`);
     }
@@ -51,6 +54,7 @@ export function TextView({
       <Problems
         title={editorText.problems.title}
         problems={problems}
+        describe={(pointer) => describeInGraph(graphOf(draft.getState().document), pointer)}
         line={(pointer) => locate(inputText, pointer)?.line}
         onNavigate={(pointer) => setSelection(locate(inputText, pointer))}
       />

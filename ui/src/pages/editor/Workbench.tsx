@@ -2,12 +2,14 @@ import "./editor.css";
 
 import { Alert, Button, Group } from "@mantine/core";
 import { useCallbackRef, useDebouncedValue, useLocalStorage, useMediaQuery } from "@mantine/hooks";
-import { useCallback, useEffect, useMemo, useState, type DragEvent } from "react";
+import { lazy, Suspense, useCallback, useEffect, useMemo, useState, type DragEvent } from "react";
 import type { LoadedWorkflow } from "../../api/workflows";
 import { useCan } from "../../app/session";
 import { Canvas } from "../../canvas/Canvas";
 import { NoteList } from "../../canvas/NoteList";
 import { StickyNotes } from "../../canvas/StickyNotes";
+import { DraftedContext } from "../../canvas/useConnections";
+import { NoWorkerNotice } from "../../components/NoWorkerNotice";
 import { differences } from "../../editor/changed";
 import { paletteItems, type PaletteItem } from "../../editor/kinds";
 import { NODE_HEIGHT, NODE_WIDTH } from "../../editor/layout";
@@ -23,16 +25,17 @@ import { Minimap } from "./Minimap";
 import { DRAG_TYPE, Palette } from "./Palette";
 import { EditableNoteList, Notes } from "./notes/Notes";
 import { ProblemList } from "./ProblemList";
-import { PublishDialog } from "./PublishDialog";
 import { EDITOR_OVERLAYS, OverlayContext, useOverlayStore } from "./overlays";
 import { endSession, autosave, flushDraft, type EditSession } from "./session";
-import { SidePanel } from "./SidePanel";
 import { TextView } from "./TextView";
 import { EditTools, MinimapToggle } from "./Tools";
 import { useWorkbench, type WorkbenchState } from "./useWorkbench";
 import { useEditorKeys } from "./useEditorKeys";
 import { problemsByNode, useFindings } from "./useFindings";
 import { useGraph } from "./useGraph";
+
+const SidePanel = lazy(async () => ({ default: (await import("./SidePanel")).SidePanel }));
+const PublishDialog = lazy(async () => ({ default: (await import("./PublishDialog")).PublishDialog }));
 
 /** Debounce delay before comparing the draft with its saved and published versions. */
 const DEBOUNCE_MS = 150;
@@ -49,7 +52,7 @@ export function Workbench({
   /** Reloads the workflow after the draft was published or discarded. */
   onReload: () => void;
   /** Called when the workflow was published under a different ID. */
-  onRenamed: (id: string) => void;
+  onRenamed: (id: string, sourceStep: string | undefined) => void;
 }) {
   const canEdit = useCan()("updateWorkflow");
   const workbench = useWorkbench(session);
@@ -57,14 +60,14 @@ export function Workbench({
   const { document, graph, connectors, guarantees } = view;
   const [isPublishing, setPublishing] = useState(false);
   const savedState = session.saved();
-  const problems = useFindings(document, canEdit);
+  const problems = useFindings(session.id, document, connectors, canEdit);
   const items = useMemo(() => paletteItems(connectors), [connectors]);
   const isWide = useMediaQuery("(min-width: 62em)", true, { getInitialValueInEffect: false });
 
   const [showMinimap, setShowMinimap] = useLocalStorage({ key: "hermod-overview", defaultValue: false });
   const toggleMinimap = () => setShowMinimap(!showMinimap);
 
-  useEffect(() => (canEdit ? autosave(session) : undefined), [session, canEdit]);
+  useEffect(() => (canEdit ? autosave(session, connectors) : undefined), [session, canEdit, connectors]);
   useEditorKeys(
     {
       ...workbench.keys,
@@ -97,9 +100,7 @@ export function Workbench({
   );
 
   const { actions, search } = workbench;
-  const addKind = useCallbackRef(
-    (item: PaletteItem) => void actions.add(item, workbench.insertionPointFor(item)),
-  );
+  const addKind = useCallbackRef((item: PaletteItem) => actions.add(item, workbench.insertionPointFor(item)));
   const isText = search.view === "text";
   const notes = document["notes"];
   const buttons = (
@@ -118,7 +119,7 @@ export function Workbench({
           changes={loaded && changes.length > 0 ? changes.length : undefined}
           onChanges={() => setPublishing(true)}
         >
-          {canEdit && <ProblemList problems={problems} onNavigate={workbench.goToProblem} />}
+          {canEdit && <ProblemList graph={graph} problems={problems} onNavigate={workbench.goToProblem} />}
           {loaded && <StartStop workflow={loaded.view} />}
           {canEdit && <Button onClick={() => setPublishing(true)}>{text.publish.action}</Button>}
           <MoreMenu
@@ -131,97 +132,102 @@ export function Workbench({
           />
         </EditorHeader>
         {!canEdit && <Alert color="gray" p="xs" radius={0} title={text.readOnly} />}
+        <NoWorkerNotice />
         {loaded && <NewerVersionNotice session={session} loaded={loaded} />}
         <div className="workbench-body">
           {canEdit && !isText && <Palette items={items} onAdd={addKind} />}
-          <main className="workbench-middle" {...dropHandlers(items, workbench)}>
-            {isText ? (
-              <TextView
-                key={workbench.resetKey}
-                draft={session.draft}
-                readOnly={!canEdit}
-                problems={problems}
-              />
-            ) : isWide ? (
-              <Canvas
-                graph={graph}
-                label={session.id}
-                selection={workbench.selection}
-                onSelect={workbench.select}
-                onOpen={workbench.open}
-                overlays={EDITOR_OVERLAYS}
-                edgeHighlight={edgeHighlight}
-                {...(canEdit ? { edit: workbench.editing } : {})}
-                buttons={buttons}
-                handle={workbench.canvas}
-              >
-                {showMinimap && <Minimap graph={graph} />}
-                {canEdit ? (
-                  <Notes value={notes} notes={workbench.notes} />
-                ) : (
-                  notes !== undefined && <StickyNotes notes={notes} />
-                )}
-              </Canvas>
-            ) : (
-              <>
-                {canEdit && (
-                  <Group gap="xs" mb="sm">
-                    <EditTools workbench={workbench} hasCanvas={false} />
-                  </Group>
-                )}
-                <GraphList
-                  graph={graph}
+          <DraftedContext value={view.drafted}>
+            <main className="workbench-middle" {...dropHandlers(items, workbench)}>
+              {isText ? (
+                <TextView
+                  key={workbench.resetKey}
+                  draft={session.draft}
+                  readOnly={!canEdit}
                   problems={problems}
-                  guarantees={guarantees}
-                  onOpen={workbench.open}
-                  onAdd={canEdit ? workbench.editing.onAdd : undefined}
                 />
-                {canEdit ? (
-                  <EditableNoteList value={notes} notes={workbench.notes} />
-                ) : (
-                  notes !== undefined && <NoteList notes={notes} title={noteText.title} />
-                )}
-              </>
-            )}
-            {canEdit && <AddStep items={items} graph={graph} workbench={workbench} />}
-          </main>
-          {!isText && (
-            <SidePanel
-              session={session}
-              loaded={loaded}
-              workbench={workbench}
-              view={view}
-              problems={problems}
-              readOnly={!canEdit}
-            />
+              ) : isWide ? (
+                <Canvas
+                  graph={graph}
+                  label={session.id}
+                  selection={workbench.selection}
+                  onSelect={workbench.select}
+                  onOpen={workbench.open}
+                  overlays={EDITOR_OVERLAYS}
+                  edgeHighlight={edgeHighlight}
+                  {...(canEdit ? { edit: workbench.editing } : {})}
+                  buttons={buttons}
+                  handle={workbench.canvas}
+                >
+                  {showMinimap && <Minimap graph={graph} />}
+                  {canEdit ? (
+                    <Notes value={notes} notes={workbench.notes} />
+                  ) : (
+                    notes !== undefined && <StickyNotes notes={notes} />
+                  )}
+                </Canvas>
+              ) : (
+                <>
+                  {canEdit && (
+                    <Group gap="xs" mb="sm">
+                      <EditTools workbench={workbench} hasCanvas={false} />
+                    </Group>
+                  )}
+                  <GraphList
+                    graph={graph}
+                    problems={problems}
+                    guarantees={guarantees}
+                    onOpen={workbench.open}
+                    onAdd={canEdit ? workbench.editing.onAdd : undefined}
+                  />
+                  {canEdit ? (
+                    <EditableNoteList value={notes} notes={workbench.notes} />
+                  ) : (
+                    notes !== undefined && <NoteList notes={notes} title={noteText.title} />
+                  )}
+                </>
+              )}
+              {canEdit && <AddStep items={items} graph={graph} workbench={workbench} />}
+            </main>
+          </DraftedContext>
+          {!isText && (search.node ?? search.edge ?? search.settings) !== undefined && (
+            <Suspense>
+              <SidePanel
+                session={session}
+                loaded={loaded}
+                workbench={workbench}
+                view={view}
+                problems={problems}
+                readOnly={!canEdit}
+              />
+            </Suspense>
           )}
         </div>
         {isPublishing && (
-          <PublishDialog
-            session={session}
-            loaded={loaded}
-            mine={draftText}
-            changes={changes}
-            onNavigate={(pointer) => {
-              setPublishing(false);
-              workbench.goToProblem(pointer);
-            }}
-            onUseTheirs={() => {
-              endSession(session);
-              onReload();
-            }}
-            onDone={({ loaded: publishedWorkflow }) => {
-              setPublishing(false);
-              if (publishedWorkflow.view.id !== session.id) {
-                onRenamed(publishedWorkflow.view.id);
-                return;
-              }
-              // The next thing to do is send a test message, so open the source.
-              const source = graph.nodes.find((node) => node.type === "source");
-              if (source) workbench.openTestMessage(source.id);
-            }}
-            onClose={() => setPublishing(false)}
-          />
+          <Suspense>
+            <PublishDialog
+              session={session}
+              loaded={loaded}
+              view={view}
+              changes={changes}
+              onNavigate={(pointer) => {
+                setPublishing(false);
+                workbench.goToProblem(pointer);
+              }}
+              onUseTheirs={() => {
+                endSession(session);
+                onReload();
+              }}
+              onDone={({ loaded: publishedWorkflow }) => {
+                setPublishing(false);
+                // The next thing to do is send a test message, so open the source.
+                const source = graph.nodes.find((node) => node.type === "source");
+                if (publishedWorkflow.view.id !== session.id)
+                  onRenamed(publishedWorkflow.view.id, source?.id);
+                else if (source) workbench.openTestMessage(source.id);
+              }}
+              onClose={() => setPublishing(false)}
+            />
+          </Suspense>
         )}
       </div>
     </OverlayContext>
@@ -240,7 +246,7 @@ function dropHandlers(items: readonly PaletteItem[], { actions, canvas }: Workbe
       if (!item || !position) return;
       event.preventDefault();
       const { x, y } = position;
-      void actions.add(item, undefined, { x: x - NODE_WIDTH / 2, y: y - NODE_HEIGHT / 2 });
+      actions.add(item, undefined, { x: x - NODE_WIDTH / 2, y: y - NODE_HEIGHT / 2 });
     },
   };
 }

@@ -1,9 +1,12 @@
-import { createWorkflow, saveEdit, startWorkflow, type LoadedWorkflow } from "../../api/workflows";
+import { publishDraft } from "../../api/drafts";
+import { saveEdit, startWorkflow, type LoadedWorkflow } from "../../api/workflows";
 import { Problem } from "../../api/problem";
+import { renamedConfig } from "../../editor/defaults";
+import { draftedConnectors, mapConfigs, workflowOf } from "../../editor/drafted";
 import { withMember } from "../../forms/schema";
-import { printExact, type JsonObject } from "../../format/exact";
+import { printExact, scalar, without, type JsonObject } from "../../format/exact";
 import { idOf } from "../../format/id";
-import { renameConnections } from "./renameConnections";
+import { keepSample } from "./sample";
 import { flushDraft, type EditSession } from "./session";
 
 export interface PublishOptions {
@@ -29,20 +32,12 @@ function withIdAndName(document: JsonObject, id: string, name: string): JsonObje
 }
 
 /** Publishes the first version, with paths and file names that follow the workflow's name. */
-async function create(
-  session: EditSession,
-  document: JsonObject,
-  { name, note }: Omit<PublishOptions, "start">,
-) {
-  const [draft, id] = [session.id, newIdOf(session, name)];
-  try {
-    await renameConnections(document, draft, draft, id);
-    return await createWorkflow(printExact(withIdAndName(document, id, name.trim())), note);
-  } catch (error) {
-    // The next attempt may use a different name.
-    await renameConnections(document, draft, id, draft);
-    throw error;
-  }
+function create(session: EditSession, document: JsonObject, { name, note }: Omit<PublishOptions, "start">) {
+  const id = newIdOf(session, name);
+  const renamed = mapConfigs(document, (config, { type, etag }) =>
+    etag === undefined ? (renamedConfig(scalar(type), config, session.id, id) ?? config) : config,
+  );
+  return publishDraft(session.id, undefined, withIdAndName(renamed, id, name.trim()), note);
 }
 
 /**
@@ -57,12 +52,15 @@ export async function publish(
   // Save the draft first, in case publishing fails.
   await flushDraft(session);
   const { base } = session.saved.getState();
-  const { document } = session.draft.getState();
+  const document = without(session.draft.getState().document, ["sample"]);
+  const hasConnectors = draftedConnectors(document).length > 0;
+
   let loaded: LoadedWorkflow;
   if (!current) loaded = await create(session, document, { name, note });
   else if (current.text !== base.text) throw new Problem(412, {});
+  else if (hasConnectors) loaded = await publishDraft(session.id, current.view.version, document, note);
   else {
-    const draftText = printExact(document);
+    const draftText = printExact(workflowOf(document));
     loaded = await saveEdit({
       id: current.view.id,
       base: base.text,
@@ -72,7 +70,10 @@ export async function publish(
     });
   }
   const { view, text } = loaded;
+  keepSample(session, view.id);
   session.draft.getState().replace(loaded.document);
+  // Undoing past this point would create the new sources and sinks a second time.
+  if (hasConnectors) session.draft.temporal.getState().clear();
   session.saved.setState({ base: { version: view.version, text }, text, atMs: undefined, error: undefined });
   if (!start || view.active) return { loaded, startError: undefined };
   try {

@@ -1,4 +1,6 @@
-import { create } from "zustand";
+import { create, useStore } from "zustand";
+import { withMember } from "../../forms/schema";
+import type { EditSession } from "./session";
 
 /** A sample's origin. Mock data must never be mistaken for a real message (D5). */
 export type Origin = "mock" | "pinned" | "live";
@@ -14,14 +16,39 @@ const MOCK_SAMPLE: Sample = {
   origin: "mock",
 };
 
-const useStore = create<{ readonly samples: Readonly<Record<string, Sample>> }>(() => ({ samples: {} }));
+const useSamples = create<{ readonly samples: Readonly<Record<string, Sample>> }>(() => ({ samples: {} }));
 
-/** A workflow's sample message. It is kept in memory only. */
-export function useSample(workflow: string): [Sample, (next: Sample | undefined) => void] {
-  const sample = useStore(({ samples }) => samples[workflow]) ?? MOCK_SAMPLE;
+/** Keeps a workflow's sample message until the tab is closed. */
+export function rememberSample(workflow: string, sample: Sample): void {
+  useSamples.setState(({ samples }) => ({ samples: { ...samples, [workflow]: sample } }));
+}
+
+/** Larger samples stay in memory, so that they cannot make a draft too large to save. */
+const SAVED_CHARS_MAX = 32_000;
+
+/** A workflow's sample message. One that the user typed is saved with the draft, but a live one is not. */
+export function useSample({ id, draft }: EditSession): [Sample, (next: Sample | undefined) => void] {
+  const remembered = useSamples(({ samples }) => samples[id]);
+  const saved = useStore(draft, ({ document }) => document["sample"]);
+
+  const setSample = (next = MOCK_SAMPLE) => {
+    const { document, replace } = draft.getState();
+    const isSaved = next.origin === "pinned" && next.payload.length <= SAVED_CHARS_MAX;
+    rememberSample(id, next);
+    replace(withMember(document, "sample", isSaved ? next.payload : undefined));
+  };
   return [
-    sample,
-    (next) =>
-      useStore.setState(({ samples }) => ({ samples: { ...samples, [workflow]: next ?? MOCK_SAMPLE } })),
+    remembered ?? (typeof saved === "string" ? { payload: saved, origin: "pinned" } : MOCK_SAMPLE),
+    setSample,
   ];
+}
+
+/** Moves a draft's sample message to the workflow that it was published as. */
+export function keepSample({ id, draft }: EditSession, workflow: string): void {
+  const saved = draft.getState().document["sample"];
+  const { [id]: remembered, ...samples } = useSamples.getState().samples;
+  useSamples.setState({ samples });
+
+  if (remembered) rememberSample(workflow, remembered);
+  else if (typeof saved === "string") rememberSample(workflow, { payload: saved, origin: "pinned" });
 }

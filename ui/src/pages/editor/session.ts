@@ -1,6 +1,8 @@
 import { create } from "zustand";
+import type { Connector } from "../../api/connections";
 import { deleteDraft, saveDraft, readDraft, writeDraft, type StoredDraft } from "../../api/drafts";
 import { asProblem, type Problem } from "../../api/problem";
+import { toBackup } from "../../editor/backup";
 import { createDraftStore, type DraftStore } from "../../editor/draft";
 import { printExact, type JsonObject } from "../../format/exact";
 
@@ -73,17 +75,36 @@ export function endSession({ storageKey }: EditSession): void {
 const DEBOUNCE_MS = 800;
 const RETRY_MS = 3_000;
 
-/** Saves the draft if it has changed. Unsaved changes stay in browser storage. */
-export async function flushDraft({ id, draft, saved, storageKey }: EditSession): Promise<void> {
+/** Each session's latest save. The next one waits for it, so that they reach the server in order. */
+const pendingSaves = new WeakMap<EditSession, Promise<void>>();
+
+/** Saves the draft if it has changed. */
+export function flushDraft(session: EditSession): Promise<void> {
+  const pending = Promise.resolve(pendingSaves.get(session)).then(() => save(session, false));
+  pendingSaves.set(session, pending);
+  return pending;
+}
+
+/** Keeps unsaved changes in browser storage until the server has them. */
+function backUp({ draft, saved, storageKey }: EditSession, connectors: readonly Connector[]): void {
+  const { document } = draft.getState();
+  const { base, text } = saved.getState();
+  if (printExact(document) === text) return;
+
+  const backup = { base: base.version, document: toBackup(document, connectors), changedMs: Date.now() };
+  localStorage.setItem(storageKey, writeDraft(backup));
+}
+
+async function save({ id, draft, saved, storageKey }: EditSession, isLeaving: boolean): Promise<void> {
   const { document } = draft.getState();
   const { base, text: savedText } = saved.getState();
   const text = printExact(document);
   if (text === savedText) return;
-  localStorage.setItem(storageKey, writeDraft({ base: base.version, document, changedMs: Date.now() }));
+
   try {
     if (text === base.text) await deleteDraft(id);
-    else await saveDraft(id, base.version, document);
-    localStorage.removeItem(storageKey);
+    else await saveDraft(id, base.version, document, isLeaving);
+    if (draft.getState().document === document) localStorage.removeItem(storageKey);
     saved.setState({ text, atMs: Date.now(), error: undefined });
   } catch (error) {
     saved.setState({ error: asProblem(error) });
@@ -91,24 +112,31 @@ export async function flushDraft({ id, draft, saved, storageKey }: EditSession):
 }
 
 /** Autosaves a draft. The returned function stops autosaving and saves the last change. */
-export function autosave(session: EditSession): () => void {
+export function autosave(session: EditSession, connectors: readonly Connector[]): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const schedule = (ms: number) => {
     clearTimeout(timer);
     timer = setTimeout(() => {
+      backUp(session, connectors);
       void flushDraft(session).then(() => {
         if (session.saved.getState().error) schedule(RETRY_MS);
       });
     }, ms);
   };
-  const flush = () => void flushDraft(session);
+  const leave = () => {
+    backUp(session, connectors);
+    void save(session, true);
+  };
   const stop = session.draft.subscribe(() => schedule(DEBOUNCE_MS));
-  if (session.saved.getState().error) schedule(0);
-  window.addEventListener("pagehide", flush);
+  // The draft may come from a backup, or its last save may have failed.
+  schedule(0);
+  window.addEventListener("pagehide", leave);
   return () => {
     clearTimeout(timer);
     stop();
-    window.removeEventListener("pagehide", flush);
-    if (sessions.get(session.storageKey) === session) flush();
+    window.removeEventListener("pagehide", leave);
+    if (sessions.get(session.storageKey) !== session) return;
+    backUp(session, connectors);
+    void flushDraft(session);
   };
 }

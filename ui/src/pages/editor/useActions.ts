@@ -1,11 +1,11 @@
-import { useQueryClient } from "@tanstack/react-query";
 import { useRef } from "react";
-import { createWithFreeId, type Connector } from "../../api/connections";
+import type { Connector } from "../../api/connections";
 import type { InsertionPoint } from "../../canvas/context";
 import type { Selection } from "../../canvas/flow";
 import type { GraphElement } from "../../canvas/navigation";
 import { workingConfig } from "../../editor/defaults";
 import { onGraph, type DraftStore } from "../../editor/draft";
+import { provisionalId, withDrafted } from "../../editor/drafted";
 import { add, updateNode, insert, remove, rename, type Graph } from "../../editor/graph";
 import type { PaletteItem } from "../../editor/kinds";
 import { positionInserted, autoLayout, type CanvasPosition } from "../../editor/layout";
@@ -16,9 +16,8 @@ import type { JsonObject } from "../../format/exact";
 export function useActions(
   workflow: string,
   draft: DraftStore,
-  { onAdded }: { onAdded: (id: string, pendingConnector: Connector | undefined) => void },
+  { onAdded }: { onAdded: (id: string, needsInput: boolean) => void },
 ) {
-  const client = useQueryClient();
   const addCount = useRef(0);
   const { edit } = draft.getState();
   const graph = (to: (graph: Graph) => Graph, undoGroup?: string) => edit(onGraph(to), undoGroup);
@@ -30,9 +29,18 @@ export function useActions(
   const setReference = (id: string, ref_id: string, undoGroup?: string) =>
     graph((before) => updateNode(before, id, (node) => ({ ...node, ref_id })), undoGroup);
 
+  /** Gives a step a new source or sink, which exists only in the draft until that is published. */
+  const createConnector = (node: string, connector: Connector, undoGroup?: string) => {
+    const id = provisionalId();
+    const value = { id, type: connector.type, config: workingConfig(connector, workflow) ?? {} };
+    edit((document) => withDrafted(document, `${connector.direction}s`, id, value), undoGroup ?? id);
+    setReference(node, id, undoGroup ?? id);
+  };
+
   return {
     setReference,
-    add: async (item: PaletteItem, insertionPoint: InsertionPoint | undefined, position?: CanvasPosition) => {
+    createConnector,
+    add: (item: PaletteItem, insertionPoint: InsertionPoint | undefined, position?: CanvasPosition) => {
       addCount.current += 1;
       const undoGroup = `add ${addCount.current}`;
       let id = "";
@@ -48,22 +56,8 @@ export function useActions(
           : updated.graph;
       }, undoGroup);
       const { connector } = item;
-      const config = connector && workingConfig(connector, workflow);
-      onAdded(id, config ? undefined : connector);
-      if (!config) return;
-      const side = `${connector.direction}s` as const;
-      try {
-        const connection = { type: connector.type, config };
-        setReference(
-          id,
-          (await createWithFreeId(side, connection, `${workflow}-${connector.type}`)).id,
-          undoGroup,
-        );
-        await client.invalidateQueries({ queryKey: [side] });
-      } catch {
-        // Fall back to the form, which shows the error.
-        onAdded(id, connector);
-      }
+      if (connector) createConnector(id, connector, undoGroup);
+      onAdded(id, !connector || !workingConfig(connector, workflow));
     },
     autoLayout: () => editWithNotes(autoLayout),
     remove: ({ nodes, edges }: Selection) => graph((before) => remove(before, nodes, edges)),

@@ -1,44 +1,49 @@
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
+import type { Connector } from "../../api/connections";
 import type { ProblemAt } from "../../api/problem";
-import { validateBundle } from "../../api/workflows";
+import { validateDraft } from "../../api/drafts";
+import { locateProblems, missingAddresses } from "../../editor/problems";
 import type { Graph } from "../../editor/graph";
-import { printExact, type JsonObject } from "../../format/exact";
+import { printExact, without, type JsonObject } from "../../format/exact";
 import { pointerSegments } from "../../format/jsonLocation";
 
 /** Debounce delay before validating the draft. */
 const DEBOUNCE_MS = 400;
 
 /** A draft's validation errors by pointer. The server validates it, as it does on publish. */
-export function useFindings(document: JsonObject, enabled: boolean): readonly ProblemAt[] {
+export function useFindings(
+  id: string,
+  document: JsonObject,
+  connectors: readonly Connector[],
+  enabled: boolean,
+): readonly ProblemAt[] {
   const [settled] = useDebouncedValue(document, DEBOUNCE_MS);
   // Query keys are serialized on every render, which is much cheaper for a string than for a document.
-  const bundle = useMemo(() => printExact({ workflow: settled }), [settled]);
+  const text = useMemo(() => printExact(without(settled, ["sample"])), [settled]);
   const { data } = useQuery({
-    queryKey: ["findings", bundle],
-    queryFn: () => validateBundle(bundle),
+    queryKey: ["findings", id, text],
+    queryFn: async () => locateProblems(settled, (await validateDraft(id, text)).problems),
     enabled,
     placeholderData: keepPreviousData,
-    select: relativeToDraft,
     retry: false,
     gcTime: 0,
     staleTime: Infinity,
   });
-  return data ?? NONE;
+  return useMemo(
+    () => [...missingAddresses(settled, connectors), ...(data ?? [])],
+    [data, settled, connectors],
+  );
 }
-
-/** Makes error pointers relative to the draft instead of the bundle. */
-const relativeToDraft = ({ problems }: { problems: readonly ProblemAt[] }): readonly ProblemAt[] =>
-  problems.map((problem) => ({ ...problem, pointer: problem.pointer.replace(/^\/workflow(?=\/|$)/, "") }));
-
-const NONE: readonly ProblemAt[] = [];
 
 /**
  * Maps an error pointer to its form field. The form shows a single inline condition as the first of a list.
  */
 export function fieldOf(pointer: string): string {
-  return pointer.replace(/^(\/nodes\/\d+\/config)\/(field|operator|value)$/, "$1/conditions/0/$2");
+  return pointer
+    .replace(/^\/nodes\/\d+\/connector/, "")
+    .replace(/^(\/nodes\/\d+\/config)\/(field|operator|value)$/, "$1/conditions/0/$2");
 }
 
 /** Error counts by node. */

@@ -13,6 +13,8 @@ const optionalText = (value: Json | undefined) => scalar(value) || undefined;
 export interface DraftView {
   readonly document: JsonObject;
   readonly graph: Graph;
+  /** The draft's `sources` and `sinks`. Unchanged by edits to the graph. */
+  readonly drafted: JsonObject;
   readonly connectors: readonly Connector[];
   readonly guarantees: ReadonlyMap<string, Guarantee>;
 }
@@ -22,7 +24,9 @@ export function useGraph(draft: DraftStore, liveBuffer: string | undefined): Dra
   const document = useStore(draft, (state) => state.document);
   const graph = positionedGraphOf(document);
   const { data: connectors = NONE } = useQuery(connectorsQuery);
-  const connections = useConnections(graph);
+  const { sources = null, sinks = null } = document;
+  const drafted = useMemo(() => ({ sources, sinks }), [sources, sinks]);
+  const connections = useConnections(graph, drafted);
   const edgeGuarantees = useMemo(() => {
     const types = new Map(graph.nodes.map((node) => [node.id, node.type]));
     const require = document["require"];
@@ -44,7 +48,7 @@ export function useGraph(draft: DraftStore, liveBuffer: string | undefined): Dra
       },
     });
   }, [document, graph, connections, connectors, liveBuffer]);
-  return { document, graph, connectors, guarantees: edgeGuarantees };
+  return { document, graph, drafted, connectors, guarantees: edgeGuarantees };
 }
 
 const NONE: readonly Connector[] = [];

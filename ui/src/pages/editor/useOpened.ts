@@ -4,6 +4,7 @@ import { draftQuery } from "../../api/drafts";
 import { asProblem } from "../../api/problem";
 import { versionQuery, workflowQuery, type LoadedWorkflow } from "../../api/workflows";
 import { useCan, useMe } from "../../app/session";
+import { fromBackup } from "../../editor/backup";
 import { printExact, type JsonObject } from "../../format/exact";
 import { startSession, localBackupOf, activeSession, type EditSession } from "./session";
 
@@ -43,7 +44,10 @@ export function useOpened(id: string): OpenedWorkflow {
       base === undefined
         ? printExact(empty(id))
         : ((base === latestVersion ? loaded?.text : older.data) ?? "");
-    const document = latestDraft?.document ?? loaded?.document ?? empty(id);
+    const document =
+      localBackup && latestDraft === localBackup
+        ? fromBackup(localBackup.document, draft.data?.document ?? {})
+        : (latestDraft?.document ?? loaded?.document ?? empty(id));
     setSession(
       startSession(username, id, document, {
         base: { version: base, text },

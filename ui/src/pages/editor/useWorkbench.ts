@@ -78,8 +78,6 @@ export function useWorkbench(session: EditSession) {
     return search.edge === undefined ? EMPTY_SELECTION : selectOnly({ edge: search.edge });
   });
   const [picker, setPicker] = useState<PickerState>();
-  /** The connector types being created, by node. */
-  const [creatingTypes, setCreatingTypes] = useState<Readonly<Record<string, string | undefined>>>({});
   /** The pointer of the field to focus. A node's pointer means its first field. */
   const [focusPointer, setFocusPointer] = useState<string>();
   /** Incremented when a form's value changes externally. */
@@ -100,14 +98,10 @@ export function useWorkbench(session: EditSession) {
   const currentGraph = () => graphOf(draft.getState().document);
 
   const actions = useActions(id, draft, {
-    onAdded: (node, pendingConnector) => {
+    onAdded: (node, needsInput) => {
       setPicker(undefined);
       setSelection({ nodes: new Set([node]), edges: new Set() });
-      setCreatingTypes((before) => ({ ...before, [node]: pendingConnector?.type }));
       open({ node });
-      const type = currentGraph().nodes.find((candidate) => candidate.id === node)?.type;
-      const isConnection = type === "source" || type === "sink";
-      const needsInput = pendingConnector !== undefined || !isConnection;
       if (needsInput) setFocusPointer(node);
       requestAnimationFrame(() => {
         if (needsInput) canvas.current?.reveal(node);
@@ -199,9 +193,6 @@ export function useWorkbench(session: EditSession) {
     select,
     picker,
     setPicker,
-    creatingTypes,
-    setCreatingType: (node: string, type: string | undefined) =>
-      setCreatingTypes((before) => ({ ...before, [node]: type })),
     focusPointer,
     setFocusPointer,
     resetKey,
@@ -239,6 +230,8 @@ export function useWorkbench(session: EditSession) {
       else if (edge) open({ edge: edge.id });
       else show({ settings: true });
       setFocusPointer(pointer);
+      // A form that was just added shows its errors only once it is opened again.
+      setResetKey((before) => before + 1);
     },
     keys: {
       add: () => openPicker(false),

@@ -1,4 +1,4 @@
-import { formatInline } from "../../api/settings";
+import { stringify } from "lossless-json";
 
 /** The fields of the notification setting. */
 export type Draft = Readonly<Record<string, unknown>>;
@@ -10,10 +10,5 @@ export type Draft = Readonly<Record<string, unknown>>;
 export function notificationBody(before: Draft, edits: Draft): string {
   const all = Object.entries({ ...before, ...edits });
   const entries = all.filter(([, value]) => value !== "" && value !== false && value != null);
-  return JSON.stringify({ value: Object.fromEntries(entries) });
-}
-
-/** Formats a value for an input, with exact numbers. */
-export function inputValueOf(value: unknown): string {
-  return value == null ? "" : formatInline(value);
+  return stringify({ value: Object.fromEntries(entries) }) ?? "";
 }

@@ -11,6 +11,7 @@ import { pageOf } from "../../forms/list-search";
 import { Empty } from "../../components/Empty";
 import { Listing } from "../../components/listing/Listing";
 import { useFilterSearch } from "../../components/listing/useFilterSearch";
+import { NoWorkerNotice } from "../../components/NoWorkerNotice";
 import { Page } from "../../components/Page";
 import { text as base } from "../../text/en";
 import { workflowText as text } from "../../text/workflows";
@@ -48,6 +49,7 @@ export function WorkflowsPage() {
         </>
       }
     >
+      <NoWorkerNotice />
       <Listing
         kind="workflows"
         search={search}
