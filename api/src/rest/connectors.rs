@@ -1,6 +1,8 @@
 //! Handlers for node information: connectors, version, database, OpenAPI document and logs.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
+
+use serde_json::{Map, Value, json};
 
 use super::{
     context::ApiContext,
@@ -9,17 +11,40 @@ use super::{
     request::{ApiRequest, ApiResponse},
     workflow::redact::redact_for_caller,
 };
-use crate::{LogLevel, http::problem::HttpProblem, platform::ConnectorDirection};
+use crate::{
+    LogLevel,
+    http::problem::HttpProblem,
+    platform::{ConnectorDescriptor, ConnectorDirection},
+};
 
 pub(crate) async fn list(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let data = context.platform.connectors.connectors();
+    let mut data = Cow::from(context.platform.connectors.connectors());
+    if request.query_flag("brief") {
+        data.to_mut().iter_mut().for_each(abridge);
+    }
     Ok(ApiResponse::compressed_json(
         &request,
-        &ConnectorListResponse { data },
+        &ConnectorListResponse { data: &data },
     ))
+}
+
+/// Drops a connector's example, and reduces its schema to the names of required and secret options.
+fn abridge(connector: &mut ConnectorDescriptor) {
+    let schema = &connector.schema;
+    let required = schema["required"].as_array().cloned().unwrap_or_default();
+    let secrets: Map<String, Value> = schema["properties"]
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(_, option)| option["writeOnly"].as_bool() == Some(true))
+        .map(|(name, _)| (name.clone(), json!({"writeOnly": true})))
+        .collect();
+
+    connector.schema = json!({"required": required, "properties": secrets});
+    connector.example = Value::Null;
 }
 
 pub(crate) async fn read(

@@ -587,7 +587,8 @@ const STATUS_EVENTS: &[(&str, MakeSchema)] = &[
 #[rustfmt::skip]
 fn platform() -> Vec<ApiRoute> {
     vec![
-        route(get("/api/connectors"), "listConnectors", VIEWER, "Lists connectors with their schemas", json::<ConnectorListResponse<'static>>(), by!(connectors::list)),
+        route(get("/api/connectors"), "listConnectors", VIEWER, "Lists connectors with their schemas", json::<ConnectorListResponse<'static>>(), by!(connectors::list))
+            .query(&[flag("brief", "Whether to omit examples, and reduce each schema to the names of its required and secret top-level options")]),
         route(get("/api/connectors/{direction}/{type}"), "getConnector", VIEWER, "Returns a connector", json::<ConnectorDescriptor>(), by!(connectors::read)),
         route(get("/api/audit"), "listAudit", ADMINISTRATOR, "Lists audit log entries, newest first", json::<AuditPage>(), by!(audit::list)).query(AUDIT_FILTERS),
         route(post("/api/audit/trim"), "trimAudit", ADMINISTRATOR, "Deletes old audit log entries", json::<TrimAuditResponse>(), by!(audit::trim)).body::<TrimAuditRequest>(),

@@ -20368,7 +20368,10 @@ export interface operations {
     };
     listConnectors: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description Whether to omit examples, and reduce each schema to the names of its required and secret top-level options */
+                brief?: boolean;
+            };
             header?: never;
             path?: never;
             cookie?: never;

@@ -349,6 +349,10 @@ async fn lists_connectors_with_their_schemas() {
     let eve = api.add_and_log_in("eve", AccessRole::Viewer).await;
     let connectors = api.get(&eve, "/api/connectors").await.json();
     assert_eq!(connectors["data"].as_array().unwrap().len(), 2);
+    let brief = api.get(&eve, "/api/connectors?brief=true").await.json();
+    let options = &brief["data"][1]["schema"]["properties"];
+    assert_eq!(options["token"], json!({"writeOnly": true}));
+    assert!(options["url"].is_null());
     let connector = api.get(&eve, "/api/connectors/sink/http").await.json();
     assert_eq!(
         connector["schema"]["properties"]["token"]["writeOnly"],
