@@ -121,6 +121,9 @@ pub use hermod_connectors_sql::sink::{
 };
 pub use hermod_connectors_sql::sqlite::{SqliteSink, SqliteSinkOptions};
 pub use hermod_connectors_sql::tls_mode::PostgresTlsMode;
+pub use hermod_connectors_warehouses::clickhouse::{
+    ClickHouseSink, ClickHouseSinkConfig, ClickHouseUnsupportedValue,
+};
 pub use hermod_connectors_web::compat::WebhookSource;
 pub use hermod_connectors_web::http::source::{
     HttpChangeTracking, HttpFormat, HttpPagination, HttpPollingSource, HttpPosition,
@@ -193,6 +196,7 @@ pub static SOURCES: &[SourceEntry] = &[
 pub static SINKS: &[SinkEntry] = &[
     #[cfg(feature = "objects")]
     SinkEntry::of::<ObjectSink<AzureBlob>>(),
+    SinkEntry::verifiable::<ClickHouseSink>(),
     SinkEntry::of::<ElasticsearchSink>(),
     SinkEntry::group::<FailoverConfig>(),
     SinkEntry::of::<FileAppender>(),

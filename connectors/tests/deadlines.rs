@@ -48,7 +48,7 @@ fn configs(kind: &str, schema: &Value, address: &str) -> Vec<Value> {
         "s3" => vec![
             json!({"endpoint": url("http"), "bucket": "b", "access_key": "a", "secret_key": "s"}),
         ],
-        "elasticsearch" | "http" | "sse" => ["http", "https"]
+        "clickhouse" | "elasticsearch" | "http" | "sse" => ["http", "https"]
             .map(|scheme| json!({"url": url(scheme), "index": "i"}))
             .into(),
         "kafka" => vec![json!({"brokers": [address], "topic": "t", "topics": ["t"]})],

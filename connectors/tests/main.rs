@@ -2,6 +2,8 @@
 
 // `cfg(test)` tells clippy that these are tests, helpers included.
 #[cfg(test)]
+mod clickhouse;
+#[cfg(test)]
 mod contract;
 #[cfg(test)]
 mod deadlines;

@@ -29,5 +29,6 @@ pub use model::{
     timestamp, value,
 };
 pub use replica::SqlApplyMode;
+pub use rows::documents::is_complete as is_complete_document;
 pub use schema::naming;
 pub use write::table_sink;

@@ -1,3 +1,5 @@
 //! Connectors for analytical databases.
 //!
 //! This crate is internal; programs use `hermod-connectors`.
+
+pub mod clickhouse;

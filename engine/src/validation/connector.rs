@@ -163,12 +163,7 @@ pub(super) fn sinks(
             let mut entries = catalog.sinks.iter();
             entries.find(|entry| entry.is_built() && entry.spec.kind == fields.kind)
         });
-        let mut defaults = defaults.clone();
-        if let Some(size) = entry.and_then(SinkEntry::batch) {
-            defaults.batch.messages = size.messages;
-            defaults.batch.bytes = size.bytes;
-            defaults.batch.wait_ms = defaults.batch.wait_ms.max(size.wait_ms);
-        }
+        let defaults = defaults_for(entry, defaults);
         let mut delivery = delivery(&mut section, &defaults, report);
         let format = read_format(
             &mut section,
@@ -219,6 +214,17 @@ pub(super) fn sinks(
         );
     }
     declared
+}
+
+/// Applies the batch size that a sink type prefers.
+fn defaults_for(entry: Option<&SinkEntry>, defaults: &DeliveryPlan) -> DeliveryPlan {
+    let mut defaults = defaults.clone();
+    if let Some(size) = entry.and_then(SinkEntry::batch) {
+        defaults.batch.messages = size.messages;
+        defaults.batch.bytes = size.bytes;
+        defaults.batch.wait_ms = defaults.batch.wait_ms.max(size.wait_ms);
+    }
+    defaults
 }
 
 /// Parses the decoding or encoding options into step settings, which are empty if the options are

@@ -1,0 +1,214 @@
+//! Changes keep a table equal to its source.
+
+use hermod_sdk::{ErrorKind, Message, SinkRecord};
+use serde_json::json;
+
+use super::{HELD_REQUESTS, SourceTable, Target, assert_contains, truncate};
+
+fn source() -> SourceTable {
+    SourceTable::new("*id:integer v:text")
+}
+
+fn row(id: u32, value: &str) -> Message {
+    source()
+        .insert(&json!({"id": id, "v": value}).to_string())
+        .with_key(id.to_string())
+}
+
+#[tokio::test]
+async fn i4_rows_that_were_deleted_and_inserted_again_survive_a_redelivery() {
+    let target = Target::new(json!({}));
+    let log = [row(1, "a"), source().delete(r#"{"id":1}"#), row(1, "b")];
+    target.lose_response("INTO `$`.`t`");
+    target.open().await.try_write(&log).await.unwrap_err();
+
+    target.open_as("w", "s", 2).await.write(&log).await;
+    target.open_as("w", "s", 3).await.write(&log[..2]).await;
+    assert_eq!(target.current("id, v"), "1,b");
+}
+
+#[tokio::test]
+async fn i4_later_writers_win_even_with_lower_epochs_and_numbers() {
+    let target = Target::new(json!({}));
+    let mut first = target.open_as("w", "s", 1 << 41).await;
+    first.next = 1 << 60;
+    first.write(&[row(1, "first")]).await;
+
+    target
+        .open_as("copy", "s", 1)
+        .await
+        .write(&[row(1, "copy")])
+        .await;
+    assert_eq!(target.current("v"), "copy");
+
+    first.write(&[row(1, "again")]).await;
+    assert_eq!(target.current("v"), "again");
+
+    target.query("DROP TABLE $.hermod_tokens");
+    target.open().await.write(&[row(1, "recreated")]).await;
+    assert_eq!(target.current("v"), "recreated");
+}
+
+#[tokio::test]
+async fn i4_records_with_one_sequence_number_keep_their_order() {
+    let target = Target::new(json!({}));
+    let bad = source().insert(r#"{"id":"x"}"#).with_key("1");
+    let messages = [
+        row(1, "a"),
+        source().delete(r#"{"id":1}"#),
+        bad,
+        row(1, "b"),
+    ];
+
+    let records = messages.map(|message| SinkRecord { seq: 7, message });
+    let rejected = target.open().await.deliver(records.into()).await.unwrap();
+    assert_eq!(rejected.len(), 1);
+    assert_eq!(target.current("id, v"), "1,b");
+}
+
+#[tokio::test]
+async fn i4_neither_an_insert_nor_a_truncate_does_harm_if_it_lands_late() {
+    let _guard = HELD_REQUESTS.lock().await;
+    let target = Target::new(json!({}));
+    let mut writer = target.open().await;
+
+    for messages in [[row(1, "old"), row(2, "old")], [truncate(), row(2, "new")]] {
+        target.server.hold_request(&target.expand("INTO `$`.`t`"));
+        writer.try_write(&messages).await.unwrap_err();
+        writer.write(&messages).await;
+    }
+    target.server.release_requests();
+    assert_eq!(target.current("id, v"), "2,new");
+}
+
+#[tokio::test]
+async fn i12_unchanged_values_come_from_the_batch_or_the_target() {
+    let target = Target::new(json!({}));
+    let table = SourceTable::new("*id:integer *k:text n:integer big:text");
+    let whole = |id| {
+        table.insert(&json!({"id": id, "k": "'\n", "n": 0, "big": "x\n".repeat(5000)}).to_string())
+    };
+    let partial = |id, n| json!({"id": id, "k": "'\n", "n": n}).to_string();
+
+    let mut writer = target.open().await;
+    writer.write(&[whole(1), whole(2), whole(3)]).await;
+    let changes = [
+        table.update(&partial(1, 1)),
+        table.update(&partial(1, 2)),
+        table.update(r#"{"id":2,"k":"'\n","n":0,"big":null}"#),
+        table.update(&partial(2, 3)),
+        table.update_from(&partial(3, 0), &partial(9, 4)),
+        whole(3),
+        table.update(&partial(3, 5)),
+    ];
+    target.lose_response("INTO `$`.`t`");
+    writer.try_write(&changes).await.unwrap_err();
+    writer.write(&changes).await;
+
+    assert_eq!(
+        target.current("id, n, length(big)"),
+        "1,2,10000 2,3,\\N 3,5,10000 9,4,10000"
+    );
+}
+
+#[tokio::test]
+async fn i12_a_change_to_a_table_without_a_key_affects_one_row() {
+    let target = Target::new(json!({}));
+    let table = SourceTable::new("a:float v:text");
+    let old = r#"{"a":"NaN","v":null}"#;
+    let mut writer = target.open().await;
+    writer.write(&vec![table.insert(old); 4]).await;
+
+    let changes = [
+        table.delete(old),
+        table.update_from(old, r#"{"a":1}"#),
+        table.insert(old),
+        table.delete(old),
+    ];
+    target.lose_response("INTO `$`.`t`");
+    writer.try_write(&changes).await.unwrap_err();
+    writer.write(&changes).await;
+    assert_eq!(target.current("a"), "1 nan nan");
+
+    let rejected = writer
+        .try_write(&[table.delete(r#"{"a":2,"v":null}"#)])
+        .await
+        .unwrap();
+    assert_contains(&rejected[0], "no row has the old values");
+}
+
+#[tokio::test]
+async fn i12_a_table_that_would_merge_different_rows_is_refused_by_name() {
+    let keyless = SourceTable::new("id:integer v:text").insert(r#"{"id":1,"v":"a"}"#);
+    for (engine, message) in [
+        ("(ver, del) ORDER BY v", row(1, "a")),
+        ("(ver, del) ORDER BY (id, v)", row(1, "a")),
+        ("(ver, del) ORDER BY intDiv(id, 10)", row(1, "a")),
+        ("ORDER BY id", row(1, "a")),
+        ("(ver, del) ORDER BY id", keyless),
+    ] {
+        let target = Target::with_table(&format!(
+            "(id Int64, v String, ver UInt128, del UInt8) ENGINE = ReplacingMergeTree {engine}"
+        ));
+        let error = target.open().await.try_write(&[message]).await.unwrap_err();
+
+        assert_eq!(error.kind(), ErrorKind::ACTION_REQUIRED);
+        assert_contains(&error.report(), &target.expand("`$.t`"));
+    }
+}
+
+#[tokio::test]
+async fn a_users_partitioned_table_follows_changes() {
+    let target = Target::with_table(
+        "(id UInt8, v LowCardinality(String), ver UInt128, del UInt8) \
+         ENGINE = ReplacingMergeTree(ver, del) PARTITION BY v ORDER BY id",
+    );
+    let mut writer = target.open().await;
+    writer.write(&[row(1, "a"), row(2, "a"), row(3, "a")]).await;
+    writer
+        .write(&[
+            row(1, "b"),
+            source().delete(r#"{"id":2}"#),
+            source().update(r#"{"id":3}"#),
+        ])
+        .await;
+    assert_eq!(target.current("id, v"), "1,b 3,a");
+}
+
+#[tokio::test]
+async fn i12_source_tables_with_one_name_stay_apart_unless_merged() {
+    let other = Message {
+        schema: "other".into(),
+        ..row(2, "b")
+    };
+    let log = [row(1, "a"), other, truncate()];
+
+    let target = Target::new(json!({}));
+    target.open().await.write(&log).await;
+    assert_eq!(target.current("id"), "");
+    assert_eq!(target.query("SELECT id FROM $.other_t FINAL"), "2");
+
+    let target = Target::new(json!({"merge_tables": true}));
+    let rejected = target.open().await.try_write(&log).await.unwrap();
+    assert_contains(&rejected[0], "was not truncated");
+    assert_eq!(target.current("id"), "1 2");
+}
+
+#[tokio::test]
+async fn i12_what_the_target_loses_is_reported() {
+    let target = Target::new(json!({}));
+    let mut writer = target.open().await;
+    writer.write(&[row(1, "a")]).await;
+    assert_eq!(writer.divergences(), "");
+
+    for statement in ["ALTER TABLE $.t DROP COLUMN v", "DROP TABLE $.t"] {
+        target.query(statement);
+        writer.write(&[row(2, "a")]).await;
+        assert_contains(&writer.divergences(), "was dropped");
+    }
+
+    target.query("TRUNCATE TABLE $.hermod_tokens");
+    writer.try_write(&[row(3, "a")]).await.unwrap_err();
+    writer.write(&[row(3, "a")]).await;
+    assert_contains(&writer.divergences(), "restored");
+}

@@ -1,0 +1,154 @@
+//! Events are appended exactly once.
+
+use std::ops::RangeInclusive;
+
+use hermod_sdk::{ErrorKind, Message};
+use serde_json::json;
+
+use super::{HELD_REQUESTS, Target, assert_contains, event};
+
+const PLAIN: &str = "(n Int32) ENGINE = MergeTree ORDER BY n";
+const COUNTS: &str = "SELECT count(), uniqExact(n) FROM $.t";
+
+fn numbers(range: RangeInclusive<i32>) -> Vec<Message> {
+    range.map(|n| event(&json!({"n": n}).to_string())).collect()
+}
+
+#[tokio::test]
+async fn i3_a_lost_response_repeats_nothing_whatever_the_next_batches_are() {
+    for pattern in ["INTO `$`.`t`", "INTO `$`.`hermod_tokens`"] {
+        let target = Target::with_table(PLAIN);
+        let mut writer = target.open().await;
+        target.lose_response(pattern);
+        writer.try_write(&numbers(1..=100)).await.unwrap_err();
+
+        let mut writer = target.open_as("w", "s", 2).await;
+        writer.write(&numbers(1..=10)).await;
+        writer.write(&numbers(11..=150)).await;
+        assert_eq!(target.query(COUNTS), "150,150");
+    }
+}
+
+#[tokio::test]
+async fn i5_a_request_that_lands_after_a_takeover_repeats_nothing() {
+    let _guard = HELD_REQUESTS.lock().await;
+    for pattern in ["INTO `$`.`t`", "INTO `$`.`hermod_tokens`"] {
+        let target = Target::with_table(PLAIN);
+        let mut writer = target.open().await;
+        target.server.hold_request(&target.expand(pattern));
+        writer.try_write(&numbers(1..=100)).await.unwrap_err();
+
+        // Another node reads the source again, from what the target has committed.
+        let mut writer = target.open_as("w", "other", 2).await;
+        let committed = writer
+            .sink
+            .committed()
+            .first()
+            .map_or(0, |offset| offset.last);
+        writer.write(&numbers(committed as i32 + 1..=150)).await;
+        target.server.release_requests();
+
+        target.open_as("w", "s", 3).await;
+        assert_eq!(target.query(COUNTS), "150,150");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i3_equal_batches_are_not_taken_for_duplicates() {
+    let mut target = Target::with_table(PLAIN);
+    target.config["compression"] = "gzip".into();
+    let events = numbers(1..=10_000);
+
+    let mut writer = target.open().await;
+    writer.write(&events).await;
+    writer.write(&events).await;
+
+    // The log was restored from a backup, and reuses its numbers.
+    writer.sink.rewind(None).await.unwrap();
+    writer.next = 1;
+    writer.write(&events).await;
+    assert_eq!(target.query(COUNTS), "30000,10000");
+}
+
+#[tokio::test]
+async fn i3_too_many_parts_pause_the_sink_and_name_the_table() {
+    let target = Target::with_table(&format!("{PLAIN} SETTINGS parts_to_throw_insert = 1"));
+    let mut writer = target.open().await;
+    writer.write(&numbers(1..=1)).await;
+
+    let error = writer.try_write(&numbers(2..=2)).await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Throttled);
+    assert_contains(&error.report(), &target.expand("`$.t`"));
+
+    target.query("ALTER TABLE $.t RESET SETTING parts_to_throw_insert");
+    writer.write(&numbers(2..=3)).await;
+    assert_eq!(target.query(COUNTS), "3,3");
+}
+
+#[tokio::test]
+async fn i3_an_insert_with_too_many_partitions_is_split() {
+    let target = Target::with_table("(n Int32) ENGINE = MergeTree PARTITION BY n ORDER BY n");
+    target.open().await.write(&numbers(1..=1001)).await;
+    assert_eq!(target.query(COUNTS), "1001,1001");
+}
+
+#[tokio::test]
+async fn i13_a_violated_constraint_rejects_the_batch_without_committing_it() {
+    let target = Target::with_table(
+        "(n Int32, CONSTRAINT small CHECK n < 10) ENGINE = MergeTree ORDER BY n",
+    );
+    let mut writer = target.open().await;
+
+    let error = writer.try_write(&numbers(1..=10)).await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Rejected);
+    assert_contains(&error.report(), "`small`");
+    assert!(!error.report().contains("n = 10"));
+
+    writer.write(&numbers(1..=9)).await;
+    assert_eq!(target.query(COUNTS), "9,9");
+}
+
+#[tokio::test]
+async fn i3_a_failing_materialized_view_pauses_the_sink_and_repeats_nothing() {
+    let target = Target::with_table(PLAIN);
+    target.query(
+        "CREATE MATERIALIZED VIEW $.v ENGINE = Memory AS SELECT throwIf(n = 2) AS x FROM $.t",
+    );
+    let mut writer = target.open().await;
+
+    let error = writer.try_write(&numbers(1..=3)).await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
+
+    target.query("DROP VIEW $.v");
+    writer.write(&numbers(1..=3)).await;
+    assert_eq!(target.query(COUNTS), "3,3");
+}
+
+#[tokio::test]
+async fn i3_requests_override_a_profile_that_does_not_wait() {
+    let target = Target::with_table(PLAIN);
+    target.open().await.write(&numbers(1..=1)).await;
+
+    let mut statements = target.server.statements();
+    statements.retain(|statement| statement.contains(&target.database));
+    assert!(!statements.is_empty());
+    for statement in statements {
+        if statement.starts_with("INSERT") {
+            assert_contains(&statement, " async_insert='0'");
+            assert_contains(&statement, "distributed_foreground_insert='1'");
+        } else {
+            assert_contains(&statement, "select_sequential_consistency='1'");
+        }
+    }
+}
+
+#[tokio::test]
+async fn i12_a_type_that_somebody_alters_is_noticed() {
+    let target = Target::with_table("(n Int32) ENGINE = MergeTree ORDER BY tuple()");
+    let mut writer = target.open().await;
+    writer.write(&numbers(1..=1)).await;
+
+    target.query("ALTER TABLE $.t MODIFY COLUMN n Float32");
+    writer.write(&numbers(2..=2)).await;
+    assert_eq!(target.query("SELECT n FROM $.t ORDER BY n"), "1 2");
+}

@@ -1,0 +1,161 @@
+//! Values arrive exactly, or are rejected with their column's name.
+
+use serde_json::json;
+
+use super::{SourceTable, Target, assert_contains, event};
+
+/// A type, a value that fits, how the server prints it, and values that do not fit.
+const CASES: &[(&str, &str, &str, &[&str])] = &[
+    (
+        "Int32",
+        "-2147483648",
+        "-2147483648",
+        &["3000000000", "2147483648", "1.5", r#""""#],
+    ),
+    ("UInt8", "2.55e2", "255", &["256", "-1", "-1.0"]),
+    (
+        "UInt64",
+        "18446744073709551615",
+        "18446744073709551615",
+        &["18446744073709551616"],
+    ),
+    ("Int256", r#""-129""#, "-129", &["1e77"]),
+    (
+        "Decimal(10, 2)",
+        "-1.230",
+        "-1.23",
+        &["1.239", "100000000", r#""NaN""#],
+    ),
+    ("Decimal(76, 38)", "-0.5", "-0.5", &["1e38", "1e-39"]),
+    ("Float32", "0.1", "0.1", &["16777217", "1e39"]),
+    (
+        "Float64",
+        r#""-Infinity""#,
+        "-inf",
+        &["9007199254740993", "1e400"],
+    ),
+    ("Bool", "true", "true", &["2"]),
+    ("String", r#""\u00e9""#, "é", &["null", r#""\ud800""#]),
+    ("FixedString(2)", r#""ab""#, "ab", &[r#""a""#, r#""abc""#]),
+    (
+        "Date",
+        r#""2149-06-06""#,
+        "2149-06-06",
+        &[r#""2024-02-30""#, r#""2149-06-07""#, r#""1969-12-31""#],
+    ),
+    (
+        "Date32",
+        r#""0001-01-01""#,
+        "0001-01-01",
+        &[
+            r#""infinity""#,
+            r#""10000-01-01""#,
+            r#""2024-01-01T10:00:00""#,
+        ],
+    ),
+    (
+        "DateTime('UTC')",
+        "1700000000000",
+        "2023-11-14 22:13:20",
+        &["1700000000.5", "-1", "20240229"],
+    ),
+    (
+        "DateTime64(3, 'UTC')",
+        r#""1960-01-01T02:00:00.25+02:00""#,
+        "1960-01-01 00:00:00.250",
+        &[r#""2024-01-01T00:00:00.0001Z""#],
+    ),
+    (
+        "DateTime64(9, 'UTC')",
+        "0",
+        "1970-01-01 00:00:00.000000000",
+        &[r#""2263-01-01""#],
+    ),
+    (
+        "UUID",
+        r#""00112233-4455-6677-8899-aabbccddeeff""#,
+        "00112233-4455-6677-8899-aabbccddeeff",
+        &["1"],
+    ),
+    (
+        "Enum8('a, b' = -3, 'c' = 1)",
+        r#""a, b""#,
+        "a, b",
+        &[r#""d""#],
+    ),
+    ("IPv4", r#""192.0.2.1""#, "192.0.2.1", &[r#""::1""#]),
+    ("IPv6", r#""2001:db8::1""#, "2001:db8::1", &["1"]),
+    (
+        "Array(Nullable(Int8))",
+        "[1, null]",
+        "[1,NULL]",
+        &["[128]", "null", "[[1]]"],
+    ),
+    (
+        "Map(String, UInt8)",
+        r#"{"a": 1}"#,
+        "{'a':1}",
+        &[r#"{"a":-1}"#],
+    ),
+];
+
+#[tokio::test]
+async fn i12_no_value_is_wrapped_rounded_or_clamped() {
+    let mut columns = Vec::new();
+    let mut events = Vec::new();
+    let mut rejected_columns = Vec::new();
+    for (index, (type_name, good, _, bad)) in CASES.iter().enumerate() {
+        columns.push(format!("c{index} {type_name}"));
+        for value in bad.iter().chain([good]) {
+            events.push(event(&format!(r#"{{"n":{index},"c{index}":{value}}}"#)));
+        }
+        rejected_columns.extend(bad.iter().map(|_| format!("column `c{index}`")));
+    }
+
+    let target = Target::with_table(&format!(
+        "(n UInt8, {}) ENGINE = MergeTree ORDER BY n",
+        columns.join(", ")
+    ));
+    let reasons = target.open().await.try_write(&events).await.unwrap();
+
+    for (index, (type_name, _, printed, _)) in CASES.iter().enumerate() {
+        assert_eq!(
+            target.query(&format!("SELECT c{index} FROM $.t WHERE n = {index}")),
+            *printed,
+            "{type_name}"
+        );
+    }
+    assert_eq!(reasons.len(), rejected_columns.len());
+    for (reason, column) in reasons.iter().zip(rejected_columns) {
+        assert_contains(reason, &column);
+    }
+    assert_eq!(target.query("SELECT DISTINCT _part FROM $.t"), "all_1_1_0");
+}
+
+#[tokio::test]
+async fn missing_fields_get_defaults_and_unknown_ones_can_be_refused() {
+    let mut target = Target::with_table(
+        "(n Int8, d Nullable(Int8) DEFAULT n + 1, m Int8 MATERIALIZED 7, p Tuple(Int8)) ENGINE = MergeTree ORDER BY n",
+    );
+    target.config["on_new_column"] = "refuse".into();
+
+    let events = [r#"{"N":1}"#, r#"{"n":2,"d":null}"#, r#"{"n":3,"extra":1}"#].map(event);
+    let rejected = target.open().await.try_write(&events).await.unwrap();
+
+    assert_contains(&rejected[0], "field `extra`");
+    assert_eq!(
+        target.query("SELECT n, d, m FROM $.t ORDER BY n"),
+        r"1,2,7 2,\N,7"
+    );
+}
+
+#[tokio::test]
+async fn i12_replacing_a_value_with_null_marks_the_table() {
+    let target = Target::new(json!({"on_unsupported_value": "set_null"}));
+    let row = SourceTable::new("*id:integer d:date").insert(r#"{"id":1,"d":"0000-00-00"}"#);
+
+    let mut writer = target.open().await;
+    writer.write(&[row]).await;
+    assert_eq!(target.current("id, d"), r"1,\N");
+    assert_contains(&writer.divergences(), "column `d`");
+}

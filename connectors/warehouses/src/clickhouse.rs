@@ -1,0 +1,48 @@
+//! The `clickhouse` sink.
+//!
+//! ClickHouse has neither transactions nor cheap updates. A change is therefore inserted as a new
+//! [`version`] of its row, which is safe to repeat. Inserts that are not safe to repeat are first
+//! stored in the [`ledger`] together with their offset.
+//!
+//! A [`batch_write`] takes these steps:
+//!
+//! 1. The [`catalog`] finds each message's [`table`], creates or alters it ([`evolution`],
+//!    [`table_event`]), and returns a [`mapping`].
+//! 2. The [`encoder`] converts each [`value`] to RowBinary. Changes that depend on stored rows are
+//!    left to [`unchanged`] and [`keyless`].
+//! 3. The [`ledger`] commits the resulting [`insert`]s.
+
+#![allow(
+    rustdoc::private_intra_doc_links,
+    reason = "the docs of this internal crate are read with its source"
+)]
+
+mod batch_write;
+mod catalog;
+mod client;
+mod config;
+mod data_type;
+mod definition;
+mod encoder;
+mod error;
+mod evolution;
+mod insert;
+mod inspect;
+mod keyless;
+mod ledger;
+mod mapping;
+mod origins;
+mod payload;
+mod preparation;
+mod scan;
+mod sink;
+mod syntax;
+mod table;
+mod table_event;
+mod token_table;
+mod unchanged;
+mod value;
+mod version;
+
+pub use config::{ClickHouseSinkConfig, ClickHouseUnsupportedValue};
+pub use sink::ClickHouseSink;

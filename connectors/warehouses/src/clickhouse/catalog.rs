@@ -1,0 +1,408 @@
+//! Finds, creates and remembers the target tables.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
+
+use hermod_connectors_sql::sink::{SqlMapping, notices::TableNotices};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, TableNoticeKind};
+
+use super::{
+    client::ClickHouseClient,
+    config::ClickHouseSinkConfig,
+    definition::TableDefinition,
+    error::{RequestError, TableError},
+    evolution::TableEditor,
+    ledger::Ledger,
+    mapping::RowMapping,
+    origins::{self, Claim, Origin, TargetClaims},
+    syntax::{TableName, list, literal},
+    table::{FINGERPRINT, TargetTable, captured_schema, source_schema},
+};
+
+/// I9: the caches are cleared when one has this many entries.
+const CACHE_ENTRIES_MAX: usize = 20_000;
+
+/// Keeps a query below the default `max_query_size` of 256 KiB.
+const TABLES_PER_QUERY: usize = 300;
+
+/// What the messages that share a [`RowMapping`] have in common.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct MappingKey(Origin, Option<u64>);
+
+impl MappingKey {
+    pub(super) fn of(message: &Message) -> Self {
+        Self(
+            Origin::of(message),
+            message.row().map(|row| row.shape().id()),
+        )
+    }
+}
+
+#[derive(Default)]
+struct CatalogCache {
+    names: HashMap<Origin, TableName>,
+    tables: HashMap<TableName, Arc<TargetTable>>,
+    claimed: HashSet<(TableName, Origin)>,
+    mappings: HashMap<MappingKey, Arc<RowMapping>>,
+}
+
+pub(super) struct Catalog {
+    pub(super) client: ClickHouseClient,
+    pub(super) config: Arc<ClickHouseSinkConfig>,
+    pub(super) notices: TableNotices,
+    cache: CatalogCache,
+}
+
+impl Catalog {
+    pub(super) fn new(client: ClickHouseClient, config: Arc<ClickHouseSinkConfig>) -> Self {
+        Self {
+            client,
+            config,
+            notices: TableNotices::default(),
+            cache: CatalogCache::default(),
+        }
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.cache = CatalogCache::default();
+    }
+
+    pub(super) fn trim(&mut self) {
+        if self.cache.mappings.len().max(self.cache.names.len()) > CACHE_ENTRIES_MAX {
+            self.clear();
+        }
+    }
+
+    /// Prepares a message's table. Those in `occupied` are about to get rows, so they do not count
+    /// as empty.
+    pub(super) async fn mapping(
+        &mut self,
+        ledger: &mut Ledger,
+        message: &Message,
+        occupied: &HashSet<TableName>,
+    ) -> Result<Arc<RowMapping>, TableError> {
+        let key = MappingKey::of(message);
+        if let Some(mapping) = self.cache.mappings.get(&key)
+            && self.is_current(&mapping.table)
+        {
+            return Ok(Arc::clone(mapping));
+        }
+
+        // The occupied tables are revalidated before anything is written to them.
+        let name = self.locate(ledger, message).await?;
+        if !occupied.contains(&name) {
+            self.revalidate(&[name.clone()].into()).await?;
+        }
+
+        let table = self.open(ledger, message, name).await?;
+        let is_document = self.is_document(message, Some(&table));
+        if !table.is_own {
+            check_layout(&table, message, is_document)?;
+        }
+
+        let mut editor = self.editor(message, table);
+        if let Some(schema) = source_schema(message).filter(|_| !is_document) {
+            editor
+                .conform(schema, !occupied.contains(&editor.table.name))
+                .await?;
+        }
+        check_layout(&editor.table, message, is_document)?;
+        if editor.table.versioning.is_none() {
+            editor.enable_deduplication().await?;
+        } else if editor.table.engine.contains(" PARTITION BY ") {
+            let detail = format!(
+                "table `{}` is partitioned; unless that is by its key, a query that skips \
+                 partitions may see deleted or outdated rows",
+                editor.table.name
+            );
+            editor.notices.warn(message, &detail);
+        }
+
+        let edited = editor.table;
+        let table = self.remember(edited);
+        let mapping = Arc::new(RowMapping::new(
+            Arc::clone(&self.config),
+            table,
+            message,
+            is_document,
+        ));
+        self.cache.mappings.insert(key, Arc::clone(&mapping));
+        Ok(mapping)
+    }
+
+    pub(super) fn editor<'a>(
+        &'a mut self,
+        source: &'a Message,
+        table: TargetTable,
+    ) -> TableEditor<'a> {
+        TableEditor {
+            client: &self.client,
+            config: &self.config,
+            notices: &mut self.notices,
+            source,
+            table,
+        }
+    }
+
+    /// Caches a description. If the table has changed, its mappings are no longer current.
+    pub(super) fn remember(&mut self, table: TargetTable) -> Arc<TargetTable> {
+        if let Some(known) = self.cache.tables.get(&table.name)
+            && known.fingerprint == table.fingerprint
+        {
+            return Arc::clone(known);
+        }
+
+        let table = Arc::new(table);
+        self.cache
+            .tables
+            .insert(table.name.clone(), Arc::clone(&table));
+        table
+    }
+
+    /// Makes the next message examine a table again.
+    pub(super) fn forget(&mut self, name: &TableName) {
+        self.cache.tables.remove(name);
+    }
+
+    pub(super) fn is_current(&self, table: &Arc<TargetTable>) -> bool {
+        self.cache
+            .tables
+            .get(&table.name)
+            .is_some_and(|known| Arc::ptr_eq(known, table))
+    }
+
+    /// Forgets those of the tables that somebody else has altered or dropped.
+    pub(super) async fn revalidate(
+        &mut self,
+        names: &HashSet<TableName>,
+    ) -> Result<(), RequestError> {
+        let names: Vec<_> = names
+            .iter()
+            .filter(|name| self.cache.tables.contains_key(*name))
+            .collect();
+        for chunk in names.chunks(TABLES_PER_QUERY) {
+            let sql = format!(
+                "SELECT {FINGERPRINT} FROM system.tables WHERE database IN ({}) AND name IN ({})",
+                list(chunk.iter().map(|name| literal(&name.database))),
+                list(chunk.iter().map(|name| literal(&name.table)))
+            );
+            let found = self.client.rows::<1>(&sql).await?.into_flattened();
+
+            for name in chunk {
+                if self
+                    .cache
+                    .tables
+                    .get(*name)
+                    .is_some_and(|known| !found.contains(&known.fingerprint))
+                {
+                    self.forget(name);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// I12: reports a column that has vanished since a mapping was made, with its values.
+    fn check_columns(&mut self, message: &Message, table: &TargetTable) {
+        let Some(earlier) = self.cache.mappings.get(&MappingKey::of(message)) else {
+            return;
+        };
+
+        for index in earlier.declared_columns() {
+            let name = &earlier.table.columns[index].name;
+            if table.column(name).is_none() {
+                self.notices.diverged(
+                    message,
+                    format!("column `{name}` was dropped from table `{}`", table.name),
+                );
+            }
+        }
+    }
+
+    pub(super) async fn locate(
+        &mut self,
+        ledger: &Ledger,
+        message: &Message,
+    ) -> Result<TableName, TableError> {
+        let origin = Origin::of(message);
+        if let Some(name) = self.cache.names.get(&origin) {
+            return Ok(name.clone());
+        }
+
+        let rendered =
+            origins::render(&self.config, message).map_err(|error| TableError::Unsuitable {
+                reason: error.to_string(),
+            })?;
+        let name = origins::locate(&ledger.tokens, &self.config, message).await?;
+        if name != rendered {
+            self.notices.warn(
+                message,
+                &format!("table `{rendered}` belongs to another source table, so `{name}` is used"),
+            );
+        }
+        Ok(name)
+    }
+
+    /// Returns a message's table, which is created and claimed if necessary.
+    pub(super) async fn open(
+        &mut self,
+        ledger: &mut Ledger,
+        message: &Message,
+        name: TableName,
+    ) -> Result<TargetTable, TableError> {
+        let table = if let Some(known) = self.cache.tables.get(&name) {
+            TargetTable::clone(known)
+        } else if let Some(table) = TargetTable::describe(&self.client, &name).await? {
+            self.check_columns(message, &table);
+            table
+        } else {
+            self.create(ledger, message, &name).await?
+        };
+
+        let claim = (name.clone(), origins::claimed_origin(message));
+        let needs_claim = table.versioning.is_some() || captured_schema(message).is_some();
+        if needs_claim && !self.cache.claimed.contains(&claim) {
+            self.claim(ledger, message, &table).await?;
+            self.cache.claimed.insert(claim);
+        }
+        self.cache.names.insert(Origin::of(message), name);
+        Ok(table)
+    }
+
+    fn is_document(&self, message: &Message, table: Option<&TargetTable>) -> bool {
+        match self.config.mapping {
+            Some(mapping) => mapping == SqlMapping::Document,
+            None => {
+                source_schema(message).is_none()
+                    && table
+                        .is_none_or(|table| table.versioning.is_none() && table.is_document_table())
+            }
+        }
+    }
+
+    async fn create(
+        &mut self,
+        ledger: &Ledger,
+        message: &Message,
+        name: &TableName,
+    ) -> Result<TargetTable, TableError> {
+        let missing = |cause| TableError::Unsuitable {
+            reason: format!("table `{name}` does not exist, and {cause}"),
+        };
+        let definition = match source_schema(message) {
+            _ if !self.config.create_table => return Err(missing("`create_table` is false")),
+            _ if self.is_document(message, None) => TableDefinition::for_documents(),
+            Some(schema) => TableDefinition::for_rows(schema, captured_schema(message).is_some()),
+            None => return Err(missing("the message has no column types to create it from")),
+        };
+
+        let mut claims = TargetClaims::read(&ledger.tokens, name).await?;
+        if claims.claims.iter().any(|claim| {
+            *claim.workflow == *ledger.cx.workflow && *claim.stream == *ledger.cx.stream
+        }) {
+            self.notices.diverged(
+                message,
+                format!("table `{name}` was dropped, and was created again without its rows"),
+            );
+        }
+        claims.release(&ledger.tokens).await?;
+        self.cache.claimed.retain(|(claimed, _)| claimed != name);
+
+        definition.create(&self.client, name).await?;
+        Ok(TargetTable::describe(&self.client, name)
+            .await?
+            .ok_or(RequestError::Malformed)?)
+    }
+
+    async fn claim(
+        &mut self,
+        ledger: &mut Ledger,
+        message: &Message,
+        table: &TargetTable,
+    ) -> Result<(), ConnectorError> {
+        let own = Claim {
+            is_copy: ledger.tokens.copy_workflow.is_some(),
+            workflow: ledger.cx.workflow.to_string(),
+            origin: origins::claimed_origin(message),
+            stream: ledger.cx.stream.to_string(),
+        };
+        let mut claims = TargetClaims::read(&ledger.tokens, &table.name).await?;
+        let earlier = claims
+            .claims
+            .iter()
+            .find(|claim| claim.workflow == own.workflow && claim.origin == own.origin);
+        if earlier.is_some_and(|claim| claim.stream == own.stream) {
+            return Ok(());
+        }
+
+        if earlier.is_none() && self.config.separates_tables() && captured_schema(message).is_some()
+        {
+            let name = &table.name;
+            if claims.is_shared(&own.workflow, &own.origin, false) {
+                let detail = format!(
+                    "table `{name}` also has the rows of another source; set `merge_tables` if that is intended"
+                );
+                self.notices.diverged(message, detail);
+            } else if !claims.claims.is_empty() && table.has_rows(&self.client).await? {
+                let detail = format!("table `{name}` already has rows from another workflow");
+                self.notices
+                    .report(message, TableNoticeKind::Unverified, detail);
+            }
+        }
+
+        ledger.outrank(table).await?;
+        Ok(claims.store(&ledger.tokens, &own).await?)
+    }
+
+    /// Returns the reason for which a table's rows are rejected, or the error that pauses the sink.
+    pub(super) fn refuse(
+        &mut self,
+        message: &Message,
+        error: TableError,
+    ) -> Result<String, ConnectorError> {
+        match error {
+            TableError::Sink(error) => Err(error),
+            // No other table is held up, so waiting for a fix loses nothing.
+            TableError::Unsuitable { reason } if self.config.route()?.is_fixed() => {
+                Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, reason))
+            }
+            TableError::Unsuitable { reason } => {
+                self.notices.diverged(message, reason.clone());
+                Ok(reason)
+            }
+        }
+    }
+}
+
+/// I12: refuses a table that would merge different rows, or keep several versions of one.
+fn check_layout(
+    table: &TargetTable,
+    message: &Message,
+    is_document: bool,
+) -> Result<(), TableError> {
+    let engine = table.engine_name();
+    let order = table.sorting_key.join(", ");
+
+    let problem = match captured_schema(message).filter(|_| !is_document) {
+        _ if is_document && table.column("data").is_none() => "has no column `data`; set `mapping` to `auto`".to_owned(),
+        _ if !table.merges_rows() => return Ok(()),
+        Some(schema) if !table.has_key_of(schema) => {
+            let key = list(schema.key().map(|column| column.name.to_string()));
+            let source = if key.is_empty() { "no key".to_owned() } else { format!("the key `({key})`") };
+            format!("is a `{engine}` that identifies rows by `ORDER BY ({order})`, but the source has {source}")
+        }
+        Some(_) if table.versioning.is_none() => {
+            "must be a `ReplacingMergeTree(version, deleted)` with a `UInt128` and a `UInt8` column to follow changes".to_owned()
+        }
+        None if order.is_empty() => format!("is a `{engine}` with an empty `ORDER BY`, which merges all rows"),
+        None if table.versioning.is_some() && !table.has_row_id() && table.key.len() < table.sorting_key.len() => {
+            format!("has `ORDER BY ({order})`, but a key must consist of plain columns")
+        }
+        _ => return Ok(()),
+    };
+    Err(TableError::Unsuitable {
+        reason: format!("table `{}` {problem}", table.name),
+    })
+}

@@ -1,0 +1,397 @@
+//! Alters a table to follow its source. Every step can be repeated after an interruption.
+
+use hermod_connectors_sql::sink::{SqlNewColumn, notices::TableNotices};
+use hermod_sdk::{Column, ConnectorError, ErrorKind, Message, RowSchema, SchemaChangePolicy};
+use serde_json::Value;
+
+use super::{
+    client::ClickHouseClient,
+    config::ClickHouseSinkConfig,
+    data_type::{DataType, type_name},
+    definition::{DEDUPLICATION_SETTING, TableDefinition, column_definition},
+    error::{RequestError, TableError},
+    syntax::{identifier, inline_rows, literal},
+    table::{TargetColumn, TargetTable},
+    value::{self, ValueNotation},
+};
+
+/// Alters one table on behalf of a message, and keeps its description current.
+pub(super) struct TableEditor<'a> {
+    pub(super) client: &'a ClickHouseClient,
+    pub(super) config: &'a ClickHouseSinkConfig,
+    pub(super) notices: &'a mut TableNotices,
+    pub(super) source: &'a Message,
+    pub(super) table: TargetTable,
+}
+
+impl TableEditor<'_> {
+    /// Gives the table the columns of a row schema. With `may_replace`, an empty table that the
+    /// sink has created also gets its key and types, as a re-snapshot requires.
+    pub(super) async fn conform(
+        &mut self,
+        schema: &RowSchema,
+        may_replace: bool,
+    ) -> Result<(), TableError> {
+        if may_replace
+            && self.table.is_own
+            && self.conflicts_with(schema)
+            && !self.table.has_rows(self.client).await?
+        {
+            self.replace_empty(schema).await?;
+        }
+
+        for column in schema.columns() {
+            // A user's choice of type stands until a value needs more.
+            if self.table.is_own || self.table.column(&column.name).is_none() {
+                self.accommodate(column).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn conflicts_with(&self, schema: &RowSchema) -> bool {
+        let has_other_type = schema
+            .columns()
+            .iter()
+            .filter(|column| !column.dynamic)
+            .any(|column| {
+                let wanted = DataType::for_column(column);
+                self.table.column(&column.name).is_some_and(|existing| {
+                    let existing = existing.data_type.base();
+                    *existing != wanted && !existing.widens_to(&wanted)
+                })
+            });
+        has_other_type || (self.table.versioning.is_some() && !self.table.has_key_of(schema))
+    }
+
+    async fn replace_empty(&mut self, schema: &RowSchema) -> Result<(), TableError> {
+        let change = "take the source's new key and types";
+        if !self.may(change)? {
+            return Ok(());
+        }
+
+        let mut definition = TableDefinition::for_rows(schema, self.table.versioning.is_some());
+        let dropped = self
+            .table
+            .columns
+            .iter()
+            .filter(|column| schema.column(&column.name).is_none());
+        for column in dropped {
+            let mut kept = column.clone();
+            if self.table.sorting_key.contains(&kept.name) {
+                kept.type_name = format!("Nullable({})", kept.type_name);
+            }
+            definition.columns.push(kept);
+        }
+
+        let result = definition.replace(self.client, &self.table, false).await;
+        self.finish(change, result).await
+    }
+
+    /// Adds or widens a column, if that is possible without changing a stored value.
+    pub(super) async fn accommodate(&mut self, column: &Column) -> Result<(), TableError> {
+        let Some(index) = self.table.position(&column.name) else {
+            return self.add(column, String::new()).await;
+        };
+
+        let existing = &self.table.columns[index].data_type;
+        let is_key = self.table.key.contains(&index);
+        let wider = if existing.base().widens_to(&DataType::for_column(column)) {
+            type_name(column, existing.is_nullable())
+        } else if column.dynamic
+            && self.table.is_own
+            && !is_key
+            && let Some(common) = self.common_type(index, column).await?
+        {
+            format!("Nullable({common})")
+        } else {
+            return Ok(());
+        };
+
+        let change = format!("widen column `{}` to `{wider}`", column.name);
+        if is_key && self.table.is_own {
+            let mut definition = TableDefinition::of(&self.table);
+            definition.columns[index].type_name = wider;
+            self.rebuild(&change, &definition).await
+        } else if is_key {
+            Ok(())
+        } else {
+            self.alter(
+                &change,
+                &format!("MODIFY COLUMN {} {wider}", identifier(&column.name)),
+            )
+            .await
+        }
+    }
+
+    /// Returns the type for a field whose values have had different types, if it needs another one.
+    async fn common_type(
+        &self,
+        index: usize,
+        column: &Column,
+    ) -> Result<Option<&'static str>, RequestError> {
+        Ok(
+            match (
+                self.table.columns[index].data_type.base(),
+                &DataType::for_column(column),
+            ) {
+                (existing, wanted) if existing == wanted || wanted.widens_to(existing) => None,
+                (DataType::String, _)
+                | (
+                    DataType::Float64 | DataType::Decimal { .. },
+                    DataType::Integer { .. } | DataType::Float64,
+                ) => None,
+                (DataType::Integer { .. }, DataType::Float64) => {
+                    let sql = format!(
+                        "SELECT count() FROM {} WHERE abs({}) > {}",
+                        self.table.name.quoted(),
+                        identifier(&column.name),
+                        1_u64 << f64::MANTISSA_DIGITS
+                    );
+                    let inexact: u64 = self.client.scan_value(&sql).await?;
+                    Some(if inexact == 0 { "Float64" } else { "String" })
+                }
+                _ => Some("String"),
+            },
+        )
+    }
+
+    async fn add(&mut self, column: &Column, default: String) -> Result<(), TableError> {
+        let change = format!("add column `{}`", column.name);
+        let is_computed = self
+            .table
+            .computed
+            .iter()
+            .any(|name| **name == *column.name);
+        if is_computed || self.config.on_new_column == SqlNewColumn::Ignore {
+            return Ok(());
+        }
+        if self.config.on_new_column == SqlNewColumn::Refuse {
+            return Err(self.paused(&change, "`on_new_column` is `refuse`"));
+        }
+
+        let added = TargetColumn {
+            default,
+            ..TargetColumn::new(&*column.name, type_name(column, true))
+        };
+        let mut clause = format!("ADD COLUMN IF NOT EXISTS {}", column_definition(&added));
+        if let Some(last) = self.table.columns.last() {
+            clause += &format!(" AFTER {}", identifier(&last.name));
+        }
+        self.alter(&change, &clause).await
+    }
+
+    /// Adds a column in which the rows older than `version` have `value`.
+    pub(super) async fn add_with_value(
+        &mut self,
+        column: &Column,
+        value: &Value,
+        version: u128,
+    ) -> Result<(), TableError> {
+        let wanted = DataType::for_column(column);
+        let existing = self.table.column(&column.name);
+        if self.table.is_own
+            && existing.is_some_and(|existing| *existing.data_type.base() != wanted)
+        {
+            self.set_aside(&column.name).await?;
+        }
+
+        let Some(existing) = self.table.column(&column.name) else {
+            // Parts that lack the column read its default, so nothing is rewritten.
+            let default = match value {
+                Value::Null => String::new(),
+                value => {
+                    self.constant(column, &type_name(column, true), value)
+                        .await?
+                }
+            };
+            return self.add(column, default).await;
+        };
+
+        // A dropped column had this name, or a user has added it.
+        let name = identifier(&column.name);
+        let is_key = self.table.sorting_key.contains(&existing.name);
+        if let Some(versioning) = self.table.versioning.as_ref().filter(|_| !is_key)
+            && (existing.data_type.is_nullable() || !value.is_null())
+        {
+            let sql = format!(
+                "ALTER TABLE {} UPDATE {name} = {} WHERE {} < toUInt128('{version}')",
+                self.table.name.quoted(),
+                self.constant(column, &existing.type_name, value).await?,
+                identifier(&versioning.version)
+            );
+            self.client.rewrite(&sql).await?;
+        } else if self.table.has_rows(self.client).await? {
+            let detail = format!("existing rows did not get the default of column {name}");
+            self.notices.diverged(self.source, detail);
+        }
+        Ok(())
+    }
+
+    /// Returns an expression that has exactly the given value.
+    async fn constant(
+        &self,
+        column: &Column,
+        type_name: &str,
+        value: &Value,
+    ) -> Result<String, TableError> {
+        let data_type = DataType::parse(type_name);
+        let mut notation = ValueNotation::of(column);
+        notation.has_narrow_dates = self.table.has_narrow_dates;
+
+        let mut encoded = Vec::new();
+        value::encode(&data_type, &value.to_string(), notation, &mut encoded).map_err(|cause| {
+            let reason = format!(
+                "existing rows cannot get the default of column `{}`: {cause}",
+                column.name
+            );
+            TableError::Unsuitable { reason }
+        })?;
+
+        let sql = format!(
+            "SELECT toString(c0), hex(toString(c0)) FROM {}",
+            inline_rows([type_name], &encoded)
+        );
+        let [text, hex] = self.client.row(&sql).await?;
+        let expression = match (value, data_type.base()) {
+            (Value::Null, _) => "NULL".to_owned(),
+            // The server parses a float exactly only as a literal.
+            (Value::Number(number), DataType::Float32 | DataType::Float64) => number.to_string(),
+            _ if text.contains(char::REPLACEMENT_CHARACTER) => format!("unhex({})", literal(&hex)),
+            _ => literal(&text),
+        };
+        Ok(format!("CAST({expression}, {})", literal(type_name)))
+    }
+
+    pub(super) async fn rename(&mut self, from: &str, to: &str) -> Result<(), TableError> {
+        if from == to || self.table.column(from).is_none() {
+            return Ok(());
+        }
+        if self.table.column(to).is_some() {
+            self.set_aside(to).await?;
+        }
+        self.rename_to_free_name(from, to).await
+    }
+
+    /// Frees a column's name. The column is kept, because the sink never drops one.
+    async fn set_aside(&mut self, name: &str) -> Result<(), TableError> {
+        let mut free = format!("{name}_dropped");
+        let mut number = 1;
+        while self.table.column(&free).is_some() {
+            number += 1;
+            free = format!("{name}_dropped_{number}");
+        }
+        self.rename_to_free_name(name, &free).await
+    }
+
+    async fn rename_to_free_name(&mut self, from: &str, to: &str) -> Result<(), TableError> {
+        let change = format!("rename column `{from}` to `{to}`");
+        if !self.table.is_own || self.table.sorting_key.iter().all(|name| name != from) {
+            let clause = format!("RENAME COLUMN {} TO {}", identifier(from), identifier(to));
+            return self.alter(&change, &clause).await;
+        }
+
+        let mut definition = TableDefinition::of(&self.table);
+        let names = definition
+            .columns
+            .iter_mut()
+            .map(|column| &mut column.name)
+            .chain(&mut definition.key);
+        for name in names.filter(|name| *name == from) {
+            to.clone_into(name);
+        }
+        self.rebuild(&change, &definition).await
+    }
+
+    /// Makes the table honor deduplication tokens, or warns that it cannot.
+    pub(super) async fn enable_deduplication(&mut self) -> Result<(), TableError> {
+        let can_alter = !self.table.is_distributed
+            && self.config.on_schema_change != SchemaChangePolicy::Ignore;
+        if self.table.lacks_deduplication() && can_alter {
+            let change = format!("set `{DEDUPLICATION_SETTING}`");
+            return self
+                .alter(&change, &format!("MODIFY SETTING {DEDUPLICATION_SETTING}"))
+                .await;
+        }
+
+        if self.table.lacks_deduplication() || !self.table.engine_name().ends_with("MergeTree") {
+            let detail = format!(
+                "table `{}` does not deduplicate inserts, so rows may be repeated after a failure",
+                self.table.name
+            );
+            self.notices.warn(self.source, &detail);
+        }
+        Ok(())
+    }
+
+    async fn alter(&mut self, change: &str, clause: &str) -> Result<(), TableError> {
+        if !self.may(change)? {
+            return Ok(());
+        }
+
+        let sql = format!("ALTER TABLE {} {clause}", self.table.name.quoted());
+        let result = self.client.rewrite(&sql).await;
+        self.finish(change, result).await
+    }
+
+    async fn rebuild(
+        &mut self,
+        change: &str,
+        definition: &TableDefinition,
+    ) -> Result<(), TableError> {
+        if !self.may(change)? {
+            return Ok(());
+        }
+
+        let result = definition.replace(self.client, &self.table, true).await;
+        self.finish(change, result).await
+    }
+
+    /// Returns whether the configuration allows a change.
+    fn may(&mut self, change: &str) -> Result<bool, TableError> {
+        match self.config.on_schema_change {
+            SchemaChangePolicy::Stop => Err(self.paused(change, "`on_schema_change` is `stop`")),
+            SchemaChangePolicy::Ignore => {
+                let detail = format!(
+                    "table `{}` was not altered to {change}, because `on_schema_change` is `ignore`",
+                    self.table.name
+                );
+                self.notices.diverged(self.source, detail);
+                Ok(false)
+            }
+            _ if self.table.is_distributed => {
+                Err(self.paused(change, "it is a `Distributed` table"))
+            }
+            _ => Ok(true),
+        }
+    }
+
+    fn paused(&self, change: &str, cause: &str) -> TableError {
+        let message = format!(
+            "table `{}` must be altered to {change}, but {cause}",
+            self.table.name
+        );
+        ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
+            .with_remedy("alter the table yourself")
+            .into()
+    }
+
+    async fn finish(
+        &mut self,
+        change: &str,
+        result: Result<(), RequestError>,
+    ) -> Result<(), TableError> {
+        let name = &self.table.name;
+        result
+            .map_err(|error| error.during(&format!("cannot alter table `{name}` to {change}")))?;
+
+        self.notices.changed(
+            self.source,
+            format!("table `{name}` was altered to {change}"),
+        );
+        self.table = TargetTable::describe(self.client, name)
+            .await?
+            .ok_or(RequestError::Malformed)?;
+        Ok(())
+    }
+}

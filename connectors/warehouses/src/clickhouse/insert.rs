@@ -1,0 +1,233 @@
+//! Collects encoded rows, and inserts them.
+
+use std::{ops::Range, sync::Arc};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    client::{ClickHouseClient, Setting},
+    error::{RequestError, ServerFault},
+    syntax::{TableName, identifier, list},
+    table::{ROW_ID_COLUMN, TargetTable},
+    value::{put_length, put_string},
+};
+
+const INSERT_SETTINGS: &[Setting<'static>] = &[
+    // One block, so that a row that is refused leaves nothing behind.
+    ("min_insert_block_size_rows", "100000000"),
+    ("min_insert_block_size_bytes", "1073741824"),
+    // Splitting at the default of 100 would multiply the parts for rows that are not in order.
+    ("max_partitions_per_insert_block", "1000"),
+    // I12: RowBinary for a type that was altered in the meantime must be refused.
+    ("input_format_with_types_use_header", "1"),
+    ("insert_deduplicate", "1"),
+    ("deduplicate_blocks_in_dependent_materialized_views", "1"),
+];
+
+/// What a versioned table stores with a row besides its values.
+#[derive(Clone, Copy)]
+pub(super) struct RowStamp {
+    pub(super) version: u128,
+    pub(super) is_deleted: bool,
+    pub(super) row_id: u128,
+}
+
+impl RowStamp {
+    pub(super) fn new(version: u128, is_deleted: bool) -> Self {
+        Self {
+            version,
+            is_deleted,
+            row_id: version,
+        }
+    }
+}
+
+/// Rows for one table that have the same columns.
+pub(super) struct RowBuffer {
+    pub(super) table: Arc<TargetTable>,
+    /// The columns that are left to the server's defaults.
+    omitted: Vec<usize>,
+    /// The values of the next row are appended here.
+    pub(super) data: Vec<u8>,
+    row_ends: Vec<usize>,
+    /// Whether encoding the same messages again after this insert would have a different effect.
+    pub(super) needs_journal: bool,
+}
+
+impl RowBuffer {
+    pub(super) fn finish_row(&mut self, stamp: RowStamp) {
+        if let Some(versioning) = &self.table.versioning {
+            self.data.extend(stamp.version.to_le_bytes());
+            self.data.push(u8::from(stamp.is_deleted));
+            if versioning.has_row_id {
+                self.data.extend(stamp.row_id.to_le_bytes());
+            }
+        }
+        self.row_ends.push(self.data.len());
+    }
+
+    fn columns(&self) -> Vec<(&str, &str)> {
+        let mut columns: Vec<_> = (0..)
+            .zip(&self.table.columns)
+            .filter(|(index, _)| !self.omitted.contains(index))
+            .map(|(_, column)| (&*column.name, &*column.type_name))
+            .collect();
+
+        if let Some(versioning) = &self.table.versioning {
+            columns.push((&versioning.version, "UInt128"));
+            columns.push((&versioning.deleted, "UInt8"));
+            columns.extend(versioning.has_row_id.then_some((ROW_ID_COLUMN, "UInt128")));
+        }
+        columns
+    }
+
+    fn takes(&self, table: &Arc<TargetTable>, omitted: &[usize]) -> bool {
+        Arc::ptr_eq(&self.table, table) && self.omitted.iter().eq(omitted)
+    }
+}
+
+/// The rows of a batch. Several buffers may belong to the same insert.
+#[derive(Default)]
+pub(super) struct RowBuffers(pub(super) Vec<RowBuffer>);
+
+impl RowBuffers {
+    pub(super) fn get(&mut self, table: &Arc<TargetTable>, omitted: &[usize]) -> &mut RowBuffer {
+        let existing = self
+            .0
+            .iter()
+            .rposition(|buffer| buffer.takes(table, omitted));
+        let index = existing.unwrap_or_else(|| {
+            self.0.push(RowBuffer {
+                table: Arc::clone(table),
+                omitted: omitted.to_vec(),
+                data: Vec::new(),
+                row_ends: Vec::new(),
+                needs_journal: table.versioning.is_none() || table.has_row_id(),
+            });
+            self.0.len() - 1
+        });
+        &mut self.0[index]
+    }
+
+    pub(super) fn into_inserts(mut self) -> Vec<Insert> {
+        let mut inserts = Vec::new();
+        while let Some(first) = self.0.first() {
+            let table = Arc::clone(&first.table);
+            let omitted = first.omitted.clone();
+            let buffers: Vec<_> = self
+                .0
+                .extract_if(.., |buffer| buffer.takes(&table, &omitted))
+                .collect();
+            inserts.push(Insert::from_buffers(&buffers));
+        }
+        inserts
+    }
+}
+
+/// An insert that is ready to be sent. Its serialized form is stored in the journal.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Insert {
+    pub(super) table: TableName,
+    columns: Vec<String>,
+    /// Where the header ends, followed by the points between rows at which the data can be split,
+    /// and by its length.
+    boundaries: Vec<usize>,
+    #[serde(skip)]
+    pub(super) data: Bytes,
+    #[serde(skip)]
+    pub(super) needs_journal: bool,
+    #[serde(skip)]
+    pub(super) has_constraints: bool,
+}
+
+impl Insert {
+    /// No more rows than this can exceed the server's default limit on partitions.
+    const ROWS_PER_BOUNDARY: usize = 100;
+
+    fn from_buffers(buffers: &[RowBuffer]) -> Self {
+        let table = &buffers[0].table;
+        let columns = buffers[0].columns();
+
+        let mut data = Vec::new();
+        put_length(&mut data, columns.len());
+        for (name, _) in &columns {
+            put_string(&mut data, name.as_bytes());
+        }
+        for (_, type_name) in &columns {
+            put_string(&mut data, type_name.as_bytes());
+        }
+
+        let mut boundaries = vec![data.len()];
+        data.reserve_exact(buffers.iter().map(|buffer| buffer.data.len()).sum());
+        for buffer in buffers {
+            let ends = buffer
+                .row_ends
+                .chunks(Self::ROWS_PER_BOUNDARY)
+                .filter_map(<[usize]>::last);
+            boundaries.extend(ends.map(|end| data.len() + end));
+            data.extend_from_slice(&buffer.data);
+        }
+
+        Self {
+            table: table.name.clone(),
+            columns: columns.iter().map(|(name, _)| (*name).to_owned()).collect(),
+            boundaries,
+            data: data.into(),
+            needs_journal: buffers.iter().any(|buffer| buffer.needs_journal),
+            has_constraints: table.has_constraints,
+        }
+    }
+
+    /// Takes this insert's data from the front of a journal. Returns `None` if they do not match.
+    pub(super) fn restore(&mut self, journal: &mut Bytes) -> Option<()> {
+        let len = *self.boundaries.last()?;
+        (len <= journal.len() && self.boundaries.is_sorted())
+            .then(|| self.data = journal.split_to(len))
+    }
+
+    /// Inserts the rows. Sending them again with the same token has no effect.
+    pub(super) async fn send(
+        &self,
+        client: &ClickHouseClient,
+        token: &str,
+    ) -> Result<(), RequestError> {
+        let sql = format!(
+            "INSERT INTO {} ({}) FORMAT RowBinaryWithNamesAndTypes",
+            self.table.quoted(),
+            list(self.columns.iter().map(|name| identifier(name)))
+        );
+
+        let mut remaining = vec![(0, self.boundaries.len() - 1)];
+        while let Some((start, end)) = remaining.pop() {
+            let token = format!("{token}-{start}-{end}");
+            let mut settings = INSERT_SETTINGS.to_vec();
+            settings.push(("insert_deduplication_token", &token));
+
+            let data = self.slice(self.boundaries[start]..self.boundaries[end]);
+            match client.insert(&sql, &settings, data).await {
+                Ok(()) => {}
+                // Waiting would not help. A repetition is split alike, and so has the same tokens.
+                Err(error)
+                    if error.fault() == Some(ServerFault::TooManyPartitions) && end - start > 1 =>
+                {
+                    let middle = usize::midpoint(start, end);
+                    remaining.extend([(middle, end), (start, middle)]);
+                }
+                Err(error) => {
+                    return Err(error.during(&format!("cannot insert into table `{}`", self.table)));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the header followed by some of the rows.
+    fn slice(&self, rows: Range<usize>) -> Bytes {
+        let header_len = self.boundaries[0];
+        if rows.start == header_len {
+            return self.data.slice(..rows.end);
+        }
+        [&self.data[..header_len], &self.data[rows]].concat().into()
+    }
+}

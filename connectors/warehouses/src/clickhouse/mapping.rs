@@ -1,0 +1,438 @@
+//! Maps the fields of messages to the columns of their table.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use bytes::Bytes;
+use hermod_connectors_sql::sink::{SqlNewColumn, is_complete_document};
+use hermod_sdk::{
+    Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, temporal::format_instant,
+};
+
+use super::{
+    config::{ClickHouseSinkConfig, ClickHouseUnsupportedValue},
+    data_type::DataType,
+    payload::for_each_field,
+    table::TargetTable,
+    value::{self, ValueError, ValueNotation},
+};
+
+/// I9: the most columns or field names that one batch reports.
+const FINDINGS_MAX: usize = 1000;
+
+/// The JSON text of each column's value, if the message has one.
+pub(super) type Cells<'a> = Vec<Option<&'a str>>;
+
+/// Why a message cannot be written.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum RowError {
+    #[error("the payload must be a JSON object for its fields to be mapped to columns")]
+    NotAnObject,
+    #[error("no field of the payload has a column")]
+    NoColumn,
+    #[error("field `{0}` has no column")]
+    UnknownField(String),
+    #[error("the message lacks the key column `{0}`")]
+    MissingKey(String),
+    #[error("column `{column}` has the type `{type_name}`, and {cause}")]
+    Value {
+        column: String,
+        type_name: String,
+        cause: ValueError,
+    },
+    #[error(
+        "rows can only be appended; updates and deletes need \
+         `ReplacingMergeTree(version, deleted)` with a `UInt128` version"
+    )]
+    AppendOnly,
+    #[error("the source has no key, so an update or delete needs the whole old row")]
+    IncompleteOldRow,
+    #[error("the source has no key, and no row has the old values")]
+    NoMatchingRow,
+}
+
+/// What encoding has found out about the messages of one mapping.
+#[derive(Default)]
+pub(super) struct MappingFindings {
+    /// Columns that would have to be added or widened.
+    pub(super) needed: Vec<Column>,
+    /// Fields that were left out.
+    pub(super) unknown: BTreeSet<String>,
+    /// Columns in which NULL has replaced a value.
+    pub(super) nulled: BTreeSet<usize>,
+}
+
+impl MappingFindings {
+    fn need(&mut self, column: Column) {
+        if self.needed.len() < FINDINGS_MAX && !self.needed.contains(&column) {
+            self.needed.push(column);
+        }
+    }
+}
+
+/// Where a column's values come from.
+struct ColumnSource {
+    /// The column's index in the row schema.
+    declared: Option<u16>,
+    notation: ValueNotation,
+}
+
+/// The mapping for messages that have the same source table and row schema.
+pub(super) struct RowMapping {
+    pub(super) table: Arc<TargetTable>,
+    /// The format of the `data` column, if whole payloads are written.
+    pub(super) document: Option<OutputFormat>,
+    config: Arc<ClickHouseSinkConfig>,
+    schema: Option<Arc<RowSchema>>,
+    sources: Vec<ColumnSource>,
+    /// The columns that only the server can fill.
+    defaulted: Vec<usize>,
+    /// The columns without which different rows would be merged.
+    required: Vec<usize>,
+}
+
+impl RowMapping {
+    pub(super) fn new(
+        config: Arc<ClickHouseSinkConfig>,
+        table: Arc<TargetTable>,
+        message: &Message,
+        is_document: bool,
+    ) -> Self {
+        let row = message.row().filter(|_| !is_document);
+        let mut sources = Vec::new();
+        let mut defaulted = Vec::new();
+        let mut required = Vec::new();
+        for (index, column) in table.columns.iter().enumerate() {
+            let declared = row.and_then(|row| row.column(&column.name));
+            let mut notation = declared
+                .map(|(_, source)| ValueNotation::of(source))
+                .unwrap_or_default();
+            notation.has_narrow_dates = table.has_narrow_dates;
+            sources.push(ColumnSource {
+                declared: declared.map(|(position, _)| position),
+                notation,
+            });
+
+            let has_default = !column.default.is_empty();
+            if has_default || column.data_type == DataType::Unsupported {
+                defaulted.push(index);
+            }
+            if table.key.contains(&index)
+                && table.merges_rows()
+                && (table.versioning.is_some() || !has_default)
+            {
+                required.push(index);
+            }
+        }
+
+        Self {
+            document: is_document.then_some(config.format),
+            schema: row.map(|row| Arc::clone(row.shape())),
+            table,
+            config,
+            sources,
+            defaulted,
+            required,
+        }
+    }
+
+    /// Returns whether a message changes an earlier row in a table that cannot follow.
+    pub(super) fn cannot_apply(&self, message: &Message) -> bool {
+        let is_change_log = self.document.is_some() && self.config.mapping.is_some();
+        is_change(message) && self.table.versioning.is_none() && !is_change_log
+    }
+
+    /// Assigns the fields of a row to the columns, and checks that none is lost or missing.
+    pub(super) fn cells<'a>(
+        &self,
+        body: &'a [u8],
+        findings: &mut MappingFindings,
+    ) -> Result<Cells<'a>, RowError> {
+        let mut refused = None;
+        let cells = self.assign(body, |name, json| {
+            if !self.may_skip(name, json, findings) {
+                refused = Some(name.to_owned());
+            }
+        })?;
+
+        if let Some(name) = refused {
+            return Err(RowError::UnknownField(name));
+        }
+        if cells.iter().all(Option::is_none) {
+            return Err(RowError::NoColumn);
+        }
+        self.check_key(&cells)?;
+        Ok(cells)
+    }
+
+    fn check_key(&self, cells: &Cells<'_>) -> Result<(), RowError> {
+        match self.required.iter().find(|index| cells[**index].is_none()) {
+            Some(index) => Err(RowError::MissingKey(
+                self.table.columns[*index].name.clone(),
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns only the cells of the key, which is all that a delete needs.
+    pub(super) fn key_cells<'a>(&self, body: &'a [u8]) -> Result<Cells<'a>, RowError> {
+        let mut cells = self.assign(body, |_, _| {})?;
+        for (index, cell) in cells.iter_mut().enumerate() {
+            cell.take_if(|_| !self.table.key.contains(&index));
+        }
+        self.check_key(&cells)?;
+        Ok(cells)
+    }
+
+    pub(super) fn assign<'a>(
+        &self,
+        body: &'a [u8],
+        mut on_unknown: impl FnMut(&str, &str),
+    ) -> Result<Cells<'a>, RowError> {
+        let columns = &self.table.columns;
+        let mut cells = vec![None; columns.len()];
+        let mut others = Vec::new();
+
+        // Fields usually arrive in the order of the columns.
+        let mut next = 0;
+        for_each_field(body, |name, json| {
+            let is_next = columns.get(next).is_some_and(|column| column.name == name);
+            match is_next
+                .then_some(next)
+                .or_else(|| self.table.position(&name))
+            {
+                Some(index) => {
+                    cells[index] = Some(json);
+                    next = index + 1;
+                }
+                None => others.push((name, json)),
+            }
+        })
+        .map_err(|_| RowError::NotAnObject)?;
+
+        for (name, json) in others {
+            let similar = columns
+                .iter()
+                .position(|column| column.name.eq_ignore_ascii_case(&name));
+            match similar {
+                Some(index) if self.schema.is_none() && cells[index].is_none() => {
+                    cells[index] = Some(json);
+                }
+                _ => on_unknown(&name, json),
+            }
+        }
+        Ok(cells)
+    }
+
+    /// Returns whether a row may be written without a field that has no column.
+    fn may_skip(&self, name: &str, json: &str, findings: &mut MappingFindings) -> bool {
+        let policy = self.config.on_new_column;
+        if json == "null"
+            || policy == SqlNewColumn::Ignore
+            || self.table.computed.iter().any(|column| column == name)
+        {
+            return true;
+        }
+
+        if let Some(column) = self.source_column(name, json) {
+            findings.need(column);
+            return false;
+        }
+        if policy == SqlNewColumn::Add
+            && findings.unknown.len() < FINDINGS_MAX
+            && !findings.unknown.contains(name)
+        {
+            findings.unknown.insert(name.to_owned());
+        }
+        policy == SqlNewColumn::Add
+    }
+
+    /// Returns the declared or inferred type of a field, or `None` if it must not alter the table.
+    fn source_column(&self, name: &str, json: &str) -> Option<Column> {
+        let declared = self.schema.as_ref()?.column(name).cloned();
+        Some(declared.unwrap_or_else(|| inferred_column(name, json)))
+    }
+
+    /// Returns the columns that the row schema has.
+    pub(super) fn declared_columns(&self) -> Vec<usize> {
+        (0..self.sources.len())
+            .filter(|index| self.sources[*index].declared.is_some())
+            .collect()
+    }
+
+    /// Returns whether a column for which a message has no value keeps the row's earlier one.
+    pub(super) fn keeps(&self, message: &Message, index: usize) -> bool {
+        let is_update = message.operation == Operation::Update;
+        match (message.row(), self.sources[index].declared) {
+            (Some(row), Some(position)) => is_update || row.unchanged().contains(&position),
+            (Some(_), None) => is_update && !is_complete_document(message),
+            (None, _) => is_update,
+        }
+    }
+
+    /// Returns the key that a row had before an update, if it is another one now.
+    pub(super) fn moved_from<'a>(
+        &self,
+        message: &'a Message,
+        cells: &Cells<'_>,
+    ) -> Option<Cells<'a>> {
+        let before = message
+            .before
+            .as_ref()
+            .filter(|_| message.operation == Operation::Update)?;
+        let old = self.key_cells(before).ok()?;
+        self.table
+            .key
+            .iter()
+            .any(|index| old[*index] != cells[*index])
+            .then_some(old)
+    }
+
+    /// Returns the columns that an insert must not name. A tombstone omits the same ones as a whole
+    /// row, so that both halves of a key change become visible together.
+    pub(super) fn omitted(&self, is_delete: bool, is_absent: impl Fn(usize) -> bool) -> Vec<usize> {
+        self.defaulted
+            .iter()
+            .copied()
+            .filter(|index| {
+                let is_padded = is_delete
+                    && self.sources[*index].declared.is_some()
+                    && self.table.columns[*index].data_type != DataType::Unsupported;
+                is_absent(*index) && !is_padded
+            })
+            .collect()
+    }
+
+    /// Appends a value. `json_nulls` lists the columns of the row schema whose `null` is not NULL.
+    pub(super) fn put_value(
+        &self,
+        index: usize,
+        json: &str,
+        json_nulls: &[u16],
+        out: &mut Vec<u8>,
+        findings: &mut MappingFindings,
+    ) -> Result<(), RowError> {
+        let column = &self.table.columns[index];
+        let source = &self.sources[index];
+        if json == "null"
+            && *column.data_type.base() == DataType::String
+            && source
+                .declared
+                .is_some_and(|position| json_nulls.contains(&position))
+        {
+            return self.put_bytes(index, b"null", out);
+        }
+
+        let start = out.len();
+        let Err(cause) = value::encode(&column.data_type, json, source.notation, out) else {
+            return Ok(());
+        };
+
+        if cause != ValueError::Null
+            && let Some(needed) = self.source_column(&column.name, json)
+        {
+            findings.need(needed);
+        }
+        if self.config.on_unsupported_value == ClickHouseUnsupportedValue::SetNull
+            && column.data_type.is_nullable()
+            && !self.table.key.contains(&index)
+        {
+            findings.nulled.insert(index);
+            out.truncate(start);
+            value::put_default(out, &column.data_type);
+            return Ok(());
+        }
+        Err(self.value_error(index, cause))
+    }
+
+    /// Returns cells that mark the columns which [`put_document`](Self::put_document) fills.
+    pub(super) fn document_cells(&self) -> Result<Cells<'static>, RowError> {
+        let cells = self
+            .table
+            .columns
+            .iter()
+            .map(|column| {
+                ["id", "data", "received_at"]
+                    .into_iter()
+                    .find(|name| column.name == *name)
+            })
+            .collect();
+        self.check_key(&cells)?;
+        Ok(cells)
+    }
+
+    pub(super) fn put_document(
+        &self,
+        index: usize,
+        message: &Message,
+        body: &[u8],
+        out: &mut Vec<u8>,
+    ) -> Result<(), RowError> {
+        let column = &self.table.columns[index];
+        let time_ms = match (&*column.name, &column.data_type) {
+            ("id", _) => return self.put_bytes(index, message.id.as_bytes(), out),
+            ("data", _) => return self.put_bytes(index, body, out),
+            (_, DataType::DateTime64(3)) => {
+                out.extend(message.ingest_time_ms.to_le_bytes());
+                return Ok(());
+            }
+            (_, DataType::DateTime64(4..)) => message.ingest_time_ms,
+            _ => message.ingest_time_ms / 1000 * 1000,
+        };
+
+        let json = format!("\"{}\"", format_instant(i128::from(time_ms) * 1_000_000));
+        value::encode(&column.data_type, &json, self.sources[index].notation, out)
+            .map_err(|cause| self.value_error(index, cause))
+    }
+
+    fn put_bytes(&self, index: usize, bytes: &[u8], out: &mut Vec<u8>) -> Result<(), RowError> {
+        let data_type = &self.table.columns[index].data_type;
+        if *data_type.base() != DataType::String {
+            return Err(self.value_error(index, ValueError::UnsupportedType));
+        }
+
+        out.extend(data_type.is_nullable().then_some(0_u8));
+        value::put_string(out, bytes);
+        Ok(())
+    }
+
+    fn value_error(&self, index: usize, cause: ValueError) -> RowError {
+        let column = &self.table.columns[index];
+        RowError::Value {
+            column: column.name.clone(),
+            type_name: column.type_name.clone(),
+            cause,
+        }
+    }
+}
+
+pub(super) fn is_change(message: &Message) -> bool {
+    matches!(message.operation, Operation::Update | Operation::Delete)
+}
+
+/// Returns the part of a message that holds the row. For a delete, this may be the before image.
+pub(super) fn row_body(message: &Message) -> Bytes {
+    match &message.before {
+        Some(before) if message.operation == Operation::Delete && message.payload.is_empty() => {
+            before.clone()
+        }
+        _ => message.payload.bytes(),
+    }
+}
+
+pub(super) fn json_nulls(message: &Message) -> &[u16] {
+    message.row().map_or(&[], |row| row.json_nulls())
+}
+
+/// Infers the type of a field that a step has added.
+fn inferred_column(name: &str, json: &str) -> Column {
+    let kind = match json {
+        "true" | "false" => ColumnKind::Boolean,
+        _ if json.parse::<i64>().is_ok() => ColumnKind::Integer,
+        _ if hermod_sdk::exact_double(json).is_some() => ColumnKind::Float,
+        _ => ColumnKind::Text,
+    };
+
+    let mut column = Column::new(name, kind);
+    column.dynamic = true;
+    column
+}

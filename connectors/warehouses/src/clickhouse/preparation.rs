@@ -1,0 +1,261 @@
+//! Turns records into inserts, altering their tables as needed.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    sync::Arc,
+};
+
+use hermod_sdk::{ConnectorError, ErrorKind, Message, SinkRecord};
+
+use super::{
+    catalog::{Catalog, MappingKey},
+    encoder::{EncodedRows, PlannedRow},
+    error::{RequestError, TableError},
+    insert::Insert,
+    keyless,
+    ledger::Ledger,
+    mapping::RowMapping,
+    syntax::TableName,
+    table::TargetTable,
+    unchanged,
+    version::versions,
+};
+
+/// I9: how much of the target's values one commit reads, and how much if it cannot be split.
+const LOOKUP_BYTES_MAX: usize = 32 << 20;
+const SINGLE_LOOKUP_BYTES_MAX: usize = 1 << 30;
+
+/// I9: records are mapped again whenever one of their tables changes, which takes few rounds.
+const ROUNDS_MAX: usize = 16;
+
+pub(super) enum Preparation {
+    Ready(Vec<Insert>),
+    /// Reasons, by the index of the record.
+    Rejected(BTreeMap<usize, String>),
+    /// The records must be committed in smaller parts.
+    Split,
+}
+
+/// Where a group of messages goes.
+enum Route {
+    Table(Arc<RowMapping>),
+    Refused { reason: String },
+}
+
+/// The routes of some records.
+#[derive(Default)]
+struct Routes<'a> {
+    /// Each with the first message that takes it.
+    routes: Vec<(&'a Message, Route)>,
+    /// The index of each record's route. Table events have none.
+    by_record: Vec<Option<usize>>,
+}
+
+impl<'a> Routes<'a> {
+    async fn find(
+        catalog: &mut Catalog,
+        ledger: &mut Ledger,
+        records: &'a [SinkRecord],
+        tables: &mut HashSet<TableName>,
+    ) -> Result<Self, ConnectorError> {
+        let mut found = Self::default();
+        let mut indexes = HashMap::new();
+        let mut current = 0;
+        for SinkRecord { message, .. } in records {
+            if message.table_event().is_some() {
+                found.by_record.push(None);
+                continue;
+            }
+
+            if found
+                .routes
+                .get(current)
+                .is_none_or(|(other, _)| !has_same_mapping(message, other))
+            {
+                current = *indexes
+                    .entry(MappingKey::of(message))
+                    .or_insert(found.routes.len());
+            }
+            if current == found.routes.len() {
+                let route = match catalog.mapping(ledger, message, tables).await {
+                    Ok(mapping) => {
+                        tables.insert(mapping.table.name.clone());
+                        Route::Table(mapping)
+                    }
+                    Err(error) => Route::Refused {
+                        reason: catalog.refuse(message, error)?,
+                    },
+                };
+                found.routes.push((message, route));
+            }
+            found.by_record.push(Some(current));
+        }
+        Ok(found)
+    }
+
+    fn are_current(&self, catalog: &Catalog) -> bool {
+        self.routes.iter().all(|(_, route)| match route {
+            Route::Table(mapping) => catalog.is_current(&mapping.table),
+            Route::Refused { .. } => true,
+        })
+    }
+
+    async fn encode(
+        &self,
+        catalog: &Catalog,
+        epoch: u64,
+        records: &[SinkRecord],
+    ) -> Result<EncodedRows, RequestError> {
+        let mut rows = Vec::with_capacity(records.len());
+        let mut refused = BTreeMap::new();
+        for (index, version) in versions(epoch, records).enumerate() {
+            let Some(mapping_index) = self.by_record[index] else {
+                continue;
+            };
+            match &self.routes[mapping_index].1 {
+                Route::Table(mapping) => rows.push(PlannedRow {
+                    index,
+                    message: &records[index].message,
+                    mapping,
+                    mapping_index,
+                    version,
+                }),
+                Route::Refused { reason } => {
+                    refused.insert(index, reason.clone());
+                }
+            }
+        }
+
+        let mut encoded = EncodedRows::encode(&rows);
+        encoded.rejections.append(&mut refused);
+
+        let mut budget = if is_divisible(records) {
+            LOOKUP_BYTES_MAX
+        } else {
+            SINGLE_LOOKUP_BYTES_MAX
+        };
+        for table in std::mem::take(&mut encoded.dependent) {
+            let changes: Vec<_> = rows
+                .iter()
+                .filter(|row| Arc::ptr_eq(&row.mapping.table, &table))
+                .copied()
+                .collect();
+            if table.has_row_id() {
+                keyless::encode(&catalog.client, &table, &changes, &mut encoded).await?;
+            } else {
+                unchanged::encode(&catalog.client, &table, &changes, &mut budget, &mut encoded)
+                    .await?;
+            }
+        }
+        Ok(encoded)
+    }
+
+    /// Adds or widens the columns that values did not fit. If that fails, they stay rejected.
+    async fn accommodate(
+        &self,
+        catalog: &mut Catalog,
+        encoded: &EncodedRows,
+    ) -> Result<(), ConnectorError> {
+        for (index, findings) in &encoded.findings {
+            let (message, Route::Table(mapping)) = &self.routes[*index] else {
+                continue;
+            };
+            if findings.needed.is_empty() || !catalog.is_current(&mapping.table) {
+                continue;
+            }
+
+            let mut editor = catalog.editor(message, TargetTable::clone(&mapping.table));
+            for column in &findings.needed {
+                match editor.accommodate(column).await {
+                    Ok(()) => {}
+                    Err(TableError::Unsuitable { reason }) => editor.notices.warn(message, &reason),
+                    Err(TableError::Sink(error)) => return Err(error),
+                }
+            }
+            let edited = editor.table;
+            catalog.remember(edited);
+        }
+        Ok(())
+    }
+
+    /// I12: reports the values that are not written as they are.
+    fn report(&self, catalog: &mut Catalog, encoded: &EncodedRows) {
+        for (index, findings) in &encoded.findings {
+            let (message, Route::Table(mapping)) = &self.routes[*index] else {
+                continue;
+            };
+
+            let table = &mapping.table;
+            for field in &findings.unknown {
+                let detail = format!(
+                    "field `{field}` is not written, because table `{}` has no such column",
+                    table.name
+                );
+                catalog.notices.warn(message, &detail);
+            }
+            for column in &findings.nulled {
+                let detail = format!(
+                    "column `{}` of table `{}` has NULL in place of a value that it cannot hold",
+                    table.columns[*column].name, table.name
+                );
+                catalog.notices.diverged(message, detail);
+            }
+        }
+    }
+}
+
+pub(super) async fn prepare(
+    catalog: &mut Catalog,
+    ledger: &mut Ledger,
+    records: &[SinkRecord],
+) -> Result<Preparation, ConnectorError> {
+    let mut tables = HashSet::new();
+    for _ in 0..ROUNDS_MAX {
+        let routes = Routes::find(catalog, ledger, records, &mut tables).await?;
+        catalog.revalidate(&tables).await?;
+        if !routes.are_current(catalog) {
+            continue;
+        }
+
+        let encoded = match routes.encode(catalog, ledger.version_epoch, records).await {
+            Err(RequestError::TooLarge) if is_divisible(records) => return Ok(Preparation::Split),
+            encoded => encoded?,
+        };
+        routes.accommodate(catalog, &encoded).await?;
+        if !routes.are_current(catalog) {
+            continue;
+        }
+        if !encoded.rejections.is_empty() {
+            return Ok(Preparation::Rejected(encoded.rejections));
+        }
+        routes.report(catalog, &encoded);
+
+        // Only the first insert of a journal can still be rejected.
+        let mut inserts = encoded.buffers.into_inserts();
+        inserts.sort_by_key(|insert| !insert.has_constraints);
+        let constrained = inserts
+            .iter()
+            .filter(|insert| insert.needs_journal && insert.has_constraints)
+            .count();
+        return Ok(if constrained > 1 && is_divisible(records) {
+            Preparation::Split
+        } else {
+            Preparation::Ready(inserts)
+        });
+    }
+    Err(ConnectorError::new(
+        ErrorKind::Unavailable,
+        "the target tables keep changing",
+    ))
+}
+
+fn has_same_mapping(message: &Message, other: &Message) -> bool {
+    message.has_same_table(other)
+        && message.row().map(|row| row.shape().id()) == other.row().map(|row| row.shape().id())
+        && message.metadata.source() == other.metadata.source()
+}
+
+/// Records with the same sequence number share an offset, so they are committed together.
+fn is_divisible(records: &[SinkRecord]) -> bool {
+    records.first().map(|record| record.seq) != records.last().map(|record| record.seq)
+}

@@ -1,0 +1,121 @@
+//! Converts between a column's values and the JSON text of a payload.
+
+use hermod_sdk::{Column, ColumnKind};
+use serde_json::Value;
+
+use crate::clickhouse::{
+    data_type::DataType,
+    syntax::{identifier, unescape},
+    table::TargetColumn,
+    value::{self, ValueNotation},
+};
+
+/// A column that is read in the `TabSeparated` format.
+pub(super) struct ScanColumn {
+    pub(super) target: TargetColumn,
+    pub(super) description: Column,
+}
+
+impl ScanColumn {
+    /// `field` is what the sink writes to the column, if that is known.
+    pub(super) fn new(target: &TargetColumn, field: Option<&Column>) -> Self {
+        let mut description = target.data_type.to_column(&target.name);
+        description.native = target.type_name.as_str().into();
+
+        // ClickHouse has one type for text and bytes, and one for timestamps with and without a zone.
+        match (
+            target.data_type.base(),
+            field.map(|field| (field.kind, field.list)),
+        ) {
+            (
+                DataType::String | DataType::FixedString(_),
+                None | Some((ColumnKind::Bytes, false)),
+            ) => {
+                description.kind = ColumnKind::Bytes;
+            }
+            (DataType::DateTime | DataType::DateTime64(_), Some((ColumnKind::DateTime, _))) => {
+                description.kind = ColumnKind::DateTime;
+            }
+            _ => {}
+        }
+        Self {
+            target: target.clone(),
+            description,
+        }
+    }
+
+    pub(super) fn quoted_name(&self) -> String {
+        identifier(&self.target.name)
+    }
+
+    fn kind(&self) -> ColumnKind {
+        if self.description.list {
+            ColumnKind::Json
+        } else {
+            self.description.kind
+        }
+    }
+
+    /// Returns the expression that selects the column.
+    pub(super) fn expression(&self) -> String {
+        let name = self.quoted_name();
+        match self.kind() {
+            ColumnKind::Json => format!("toJSONString({name})"),
+            ColumnKind::Bytes => format!("base64Encode({name})"),
+            _ => name,
+        }
+    }
+
+    /// Returns the name of the column's sort order, if other databases share it.
+    pub(super) fn order(&self) -> &'static str {
+        match self.kind() {
+            ColumnKind::Integer | ColumnKind::Unsigned | ColumnKind::Decimal => "number",
+            ColumnKind::Bytes => "bytes",
+            _ => "",
+        }
+    }
+
+    /// Returns whether comparisons find every value, which they do not for NULL and NaN.
+    pub(super) fn suits_keys(&self) -> bool {
+        !self.description.nullable
+            && self.target.data_type != DataType::Unsupported
+            && !matches!(self.kind(), ColumnKind::Float | ColumnKind::Json)
+    }
+
+    /// Appends a key's value as RowBinary. Returns `None` if the column cannot hold it.
+    pub(super) fn encode(&self, json: &str, out: &mut Vec<u8>) -> Option<()> {
+        value::encode(
+            &self.target.data_type,
+            json,
+            ValueNotation::of(&self.description),
+            out,
+        )
+        .ok()
+    }
+
+    /// Converts a field of a result to JSON text. NULL is empty.
+    pub(super) fn to_json(&self, field: &str) -> String {
+        use ColumnKind::{Boolean, DateTime, Decimal, Float, Instant, Integer, Json, Unsigned};
+
+        match (self.kind(), field) {
+            (_, "\\N") => String::new(),
+            (Float, "nan" | "-nan") => r#""NaN""#.to_owned(),
+            (Float, "inf") => r#""Infinity""#.to_owned(),
+            (Float, "-inf") => r#""-Infinity""#.to_owned(),
+            (Boolean | Integer | Unsigned | Decimal | Float | Json, _) => unescape(field),
+            (DateTime, _) => format!("\"{}\"", trim_timestamp(field)),
+            (Instant, _) => format!("\"{}Z\"", trim_timestamp(field)),
+            _ => Value::from(unescape(field)).to_string(),
+        }
+    }
+}
+
+/// Removes the zone, and the trailing zeros of the fraction.
+fn trim_timestamp(text: &str) -> &str {
+    let local = text.trim_end_matches('Z');
+    if local.contains('.') {
+        local.trim_end_matches('0').trim_end_matches('.')
+    } else {
+        local
+    }
+}

@@ -1,0 +1,222 @@
+//! Applies truncates and schema changes.
+
+use hermod_sdk::{
+    Column, ColumnChange, ConnectorError, Message, RowSchema, SinkRecord, TableEvent,
+};
+
+use super::{
+    catalog::Catalog,
+    error::TableError,
+    ledger::Ledger,
+    origins::{Origin, TargetClaims},
+    syntax::{identifier, list},
+    table::TargetTable,
+    version::first_version,
+};
+
+/// Applies the events among the records of one sequence number.
+///
+/// A single column change can be repeated, but a sequence of them, such as a swap of two names,
+/// cannot. The ledger therefore counts the steps that are complete.
+pub(super) struct EventWriter<'a> {
+    catalog: &'a mut Catalog,
+    ledger: &'a mut Ledger,
+    first: &'a SinkRecord,
+    steps: usize,
+}
+
+impl<'a> EventWriter<'a> {
+    pub(super) fn new(
+        catalog: &'a mut Catalog,
+        ledger: &'a mut Ledger,
+        first: &'a SinkRecord,
+    ) -> Self {
+        Self {
+            catalog,
+            ledger,
+            first,
+            steps: 0,
+        }
+    }
+
+    /// Applies a message's event, if it has one. Returns a reason if the message is rejected.
+    pub(super) async fn apply(
+        &mut self,
+        message: &Message,
+    ) -> Result<Option<String>, ConnectorError> {
+        let (result, is_data) = match message.table_event() {
+            Some(TableEvent::Truncate {
+                before_snapshot, ..
+            }) => (self.truncate(message).await, !before_snapshot),
+            Some(TableEvent::SchemaChange { shape, changes, .. }) => {
+                (self.change_schema(message, shape, changes).await, false)
+            }
+            _ => return Ok(None),
+        };
+
+        match result {
+            Ok(()) => Ok(None),
+            Err(TableError::Sink(error)) => Err(error),
+            Err(TableError::Unsuitable { reason }) => {
+                self.catalog.notices.diverged(message, reason.clone());
+                Ok(is_data.then_some(reason))
+            }
+        }
+    }
+
+    async fn truncate(&mut self, message: &Message) -> Result<(), TableError> {
+        let name = self.catalog.locate(self.ledger, message).await?;
+        self.catalog.forget(&name);
+
+        if let Some(table) = TargetTable::describe(&self.catalog.client, &name).await? {
+            self.check_exclusive(message, &table, "truncated").await?;
+            self.ledger.outrank(&table).await?;
+            self.catalog
+                .client
+                .rewrite(&truncate_statement(&table, self.version())?)
+                .await
+                .map_err(|error| error.during(&format!("cannot truncate table `{name}`")))?;
+        } else {
+            // The rows of a dropped table are no longer missed.
+            let tokens = &self.ledger.tokens;
+            TargetClaims::read(tokens, &name)
+                .await?
+                .release(tokens)
+                .await?;
+        }
+
+        let notices = &mut self.catalog.notices;
+        notices.forget(message);
+        notices.reset(message, notices.position());
+        Ok(())
+    }
+
+    async fn change_schema(
+        &mut self,
+        message: &Message,
+        schema: &RowSchema,
+        changes: &[ColumnChange],
+    ) -> Result<(), TableError> {
+        let id = format!(
+            "{} {}",
+            self.first.message.id,
+            self.first.message.qualified_table()
+        );
+        let first_step = self.steps;
+        self.steps += changes.len();
+
+        let name = self.catalog.locate(self.ledger, message).await?;
+        self.catalog.forget(&name);
+        if !changes.is_empty()
+            && TargetTable::describe(&self.catalog.client, &name)
+                .await?
+                .is_none()
+        {
+            // The table is about to be created with the changes already in it.
+            self.ledger.record_event_steps(&id, self.steps).await?;
+        }
+
+        let table = self.catalog.open(self.ledger, message, name).await?;
+        let mut changes = changes;
+        if changes.iter().any(affects_rows) {
+            self.check_exclusive(message, &table, "altered").await?;
+        } else if self.is_shared(message, &table).await? {
+            changes = &[];
+        }
+
+        let version = self.version();
+        let completed = self.ledger.event_steps(&id).saturating_sub(first_step);
+        let mut editor = self.catalog.editor(message, table);
+        for (index, change) in changes.iter().enumerate().skip(completed) {
+            match change {
+                ColumnChange::Renamed { from, to } => editor.rename(from, to).await?,
+                ColumnChange::Added { column, value } => {
+                    if let Some(column) = added_column(column, &changes[index + 1..], schema) {
+                        editor.add_with_value(&column, value, version).await?;
+                    }
+                }
+                _ => continue,
+            }
+            self.ledger
+                .record_event_steps(&id, first_step + index + 1)
+                .await?;
+        }
+        editor.conform(schema, true).await
+    }
+
+    fn version(&self) -> u128 {
+        first_version(self.ledger.version_epoch, self.first.seq)
+    }
+
+    async fn is_shared(&self, message: &Message, table: &TargetTable) -> Result<bool, TableError> {
+        let claims = TargetClaims::read(&self.ledger.tokens, &table.name).await?;
+        Ok(claims.is_shared(
+            &self.ledger.cx.workflow,
+            &Origin::of(message),
+            self.catalog.config.merge_tables,
+        ))
+    }
+
+    async fn check_exclusive(
+        &self,
+        message: &Message,
+        table: &TargetTable,
+        action: &str,
+    ) -> Result<(), TableError> {
+        if self.is_shared(message, table).await? {
+            let reason = format!(
+                "table `{}` was not {action}, because it also has the rows of another source table",
+                table.name
+            );
+            return Err(TableError::Unsuitable { reason });
+        }
+        Ok(())
+    }
+}
+
+/// A versioned table is emptied with tombstones. Unlike `TRUNCATE`, they neither remove later rows
+/// if they land late, nor let an earlier insert that lands late bring its rows back (I4).
+fn truncate_statement(table: &TargetTable, version: u128) -> Result<String, TableError> {
+    let name = table.name.quoted();
+    match &table.versioning {
+        Some(versioning) => Ok(format!(
+            "INSERT INTO {name} ({key}, {column}, {}) SELECT {key}, toUInt128('{version}'), 1 \
+             FROM {name} FINAL WHERE {column} < toUInt128('{version}')",
+            identifier(&versioning.deleted),
+            key = list(table.sorting_key.iter().map(|column| identifier(column))),
+            column = identifier(&versioning.version)
+        )),
+        None if table.is_distributed => {
+            let reason = format!(
+                "table `{}` is `Distributed`, so it cannot be truncated",
+                table.name
+            );
+            Err(TableError::Unsuitable { reason })
+        }
+        None => Ok(format!("TRUNCATE TABLE {name}")),
+    }
+}
+
+fn affects_rows(change: &ColumnChange) -> bool {
+    match change {
+        ColumnChange::Added { value, .. } => !value.is_null(),
+        ColumnChange::Dropped { .. } => false,
+        _ => true,
+    }
+}
+
+/// Returns the type of an added column, unless a later change drops it again.
+fn added_column(name: &str, later: &[ColumnChange], schema: &RowSchema) -> Option<Column> {
+    let mut final_name = name;
+    for change in later {
+        match change {
+            ColumnChange::Renamed { from, to } if **from == *final_name => final_name = to,
+            ColumnChange::Dropped { column } if **column == *final_name => return None,
+            _ => {}
+        }
+    }
+
+    let mut column = schema.column(final_name)?.clone();
+    column.name = name.into();
+    Some(column)
+}
