@@ -1,6 +1,6 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model sql-equivalence lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-mongodb bench-brokers bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
+.PHONY: help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model sql-equivalence lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
 
 CARGO ?= cargo
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
@@ -108,7 +108,7 @@ sweep-mysql: ## Fault-injection sweep for MySQL CDC
 	@scripts/servers test
 	$(SWEEP) -p hermod-connectors-mysql --lib -- source::tests::kills --nocapture
 
-sweep-differential: ## Differential test of CDC for four database pairs, RUNS (100) seeds each; FIRST=n starts at a seed, SEED=n repeats one, PAIR=mysql_to_postgres selects one
+sweep-differential: ## Differential test of CDC for six database pairs, RUNS (100) seeds each; FIRST=n starts at a seed, SEED=n repeats one, PAIR=mysql_to_postgres selects one
 	@scripts/servers test
 	$(SWEEP) -p hermod-node --test main -- differential::i12_$(PAIR) --include-ignored --nocapture --test-threads=2
 
@@ -142,7 +142,7 @@ licenses: ## Checks dependencies for licenses, banned crates and advisories
 	$(CARGO) deny check --hide-inclusion-graph licenses bans sources
 	@scripts/advisories
 
-bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-mongodb bench-brokers bench-cluster ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
+bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-cluster ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
 
 # The reference logs are a separate workspace, which keeps their dependencies out of the product.
 bench-wal: ## WAL against the raw device and other logs; writes target/bench/wal.json
@@ -195,6 +195,10 @@ bench-history: ## Metrics history for 30 days and 1,000 workflows; writes target
 bench-search: ## Elasticsearch sink against raw bulk requests; writes target/bench/search.json
 	@scripts/servers bench
 	$(CARGO) run --release -p hermod-benches -- search
+
+bench-clickhouse: ## ClickHouse sink against ready-made RowBinary inserts; writes target/bench/clickhouse.json
+	@scripts/servers test-python
+	$(CARGO) run --release -p hermod-benches -- clickhouse
 
 bench-mongodb: ## MongoDB snapshot against the official driver; writes target/bench/mongodb.json
 	$(CARGO) run --release -p hermod-benches -- mongodb

@@ -1,6 +1,6 @@
 //! Benchmarks with machine-readable results.
 //!
-//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|replication|script|verify|metadata|history|search|mongodb|brokers|cluster|all`
+//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|replication|script|verify|metadata|history|search|clickhouse|mongodb|brokers|cluster|all`
 //! measures Hermod against a reference, interleaving both in the same run. It prints a table and
 //! writes `target/bench/NAME.json`. On a shared machine only the ratio is meaningful.
 //!
@@ -12,6 +12,7 @@ mod binary;
 mod brokers;
 mod case;
 mod cdc;
+mod clickhouse;
 mod cluster;
 mod connector;
 mod deployment;
@@ -54,7 +55,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 type BenchFn = fn(&BenchOptions, &mut BenchReport) -> anyhow::Result<()>;
 
 /// All benchmarks, in the order in which `all` runs them.
-const BENCHES: [(&str, BenchFn); 16] = [
+const BENCHES: [(&str, BenchFn); 17] = [
     ("wal", wal::run),
     ("engine", engine::run),
     ("nodes", steps::run),
@@ -68,6 +69,7 @@ const BENCHES: [(&str, BenchFn); 16] = [
     ("metadata", metadata::run),
     ("history", history::run),
     ("search", search::run),
+    ("clickhouse", clickhouse::run),
     ("mongodb", mongodb::run),
     ("brokers", brokers::run),
     ("cluster", cluster::run),

@@ -1,6 +1,13 @@
 //! Compares `hermod verify` of two equal PostgreSQL tables with `psql \copy` of one of them.
 
-use std::{fs, path::Path, process::Command, thread, time::Duration, time::Instant};
+use std::{
+    fs,
+    path::Path,
+    process::{Child, Command},
+    thread,
+    time::Duration,
+    time::Instant,
+};
 
 use anyhow::ensure;
 use hermod_testkit::PostgresTestServer;
@@ -65,6 +72,17 @@ fn verify(hermod: &Path, dir: &Path, rows: u64) -> anyhow::Result<u64> {
         .current_dir(dir)
         .stdout(fs::File::create(&output)?)
         .spawn()?;
+    let peak_kib = wait_for_peak_kib(&mut child)?;
+    let result: serde_json::Value = serde_json::from_slice(&fs::read(output)?)?;
+    ensure!(
+        result["outcome"] == "equal" && result["rows"] == rows,
+        "the tables were not found equal: {result}"
+    );
+    Ok(peak_kib)
+}
+
+/// Waits for a process to end, and returns its peak resident memory in KiB.
+pub(crate) fn wait_for_peak_kib(child: &mut Child) -> anyhow::Result<u64> {
     let mut peak_kib = 0;
     while child.try_wait()?.is_none() {
         let status = fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap_or_default();
@@ -73,10 +91,5 @@ fn verify(hermod: &Path, dir: &Path, rows: u64) -> anyhow::Result<u64> {
         peak_kib = peak.unwrap_or(peak_kib);
         thread::sleep(Duration::from_millis(20));
     }
-    let result: serde_json::Value = serde_json::from_slice(&fs::read(output)?)?;
-    ensure!(
-        result["outcome"] == "equal" && result["rows"] == rows,
-        "the tables were not found equal: {result}"
-    );
     Ok(peak_kib)
 }
