@@ -292,7 +292,8 @@ fn comparisons_between(
                 .to_owned()
         }
         _ if sink.factory.table_target().is_none() => {
-            "only `postgres`, `mysql`, `sqlite` and `mongodb` sinks can be verified".to_owned()
+            "only `postgres`, `mysql`, `sqlite`, `clickhouse` and `mongodb` sinks can be verified"
+                .to_owned()
         }
         Err(reason) => reason,
         Ok(Some(_)) => {

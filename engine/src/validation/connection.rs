@@ -69,6 +69,7 @@ const SHARED_KEYS: &[&str] = &["connect_timeout_ms", "database", "inbox_prefix",
 /// The connection types, each with the connectors that can use it besides those of the same name.
 const TYPES: &[(&str, &[&str])] = &[
     ("azure_blob", &[]),
+    ("clickhouse", &[]),
     ("elasticsearch", &[]),
     ("gcs", &[]),
     ("http", &["sse"]),

@@ -1,5 +1,6 @@
 //! `hermod verify` against real databases.
 
+mod clickhouse;
 mod completeness;
 
 use std::{

@@ -42,6 +42,10 @@ export const workflowText = {
         title: "Database → database",
         hint: "Replicate tables to another database: an initial snapshot, then change data capture (CDC).",
       },
+      databaseClickhouse: {
+        title: "Database → ClickHouse",
+        hint: "Keep PostgreSQL or MySQL tables current in ClickHouse, including updates and deletes.",
+      },
       databaseFile: {
         title: "Database → file",
         hint: "Write a snapshot of your tables, then every change, as JSON lines.",
@@ -70,6 +74,10 @@ export const workflowText = {
         title: "Webhook → database",
         hint: "Insert each JSON POST request as a row. The table is created if it does not exist.",
       },
+      webhookClickhouse: {
+        title: "Webhook → ClickHouse",
+        hint: "Append each JSON POST request to a ClickHouse table, exactly once.",
+      },
       webhookBroker: {
         title: "Webhook → broker",
         hint: "Publish each POST request to Kafka, NATS, Redis, RabbitMQ or MQTT.",
@@ -81,6 +89,10 @@ export const workflowText = {
       brokerDatabase: {
         title: "Broker → database",
         hint: "Insert each message from Kafka, NATS, Redis, RabbitMQ or MQTT as a row.",
+      },
+      brokerClickhouse: {
+        title: "Broker → ClickHouse",
+        hint: "Append each message from Kafka, NATS, Redis, RabbitMQ or MQTT to a ClickHouse table.",
       },
       brokerFile: {
         title: "Broker → file",

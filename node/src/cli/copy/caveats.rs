@@ -26,7 +26,11 @@ pub(super) fn print(request: &CopyRequest) {
         ));
     }
 
-    if [from, to]
+    if to.server_kind() == Some(ServerKind::ClickHouse) {
+        if from.is_database() {
+            note("query the copies with `FINAL`, which hides replaced and deleted rows");
+        }
+    } else if [from, to]
         .iter()
         .all(|side| side.is_database() && side.server_kind() != Some(ServerKind::Mongodb))
     {

@@ -38,7 +38,11 @@ pub(super) fn printable(request: &CopyRequest) -> Result<Value, CommandError> {
         if let CopyEndpoint::Server(url) = endpoint
             && url.has_password()
         {
-            document[section][url_key(url)] = format!("${{env:{}_URL}}", side.name()).into();
+            let (key, variable) = match url.kind {
+                ServerKind::ClickHouse => ("password", "PASSWORD"),
+                _ => (url_key(url), "URL"),
+            };
+            document[section][key] = format!("${{env:{}_{variable}}}", side.name()).into();
         }
     }
     Ok(document)
@@ -200,7 +204,7 @@ fn workflow(request: &CopyRequest, id: &str, follow: bool) -> Result<Value, Comm
     if !request.to.is_database() && !request.sqlite_tables.iter().all(has_key) {
         document["steps"] = json!([{"mapping": format!("del(.{ROW_ID})")}]);
     }
-    document["sink"] = with_options(sink(request), &arguments.to_option)?;
+    document["sink"] = with_options(sink(request)?, &arguments.to_option)?;
     document["buffer"] = json!({"type": "file", "bytes": BUFFER_BYTES});
     if !follow && sources.iter().any(|it| it["type"] == "postgres_cdc") {
         // With `delivered`, every row needs its own position, which rules out blocks.
@@ -213,6 +217,7 @@ fn url_key(url: &DatabaseUrl) -> &'static str {
     match url.kind {
         ServerKind::Postgres | ServerKind::Mysql => "connection_string",
         ServerKind::Mongodb => "uri",
+        ServerKind::ClickHouse => "url",
     }
 }
 
@@ -229,6 +234,7 @@ fn server_source(request: &CopyRequest, url: &DatabaseUrl, follow: bool) -> Valu
         ServerKind::Postgres => ("postgres_cdc", "tables", "*.*"),
         ServerKind::Mysql => ("mysql_cdc", "tables", "*"),
         ServerKind::Mongodb => ("mongodb", "collections", "*"),
+        ServerKind::ClickHouse => unreachable!("a request never has it as its source"),
     };
 
     let mut source = server_connector(kind, url);
@@ -245,7 +251,8 @@ fn server_source(request: &CopyRequest, url: &DatabaseUrl, follow: bool) -> Valu
 
     // The source may itself be the target of a copy.
     source["exclude_tables"] = json!([OFFSET_TABLE]);
-    match request.to {
+    match &request.to {
+        CopyEndpoint::Server(target) if target.kind == ServerKind::ClickHouse => {}
         CopyEndpoint::Server(_) => source["copy"] = json!(["indexes", "defaults", "sequences"]),
         CopyEndpoint::Sqlite(_) => source["copy"] = json!(["indexes"]),
         CopyEndpoint::File(..) | CopyEndpoint::Stdout => {}
@@ -286,12 +293,13 @@ fn file_source(request: &CopyRequest, path: &Path, layout: FileLayout, follow: b
     source
 }
 
-fn sink(request: &CopyRequest) -> Value {
+fn sink(request: &CopyRequest) -> Result<Value, CommandError> {
     let mut sink = match &request.to {
         CopyEndpoint::Server(url) => match url.kind {
             ServerKind::Postgres => server_connector("postgres", url),
             ServerKind::Mysql => server_connector("mysql", url),
             ServerKind::Mongodb => server_connector("mongodb", url),
+            ServerKind::ClickHouse => url.clickhouse_sink()?,
         },
         CopyEndpoint::Sqlite(path) => json!({"type": "sqlite", "path": path}),
         CopyEndpoint::File(path, FileLayout::Json) => json!({"type": "file", "filename": path}),
@@ -309,7 +317,7 @@ fn sink(request: &CopyRequest) -> Value {
         }
         (None, _) => {}
     }
-    sink
+    Ok(sink)
 }
 
 /// Returns the delimiter with which a target file is written.

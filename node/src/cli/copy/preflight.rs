@@ -131,7 +131,7 @@ async fn instance_of(
         }
         ServerKind::Mysql => "concat(@@hostname, @@port, @@datadir, database())",
         // The name is all there is to go by.
-        ServerKind::Mongodb => return Ok(url.database().into_bytes()),
+        ServerKind::Mongodb | ServerKind::ClickHouse => return Ok(url.database().into_bytes()),
     };
     let config = json!({
         "connection_string": url.reveal(),

@@ -9,6 +9,7 @@ use serde_json::json;
 use super::{
     endpoint::{CopyEndpoint, CopySide},
     error::refused,
+    url::ServerKind,
 };
 use crate::{cli::OutputArgs, console::output::CliOutputFormat, error::CommandError};
 
@@ -16,6 +17,7 @@ const AFTER_HELP: &str = "Examples:\n  \
  hermod copy orders.csv shop.db\n  \
  hermod copy postgres://ann@old/shop mysql://ann@new/shop --verify\n  \
  hermod copy postgres://ann@old/shop postgres://ann@new/shop --follow\n  \
+ hermod copy postgres://ann@db/shop clickhouse://ann@olap/shop --follow\n  \
  hermod copy mysql://ann@db/shop orders.csv --tables orders\n  \
  hermod copy sales.xlsx shop.db --into sales --from-option sheet=2026\n\n\
  Tables are created as needed; a database on a server must exist. A file's columns are typed by\n\
@@ -23,8 +25,8 @@ const AFTER_HELP: &str = "Examples:\n  \
  To resume an interrupted copy, run the command again; the result is then verified.\n\n\
  NOT NULL, CHECK, foreign keys, enum types, views, triggers and privileges are not copied.\n\
  To keep them, load a schema dump into the target first.\n\n\
- Passwords come from the URL, HERMOD_FROM_PASSWORD and HERMOD_TO_PASSWORD, PGPASSWORD or\n\
- MYSQL_PWD, or a prompt.\n\n\
+ Passwords come from the URL, HERMOD_FROM_PASSWORD and HERMOD_TO_PASSWORD, PGPASSWORD,\n\
+ MYSQL_PWD or CLICKHOUSE_PASSWORD, or a prompt.\n\n\
  Exit codes:\n  \
  0    everything was copied\n  \
  1    the copy failed, or a row or table was left out\n  \
@@ -41,7 +43,7 @@ pub(in crate::cli) struct CopyArgs {
     /// A PostgreSQL, MySQL or MongoDB URL, a SQLite file (*.db), or a CSV, Excel, JSON or Avro file
     #[arg(value_name = "FROM", value_hint = clap::ValueHint::FilePath)]
     from: String,
-    /// A database URL, a SQLite file, a *.csv, *.tsv or *.ndjson file, or - for standard output
+    /// A database URL (also ClickHouse), a SQLite file, a *.csv, *.tsv or *.ndjson file, or - for standard output
     #[arg(value_name = "TO", value_hint = clap::ValueHint::FilePath)]
     to: String,
     /// Copy only these tables, separated by commas; * matches any characters [default: all]
@@ -117,7 +119,9 @@ impl CopyRequest {
             .is_some_and(|name| name.contains("{database}"));
         let prints_json = arguments.output.output == CliOutputFormat::Json && !arguments.print;
 
-        if !arguments.tables.is_empty() && !from.is_database() {
+        if from.server_kind() == Some(ServerKind::ClickHouse) {
+            Some("ClickHouse can only be the target of a copy")
+        } else if !arguments.tables.is_empty() && !from.is_database() {
             Some("`--tables` selects from a database; to name a file's table, use `--into`")
         } else if (arguments.into.is_some() || arguments.follow) && !to.is_database() {
             Some("`--into` and `--follow` need a database as the target")

@@ -198,6 +198,7 @@ pub(super) fn names(tables: &[OccupiedTable]) -> String {
 async fn truncate(plan: &WorkflowPlan, tables: &[Message]) -> Result<Vec<String>, ConnectorError> {
     // A SQL sink stores an offset and an epoch, which must not be taken for the workflow's own.
     let is_sql = plan.sinks[0].id == COPY_SINK_ID;
+    let has_foreign_keys = is_sql && plan.sinks[0].kind != "clickhouse";
     let cx = SinkContext {
         workflow: if is_sql {
             format!("{}-replace-{}", plan.id, tables.len()).into()
@@ -215,7 +216,7 @@ async fn truncate(plan: &WorkflowPlan, tables: &[Message]) -> Result<Vec<String>
             .with_table_event(TableEvent::truncate_before_snapshot());
         // Sinks suspend foreign keys only for a table that comes from a database. Otherwise, a
         // cascade would also empty tables that the user was not told about.
-        if is_sql && message.database.is_empty() && message.schema.is_empty() {
+        if has_foreign_keys && message.database.is_empty() && message.schema.is_empty() {
             message.database = "hermod".into();
         }
         SinkRecord { seq, message }

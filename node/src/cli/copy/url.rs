@@ -1,7 +1,9 @@
 //! Database URLs, with the password kept apart from what may be shown (I10).
 //!
-//! Only the connectors interpret hosts and parameters. A general URL parser would reject their
-//! lists of hosts.
+//! Except for ClickHouse, only the connectors interpret hosts and parameters. A general URL parser
+//! would reject their lists of hosts.
+
+mod clickhouse;
 
 use std::fmt;
 
@@ -16,6 +18,8 @@ pub(super) enum ServerKind {
     Postgres,
     Mysql,
     Mongodb,
+    /// Only a target.
+    ClickHouse,
 }
 
 /// The URL of a database on a server. It is displayed without password and parameters.
@@ -37,9 +41,12 @@ impl DatabaseUrl {
             "postgres" | "postgresql" => (ServerKind::Postgres, "postgres"),
             "mysql" | "mariadb" => (ServerKind::Mysql, "mysql"),
             "mongodb" | "mongodb+srv" => (ServerKind::Mongodb, scheme),
+            "clickhouse" | "clickhouse+http" | "clickhouse+https" | "clickhouses" => {
+                (ServerKind::ClickHouse, scheme)
+            }
             _ => {
                 return Err(refused(
-                    "a URL must start with `postgres://`, `mysql://`, `mongodb://` or `sqlite:`",
+                    "a URL must start with `postgres://`, `mysql://`, `mongodb://`, `clickhouse://` or `sqlite:`",
                     "for other systems, write a workflow; `hermod connectors` lists them",
                 ));
             }
@@ -65,7 +72,7 @@ impl DatabaseUrl {
         if !password.is_empty() {
             url.set_password(&percent_decode_str(password).decode_utf8_lossy());
         }
-        if kind != ServerKind::Postgres && url.database().is_empty() {
+        if matches!(kind, ServerKind::Mysql | ServerKind::Mongodb) && url.database().is_empty() {
             return Err(refused(
                 format!("`{url}` names no database"),
                 "add it to the URL's path, as in `/shop`",
@@ -94,6 +101,7 @@ impl DatabaseUrl {
         let customary = match self.kind {
             ServerKind::Postgres => Some("PGPASSWORD"),
             ServerKind::Mysql => Some("MYSQL_PWD"),
+            ServerKind::ClickHouse => Some("CLICKHOUSE_PASSWORD"),
             ServerKind::Mongodb => None,
         };
         let password = [variable]

@@ -31,7 +31,7 @@ export interface WizardTemplate {
   readonly steps?: readonly TemplateStep[];
 }
 
-const DATABASES = ["postgres", "mysql", "sqlite", "yugabyte"];
+const DATABASES = ["postgres", "mysql", "sqlite", "clickhouse", "yugabyte"];
 const BROKERS = ["kafka", "nats", "redis", "rabbitmq_queue", "mqtt"];
 
 const CDC: ConnectorOptions = { types: ["postgres_cdc", "mysql_cdc"] };
@@ -46,6 +46,11 @@ const TABLE: ConnectorOptions = {
   types: DATABASES,
   defaults: (id) => ({ table: id.replaceAll("-", "_") }),
   extraFields: ["table"],
+};
+const CLICKHOUSE_TABLE: ConnectorOptions = {
+  ...TABLE,
+  types: ["clickhouse"],
+  extraFields: ["database", "table"],
 };
 /** Write the whole message, so that it includes the table and operation. */
 const FULL_MESSAGE = { format: "json" };
@@ -63,6 +68,10 @@ function wizardTemplate(
 
 export const WIZARD_TEMPLATES: readonly WizardTemplate[] = [
   wizardTemplate("databaseDatabase", "database-to-database", CDC, { types: DATABASES }),
+  wizardTemplate("databaseClickhouse", "database-to-clickhouse", CDC, {
+    types: ["clickhouse"],
+    extraFields: ["database"],
+  }),
   wizardTemplate("databaseSearch", "database-to-search", CDC, {
     types: ["elasticsearch"],
     defaults: () => ({ index: "{table}" }),
@@ -91,12 +100,14 @@ export const WIZARD_TEMPLATES: readonly WizardTemplate[] = [
     defaults: () => ({ collection: "{table}" }),
   }),
   wizardTemplate("webhookDatabase", "webhook-to-database", WEBHOOK, TABLE),
+  wizardTemplate("webhookClickhouse", "webhook-to-clickhouse", WEBHOOK, CLICKHOUSE_TABLE),
   wizardTemplate("webhookBroker", "webhook-to-broker", WEBHOOK, BROKER),
   wizardTemplate("webhookBucket", "webhook-to-bucket", WEBHOOK, {
     types: ["s3", "gcs", "azure_blob"],
     defaults: () => ({ key_prefix: "dt={yyyy-MM-dd}/" }),
   }),
   wizardTemplate("brokerDatabase", "broker-to-database", BROKER, TABLE),
+  wizardTemplate("brokerClickhouse", "broker-to-clickhouse", BROKER, CLICKHOUSE_TABLE),
   wizardTemplate("brokerFile", "broker-to-file", BROKER, { types: ["file"], defaults: fileOf }),
   wizardTemplate(
     "serviceDatabase",

@@ -1,0 +1,14 @@
+# Appends requests posted to /api/webhooks/events to a ClickHouse table, exactly once. Create the table first to get a
+# column per field; otherwise each request is stored as JSON. Edit `url`, and set CLICKHOUSE_PASSWORD.
+id: webhook-to-clickhouse
+name: Webhook to ClickHouse
+source:
+  type: webhook
+  path: events
+sink:
+  type: clickhouse
+  url: http://127.0.0.1:8123
+  username: default
+  password: "${env:CLICKHOUSE_PASSWORD}"
+  database: shop
+  table: events

@@ -1,0 +1,16 @@
+. "$manual/tutorial.sh"
+
+"$("$ROOT/scripts/pypi" chdb)" "$ROOT/testkit/src/clickhouse/server.py" 8123 clickhouse >clickhouse.log 2>&1 &
+start_postgres
+until_true curl -sf --max-time 5 127.0.0.1:8123/ping
+
+has_stopped() { hermod workflow status shop --output json | grep '"state": "stopped"'; }
+
+# Compared once, because `workflow wait` has returned.
+before_4() { [[ "$(ch 'SELECT count(), sum(total) FROM shop.orders FINAL FORMAT CSV')" == 1000,125125 ]]; }
+before_5() {
+    ch 'SELECT id, status, currency, length(note) FROM shop.orders FINAL WHERE id < 5 ORDER BY id FORMAT CSV' |
+        diff - <(grep '^[0-9],"' "$ROOT/docs/tutorials/postgresql-to-clickhouse.md")
+}
+before_6() { until_true has_stopped; }
+before_7() { until_true query_returns 'SELECT count(*) FROM pg_replication_slots' 0; }
