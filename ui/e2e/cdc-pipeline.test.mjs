@@ -56,7 +56,7 @@ async function addStep(previous, kind, values = {}) {
 
 /** Adds the first item to a list setting. */
 async function addListItem(name, value) {
-  await panel().getByRole("group", { name, exact: true }).getByRole("button", { name: "Add" }).click();
+  await panel().locator(`[id$="/config/${name}"]`).getByRole("button", { name: "Add" }).click();
   await fill({ [`${name}/0`]: value });
 }
 
@@ -102,7 +102,6 @@ test("a CDC stream is validated, mapped, enriched, joined and aggregated, counti
     await panel().getByLabel("Add by name").fill(table);
     await panel().getByRole("group", { name: "tables" }).getByRole("button", { name: "Add" }).click();
   }
-  await panel().getByRole("button", { name: "Save" }).click();
   await addStep("postgres_cdc", /^Condition/, { vrl: '%table == "orders"' });
   await addStep("condition: true", /^Validate/, { schema: '{"required": ["total"]}' });
   await addStep("validate", /^Set fields/, { vrl: ".order = del(.id)" });

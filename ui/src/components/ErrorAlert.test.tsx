@@ -19,5 +19,5 @@ test("D9: shows the cause, then the location, then the remedy", () => {
     </MantineProvider>,
   );
   const alertText = screen.getByRole("alert").textContent;
-  expect(alertText).toMatch(/^the sink has no address.*\/config\/url is missing.*Give it one\./);
+  expect(alertText).toMatch(/^the sink has no address.*URL: is missing.*Give it one\./);
 });

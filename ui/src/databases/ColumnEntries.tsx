@@ -77,9 +77,9 @@ export function ColumnEntries({ pointer, entries, onChange }: Props) {
           <Table.Tr>
             <Table.Th>{text.source_field}</Table.Th>
             <Table.Th>{text.target_column}</Table.Th>
-            <Table.Th w={116}>{text.data_type}</Table.Th>
+            <Table.Th w={122}>{text.data_type}</Table.Th>
             <Table.Th w={32}>{text.key}</Table.Th>
-            <Table.Td w={28} />
+            <Table.Td w={26} />
           </Table.Tr>
         </Table.Thead>
         <Table.Tbody>{entries.map(row)}</Table.Tbody>

@@ -1,6 +1,6 @@
 import { Button, Group, Input, Stack, Text } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
-import { useContext, useMemo } from "react";
+import { useContext, useLayoutEffect, useMemo, useRef } from "react";
 import type { Side } from "../api/connections";
 import { sampleTable } from "../api/discovery";
 import { ErrorAlert } from "../components/ErrorAlert";
@@ -52,13 +52,18 @@ export function ColumnsField({
       else props.onChange(inferColumns(fields, name?.table ?? "") as unknown as Json);
     },
   });
+  const group = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => {
+    if (lookup.data) group.current?.scrollIntoView({ block: "nearest" });
+  }, [lookup.data]);
+
   const found = lookup.data?.table === table ? lookup.data : undefined;
   const exists = found !== undefined && found.target.length > 0;
   const canInfer = name !== undefined && hasAddress(document);
   const hasKey = entries.some((entry) => entry["is_primary_key"] === true);
 
   return (
-    <Stack gap={6} id={props.pointer} tabIndex={-1} role="group" aria-label={props.label}>
+    <Stack ref={group} gap={6} id={props.pointer} tabIndex={-1} role="group" aria-label={props.label}>
       <Input.Label labelElement="div">{props.label}</Input.Label>
       {!readOnly && (
         <Group gap="xs">

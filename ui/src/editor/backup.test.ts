@@ -14,3 +14,8 @@ test("D12: a backup has no secrets, and takes their markers from the server's dr
   const headers = { key: { $secret: "set" } };
   expect(fromBackup(backup, draft({ url: "old", headers }))).toEqual(draft({ url: "new", headers }));
 });
+
+test("a backup never strips a saved sink of its credentials", () => {
+  const sink = { id: "out", type: "http", etag: '"1"', config: { headers: { key: { $secret: "saved" } } } };
+  expect(fromBackup(toBackup({ sinks: [sink] }, [http]), {})).toEqual({});
+});

@@ -32,6 +32,7 @@ const COMMON: Readonly<Record<string, readonly string[]>> = {
   "sink.sqlite": ["table", "mapping"],
   "sink.yugabyte": ["table", "mapping"],
   "source.cron": ["timezone"],
+  "source.file": ["format"],
   "source.generator": ["rate", "count"],
   "source.graphql": ["api_key"],
   "source.grpc": ["path", "api_key"],

@@ -187,8 +187,10 @@ export function SecretField(props: FieldProps) {
     setReplacing(false);
     onChange(next);
   };
+  // The server does not send a stored secret to a new address, so it must be entered again or removed.
+  const isRejected = isStoredSecret(value) && input.error !== undefined;
   const removed = storedSecret !== undefined && value === null;
-  if ((isStoredSecret(value) && !replacing && !input.error) || removed) {
+  if ((isStoredSecret(value) && !replacing && !isRejected) || removed) {
     return (
       <Input.Wrapper
         id={input.id}
@@ -224,6 +226,7 @@ export function SecretField(props: FieldProps) {
         {...input}
         {...(/^\$\{(env|file):/.test(shown) ? { visible: true } : {})}
         placeholder={text.optional}
+        aria-invalid={input.error !== undefined}
         autoComplete="new-password"
         autoFocus={shouldFocus}
         visibilityToggleButtonProps={{ "aria-label": `${text.secret.show}: ${label}`, tabIndex: 0 }}
@@ -237,8 +240,8 @@ export function SecretField(props: FieldProps) {
           </Text>
         )}
         {storedSecret !== undefined && (
-          <FieldButton label={label} onClick={() => commit(storedSecret)}>
-            {text.secret.keep}
+          <FieldButton label={label} onClick={() => commit(isRejected ? null : storedSecret)}>
+            {isRejected ? text.secret.remove : text.secret.keep}
           </FieldButton>
         )}
       </Group>

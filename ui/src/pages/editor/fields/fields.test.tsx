@@ -53,11 +53,11 @@ test("a click builds a condition from the sample, and another updates it without
   const captured = form("filter");
   await use("status");
   expect(captured.config).toEqual({ conditions: [{ field: "status", operator: "=", value: "paid" }] });
-  await userEvent.click(screen.getByLabelText(/^field/));
+  await userEvent.click(screen.getByLabelText(/^Field/));
   await use("amount");
   expect(captured.config).toEqual({ conditions: [{ field: "amount", operator: "=", value: "12.50" }] });
   await userEvent.keyboard("100");
-  await userEvent.click(screen.getByLabelText(/^field/));
+  await userEvent.click(screen.getByLabelText(/^Field/));
   await use("status");
   expect(captured.config).toEqual({ conditions: [{ field: "status", operator: "=", value: "100" }] });
 });
@@ -73,7 +73,7 @@ test("in a mapping, a click sets the target name or copies a field as the value"
 
 test("in a program, a click inserts the field at the cursor", async () => {
   const captured = form("mapping");
-  await userEvent.type(screen.getByRole("combobox", { name: "vrl" }), ".city = upcase(");
+  await userEvent.type(screen.getByRole("combobox", { name: "VRL program" }), ".city = upcase(");
   await use("customer.city");
   expect(captured.config).toEqual({ vrl: ".city = upcase(.customer.city" });
 });
