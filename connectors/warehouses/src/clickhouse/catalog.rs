@@ -65,13 +65,17 @@ impl Catalog {
         }
     }
 
+    /// Forgets all tables. Their outdated mappings still tell which columns they had.
     pub(super) fn clear(&mut self) {
-        self.cache = CatalogCache::default();
+        self.cache = CatalogCache {
+            mappings: std::mem::take(&mut self.cache.mappings),
+            ..CatalogCache::default()
+        };
     }
 
     pub(super) fn trim(&mut self) {
         if self.cache.mappings.len().max(self.cache.names.len()) > CACHE_ENTRIES_MAX {
-            self.clear();
+            self.cache = CatalogCache::default();
         }
     }
 

@@ -29,6 +29,13 @@ use super::{
 /// I9: far more than the largest batch needs in base64.
 const JOURNAL_BYTES_MAX: usize = 1 << 30;
 
+/// The faults with which the same insert would fail again.
+const LASTING_FAULTS: &[ServerFault] = &[
+    ServerFault::Row,
+    ServerFault::Statement,
+    ServerFault::MissingTable,
+];
+
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct StoredOffset {
     last: Option<u64>,
@@ -206,16 +213,13 @@ impl Ledger {
             insert.restore(&mut data).ok_or(RequestError::Malformed)?;
         }
 
-        match self.apply(&journal).await {
-            Ok(()) => {
-                state.offset = journal.offset;
-                state.event = None;
-                Ok(())
-            }
-            // Nothing was written, and the messages will be delivered again.
-            Err(error) if error.kind() == ErrorKind::Rejected => Ok(()),
-            Err(error) => Err(error),
+        // After a refusal, the messages are delivered again. Only a bad row proves that the earlier
+        // attempt has failed too.
+        if self.apply(&journal, &[ServerFault::Row]).await?.is_none() {
+            state.offset = journal.offset;
+            state.event = None;
         }
+        Ok(())
     }
 
     pub(super) fn last(&self) -> Option<u64> {
@@ -278,12 +282,10 @@ impl Ledger {
             self.check_fence().await?;
         }
         if let Some(journal) = self.state.journal.take()
-            && let Err(error) = self.apply(&journal).await
+            && let Some(refusal) = self.apply(&journal, LASTING_FAULTS).await?
         {
-            if error.kind() == ErrorKind::Rejected {
-                self.save().await?;
-            }
-            return Err(error);
+            self.save().await?;
+            return Err(reject_row_fault(refusal));
         }
 
         self.state.offset = offset;
@@ -310,24 +312,30 @@ impl Ledger {
         })
     }
 
-    /// Inserts a journal. It can be rejected only as long as nothing of it is written.
-    async fn apply(&self, journal: &Journal) -> Result<(), ConnectorError> {
+    /// Inserts a journal. If the first insert fails with one of `refusals`, nothing is written, and
+    /// that error is returned so that the journal can be withdrawn.
+    async fn apply(
+        &self,
+        journal: &Journal,
+        refusals: &[ServerFault],
+    ) -> Result<Option<RequestError>, ConnectorError> {
         for (index, insert) in journal.inserts.iter().enumerate() {
             let token = format!("{}-{index}", journal.token);
-            match insert.send(&self.tokens.client, &token).await {
-                Ok(()) => {}
-                Err(error) => return Err(match error.fault() {
-                    Some(ServerFault::Row) if index == 0 => reject_row_fault(error),
-                    Some(ServerFault::Row | ServerFault::Statement | ServerFault::MissingTable) => {
-                        ConnectorError::from(error).with_remedy(
-                            "these rows are committed, so restore the table or alter it to accept them",
-                        )
-                    }
-                    _ => error.into(),
-                }),
-            }
+            let Err(error) = insert.send(&self.tokens.client, &token).await else {
+                continue;
+            };
+
+            return match error.fault() {
+                Some(fault) if index == 0 && refusals.contains(&fault) => Ok(Some(error)),
+                Some(fault) if LASTING_FAULTS.contains(&fault) => {
+                    let remedy =
+                        "these rows are committed; restore the table so that it takes them";
+                    Err(ConnectorError::from(error).with_remedy(remedy))
+                }
+                _ => Err(error.into()),
+            };
         }
-        Ok(())
+        Ok(None)
     }
 
     pub(super) async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
