@@ -152,6 +152,7 @@ pub mod internal {
     pub use hermod_connectors_files::file::TablePreview;
     pub use hermod_connectors_kit::offset::OFFSET_TABLE;
     pub use hermod_connectors_sql::{filter::TablePattern, sink::origins::COPY_SINK_ID};
+    pub use hermod_connectors_warehouses::clickhouse::COPY_REPLACE_STREAM;
 }
 
 /// All source types, sorted by name.

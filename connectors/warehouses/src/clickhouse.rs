@@ -46,3 +46,4 @@ mod version;
 
 pub use config::{ClickHouseSinkConfig, ClickHouseUnsupportedValue};
 pub use sink::ClickHouseSink;
+pub use table_event::COPY_REPLACE_STREAM;

@@ -1,5 +1,6 @@
 //! `hermod copy` between files and SQLite databases.
 
+mod clickhouse;
 mod servers;
 
 use std::{

@@ -14,6 +14,10 @@ use super::{
     version::first_version,
 };
 
+/// The stream in which `hermod copy --replace` empties tables. The copy starts only once that is
+/// confirmed, so it needs no tombstones, and a loaded file stays right without `FINAL`.
+pub const COPY_REPLACE_STREAM: &str = "copy --replace";
+
 /// Applies the events among the records of one sequence number.
 ///
 /// A single column change can be repeated, but a sequence of them, such as a swap of two names,
@@ -71,9 +75,15 @@ impl<'a> EventWriter<'a> {
         if let Some(table) = TargetTable::describe(&self.catalog.client, &name).await? {
             self.check_exclusive(message, &table, "truncated").await?;
             self.ledger.outrank(&table).await?;
+            let statement = if self.ledger.cx.stream == COPY_REPLACE_STREAM && !table.is_distributed
+            {
+                format!("TRUNCATE TABLE {}", name.quoted())
+            } else {
+                truncate_statement(&table, self.version())?
+            };
             self.catalog
                 .client
-                .rewrite(&truncate_statement(&table, self.version())?)
+                .rewrite(&statement)
                 .await
                 .map_err(|error| error.during(&format!("cannot truncate table `{name}`")))?;
         } else {

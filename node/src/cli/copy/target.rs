@@ -1,6 +1,6 @@
 //! Finds, counts and deletes the rows in a target database.
 
-use hermod_connectors::internal::COPY_SINK_ID;
+use hermod_connectors::internal::{COPY_REPLACE_STREAM, COPY_SINK_ID};
 use hermod_engine::WorkflowPlan;
 use hermod_sdk::{
     Batch, BatchToken, Column, ColumnKind, ConnectorError, ErrorKind, Message, RecordOutcome,
@@ -206,7 +206,7 @@ async fn truncate(plan: &WorkflowPlan, tables: &[Message]) -> Result<Vec<String>
             plan.id.clone()
         },
         sink: plan.sinks[0].id.clone(),
-        stream: "replace".into(),
+        stream: COPY_REPLACE_STREAM.into(),
         epoch: 1,
         tenure: SinkOwnership::Owner,
     };
