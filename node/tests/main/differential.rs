@@ -13,6 +13,7 @@ mod same_schema;
 mod scenario;
 mod server;
 mod table;
+mod target;
 
 use std::{
     fs,
@@ -27,6 +28,7 @@ use self::{
     scenario::{MARKER_TABLE, Scenario, ScenarioStep},
     server::{Dialect, TestDatabaseServer},
     table::TableModel,
+    target::{RequestFault, TargetKind, TargetServer},
 };
 use crate::{
     platform::TestPlatform,
@@ -47,7 +49,7 @@ struct SeedRun<'a> {
     /// The name of the workflow and of both databases.
     name: String,
     source: &'a mut TestDatabaseServer,
-    target: &'a mut TestDatabaseServer,
+    target: &'a mut TargetServer,
     platform: &'a mut TestPlatform,
     directory: &'a Path,
 }
@@ -56,7 +58,7 @@ impl SeedRun<'_> {
     /// Runs a seed, and leaves the node and the servers ready for the next one.
     fn run(&mut self, scenario: &Scenario) -> Result<(), String> {
         self.source.server().create(&self.name);
-        self.target.server().create(&self.name);
+        self.target.create(&self.name);
         self.execute(&scenario.setup)?;
         self.run_workflow(&self.bundle(), |run| {
             run.play(scenario)
@@ -82,7 +84,7 @@ impl SeedRun<'_> {
         drop(canary);
         self.stop();
         self.source.server().remove(&self.name);
-        self.target.server().remove(&self.name);
+        self.target.remove(&self.name);
         result
     }
 
@@ -101,14 +103,20 @@ impl SeedRun<'_> {
         }
         self.execute(&format!("INSERT INTO {MARKER_TABLE} VALUES (1)"))?;
         settle(|| self.check(&scenario.tables))?;
+
+        let is_delay =
+            |step: &ScenarioStep| matches!(step, ScenarioStep::Fault(RequestFault::Delay(_)));
+        if scenario.steps.iter().any(is_delay) {
+            self.target.inject(RequestFault::Release);
+            settle(|| self.check(&scenario.tables))
+                .map_err(|problem| format!("after a late request, {problem}"))?;
+        }
+
         let copied = self.copied_tables(&scenario.tables);
         self.verify(&copied, false)?;
         if scenario.has_repair {
             for TableModel { name, .. } in &copied {
-                let damage = format!(
-                    "DELETE FROM {name} WHERE n % 3 = 0; UPDATE {name} SET n = -n WHERE n % 3 = 1"
-                );
-                match self.target.run(&self.name, &damage) {
+                match self.target.damage(&self.name, name) {
                     Err(error) if !comparison::is_missing_table(&error) => return Err(error),
                     _ => {}
                 }
@@ -163,6 +171,7 @@ impl SeedRun<'_> {
             }
             ScenarioStep::KillSource => self.source.restart(),
             ScenarioStep::KillTarget => self.target.restart(),
+            ScenarioStep::Fault(fault) => self.target.inject(*fault),
             // The request fails while the source is reconnecting, and then nothing happens.
             ScenarioStep::Snapshot => self.post("snapshot", &json!({"tables": []})),
             // A false alarm marks a table as diverged.
@@ -192,8 +201,7 @@ impl SeedRun<'_> {
     /// Describes what keeps the run from being over.
     fn check(&self, tables: &[TableModel]) -> Result<(), String> {
         // Until the last change has arrived, a copy could be equal by coincidence.
-        let markers = format!("SELECT count(*) FROM {MARKER_TABLE}");
-        if self.target.run(&self.name, &markers)? != "1" {
+        if self.target.select(&self.name, MARKER_TABLE, "count(*)")? != "1" {
             return Err("the last change has not arrived".to_owned());
         }
         // An empty table that has replaced another equals its copy before the source has noticed it.
@@ -290,7 +298,7 @@ fn settle(check: impl Fn() -> Result<(), String>) -> Result<(), String> {
     Ok(())
 }
 
-fn sweep(source: Dialect, target: Dialect) {
+fn sweep(source: Dialect, target: TargetKind) {
     sweep_with(source, target, |run, seed| {
         run.run(&Scenario::generate(seed, source, target))
     });
@@ -298,16 +306,13 @@ fn sweep(source: Dialect, target: Dialect) {
 
 fn sweep_with(
     source_dialect: Dialect,
-    target_dialect: Dialect,
+    target_kind: TargetKind,
     run_seed: impl Fn(&mut SeedRun<'_>, u64) -> Result<(), String>,
 ) {
     let mut source = TestDatabaseServer::start(source_dialect);
-    let mut target = TestDatabaseServer::start(target_dialect);
+    let mut target = TargetServer::start(target_kind);
     let seeds: Vec<u64> = sweep_seeds(if is_long_run() { 2 } else { 1 }).collect();
-    let (pair, mut failed) = (
-        format!("{source_dialect:?} to {target_dialect:?}"),
-        Vec::new(),
-    );
+    let (pair, mut failed) = (format!("{source_dialect:?} to {target_kind:?}"), Vec::new());
     for seeds in seeds.chunks(SEEDS_PER_NODE) {
         let directory = tempfile::tempdir().unwrap();
         let mut platform = TestPlatform::start(directory.path(), &[]);
@@ -335,36 +340,58 @@ fn sweep_with(
 
 #[test]
 fn i12_postgres_to_postgres_is_equal_or_marked() {
-    sweep(Dialect::Postgres, Dialect::Postgres);
+    sweep(Dialect::Postgres, TargetKind::Sql(Dialect::Postgres));
 }
 
 #[test]
 fn i12_snapshot_in_blocks_is_equal_after_kills() {
-    sweep_with(Dialect::Postgres, Dialect::Postgres, blocks::run);
+    sweep_with(
+        Dialect::Postgres,
+        TargetKind::Sql(Dialect::Postgres),
+        blocks::run,
+    );
 }
 
 #[test]
 fn i12_mysql_to_postgres_is_equal_or_marked() {
-    sweep(Dialect::Mysql, Dialect::Postgres);
+    sweep(Dialect::Mysql, TargetKind::Sql(Dialect::Postgres));
 }
 
 #[test]
 #[ignore = "long: the other pairs cover this source and this sink"]
 fn i12_mysql_to_mysql_is_equal_or_marked() {
-    sweep(Dialect::Mysql, Dialect::Mysql);
+    sweep(Dialect::Mysql, TargetKind::Sql(Dialect::Mysql));
 }
 
 #[test]
 fn i12_postgres_to_mysql_is_equal_or_marked() {
-    sweep(Dialect::Postgres, Dialect::Mysql);
+    sweep(Dialect::Postgres, TargetKind::Sql(Dialect::Mysql));
+}
+
+#[test]
+fn i12_postgres_to_clickhouse_is_equal_or_marked() {
+    sweep(Dialect::Postgres, TargetKind::ClickHouse);
+}
+
+#[test]
+fn i12_mysql_to_clickhouse_is_equal_or_marked() {
+    sweep(Dialect::Mysql, TargetKind::ClickHouse);
 }
 
 #[test]
 fn i12_same_schema_in_postgres_is_equal() {
-    sweep_with(Dialect::Postgres, Dialect::Postgres, same_schema::run);
+    sweep_with(
+        Dialect::Postgres,
+        TargetKind::Sql(Dialect::Postgres),
+        same_schema::run,
+    );
 }
 
 #[test]
 fn i12_same_schema_in_mysql_is_equal() {
-    sweep_with(Dialect::Mysql, Dialect::Mysql, same_schema::run);
+    sweep_with(
+        Dialect::Mysql,
+        TargetKind::Sql(Dialect::Mysql),
+        same_schema::run,
+    );
 }

@@ -51,7 +51,7 @@ const GATE: &str = "CREATE TABLE gates (name text, n int); CREATE SEQUENCE waiti
     PERFORM setval('public.waiting', number), pg_sleep(0.02); END LOOP; RETURN true; END $$";
 
 pub(super) fn run(run: &mut SeedRun<'_>, seed: u64) -> Result<(), String> {
-    for (server, data) in [(&*run.source, "DATA"), (&*run.target, "NO DATA")] {
+    for (server, data) in [(&*run.source, "DATA"), (run.target.sql_server(), "NO DATA")] {
         server.server().create(&run.name);
         server.run(&run.name, POSTGRES_TYPES)?;
         for (name, query, key) in tables() {

@@ -6,6 +6,7 @@ use super::{
     column_types::ValueClass,
     server::{Dialect, TestDatabaseServer},
     table::TableModel,
+    target::TargetServer,
 };
 
 /// A row, with each value in a notation that both databases share.
@@ -14,13 +15,22 @@ type Row = Vec<Option<String>>;
 /// Describes how a copy differs from its table. Columns that only the copy has are ignored.
 pub(super) fn compare(
     source: &TestDatabaseServer,
-    target: &TestDatabaseServer,
+    target: &TargetServer,
     database: &str,
     table: &TableModel,
 ) -> Result<(), String> {
-    let expected = read_rows(source, database, table).unwrap();
-    let actual = match read_rows(target, database, table) {
-        Ok(rows) => rows,
+    let source_row = row_expression(table, |name, class| {
+        hex_expression(source.dialect(), name, class)
+    });
+    let target_row = row_expression(table, |name, class| match target {
+        TargetServer::Sql(server) => hex_expression(server.dialect(), name, class),
+        TargetServer::ClickHouse(_) => format!("coalesce('x' || hex(toString(`{name}`)), '-')"),
+    });
+
+    let query = format!("SELECT {source_row} FROM {}", table.name);
+    let expected = parse_rows(&source.run(database, &query).unwrap(), table);
+    let actual = match target.select(database, &table.name, &target_row) {
+        Ok(output) => parse_rows(&output, table),
         // A sink need not create a table for which it has no rows.
         Err(error) if expected.is_empty() && is_missing_table(&error) => Vec::new(),
         Err(error) => return Err(format!("its copy cannot be read: {error}")),
@@ -44,21 +54,24 @@ pub(super) fn compare(
 }
 
 pub(super) fn is_missing_table(error: &str) -> bool {
-    error.contains("ERROR:  relation") || error.contains("ERROR 1146")
+    error.contains("ERROR:  relation")
+        || error.contains("ERROR 1146")
+        || error.contains("(UNKNOWN_TABLE)")
+}
+
+/// Returns SQL for a whole row as one line.
+fn row_expression(table: &TableModel, cell: impl Fn(&str, ValueClass) -> String) -> String {
+    let cells: Vec<_> = table
+        .compared_columns()
+        .into_iter()
+        .map(|(name, class)| cell(name, class))
+        .collect();
+    format!("concat_ws(' ', {})", cells.join(", "))
 }
 
 /// Returns the rows in sorted order, including duplicates.
-fn read_rows(
-    server: &TestDatabaseServer,
-    database: &str,
-    table: &TableModel,
-) -> Result<Vec<Row>, String> {
-    let (dialect, columns) = (server.dialect(), table.compared_columns());
-    let cells = columns.iter();
-    let cells = cells.map(|(name, class)| hex_expression(dialect, &dialect.quote(name), *class));
-    let cells = cells.collect::<Vec<_>>().join(", ");
-    let query = format!("SELECT concat_ws(' ', {cells}) FROM {}", table.name);
-    let output = server.run(database, &query)?;
+fn parse_rows(output: &str, table: &TableModel) -> Vec<Row> {
+    let columns = table.compared_columns();
     let parse_row = |line: &str| -> Row {
         let cells = line.split(' ').zip(&columns);
         cells
@@ -67,11 +80,12 @@ fn read_rows(
     };
     let mut rows: Vec<Row> = output.lines().map(parse_row).collect();
     rows.sort();
-    Ok(rows)
+    rows
 }
 
 /// Returns SQL for `x` and a value in hexadecimal, or `-` for NULL, which no client escapes.
-fn hex_expression(dialect: Dialect, column: &str, class: ValueClass) -> String {
+fn hex_expression(dialect: Dialect, name: &str, class: ValueClass) -> String {
+    let column: &str = &dialect.quote(name);
     if dialect == Dialect::Postgres {
         let bytes = match class {
             ValueClass::Bytes => column.to_owned(),

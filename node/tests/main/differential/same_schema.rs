@@ -18,10 +18,10 @@ pub(super) fn run(run: &mut SeedRun<'_>, seed: u64) -> Result<(), String> {
     let dialect = run.source.dialect();
     let mut tables = RelatedTables::new(seed, dialect);
     let schema = tables.schema();
-    for server in [&*run.source, &*run.target] {
-        server.server().create(&run.name);
-        server.run(&run.name, &schema)?;
-    }
+    run.source.server().create(&run.name);
+    run.target.create(&run.name);
+    run.execute(&schema)?;
+    run.target.run(&run.name, &schema)?;
     run.execute(&tables.initial_rows())?;
 
     // A MySQL target cannot repeat a cascade through rows that a snapshot has yet to bring.

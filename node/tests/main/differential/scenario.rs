@@ -12,12 +12,26 @@ use super::{
     column_types::{ColumnType, POSTGRES_TYPES, column_types, key_types},
     server::Dialect,
     table::{ColumnModel, KeyKind, PARTITION_BOUND, TableModel},
+    target::{RequestFault, TargetKind},
 };
 
 /// The table whose only row is the last change of a run.
 pub(super) const MARKER_TABLE: &str = "the_end";
 
 const STEPS: u64 = 30;
+
+/// A statement costs ClickHouse far more than it costs the other targets.
+const CLICKHOUSE_STEPS: u64 = 15;
+
+/// Parts of the statements whose responses get lost. The first matches writes of rows.
+const LOST_STATEMENTS: &[&str] = &[
+    "_hermod_deleted",
+    "INSERT INTO",
+    "ALTER TABLE",
+    "RENAME",
+    "CREATE ",
+    "EXCHANGE",
+];
 
 #[derive(Debug)]
 pub(super) enum ScenarioStep {
@@ -32,6 +46,7 @@ pub(super) enum ScenarioStep {
     },
     KillSource,
     KillTarget,
+    Fault(RequestFault),
     /// Requests a snapshot of all tables.
     Snapshot,
     /// Starts a verification, which runs alongside the following steps.
@@ -51,14 +66,15 @@ pub(super) struct Scenario {
 }
 
 impl Scenario {
-    pub(super) fn generate(seed: u64, source: Dialect, target: Dialect) -> Self {
+    pub(super) fn generate(seed: u64, source: Dialect, target: TargetKind) -> Self {
+        let is_same_dialect = target == TargetKind::Sql(source);
         let mut rng = SweepRng::of(seed);
         let mut generator = Generator {
             // Such a value excuses its table from the comparison, so few seeds have any.
-            writes_unportable_values: source == target || rng.roll(8) == 0,
+            writes_unportable_values: is_same_dialect || rng.roll(8) == 0,
             rng,
             dialect: source,
-            is_same_dialect: source == target,
+            is_same_dialect,
             names: 0,
         };
         let mut setup = vec![format!("CREATE TABLE {MARKER_TABLE} (id int PRIMARY KEY)")];
@@ -68,7 +84,11 @@ impl Scenario {
             let name = generator.name("t");
             setup.push(generator.create_table(name, &mut tables));
         }
-        let steps = (0..STEPS).map(|_| generator.step(&mut tables)).collect();
+
+        let steps = match target {
+            TargetKind::Sql(_) => (0..STEPS).map(|_| generator.step(&mut tables)).collect(),
+            TargetKind::ClickHouse => generator.clickhouse_steps(&mut tables),
+        };
         Self {
             setup: setup.join("; "),
             steps,
@@ -205,6 +225,24 @@ impl Generator {
         (0..self.roll(4)).map(|_| self.statement(tables)).collect()
     }
 
+    fn clickhouse_steps(&mut self, tables: &mut Vec<TableModel>) -> Vec<ScenarioStep> {
+        let mut steps = Vec::new();
+        for _ in 0..CLICKHOUSE_STEPS {
+            match self.roll(50) {
+                0 => steps.push(ScenarioStep::KillTarget),
+                1 | 2 => steps.push(ScenarioStep::Fault(RequestFault::Delay("INSERT INTO"))),
+                3 => steps.push(ScenarioStep::Fault(RequestFault::Release)),
+                4..=11 => {
+                    let pattern = LOST_STATEMENTS[self.index(LOST_STATEMENTS.len())];
+                    steps.push(ScenarioStep::Fault(RequestFault::LoseResponse(pattern)));
+                }
+                _ => {}
+            }
+            steps.push(self.step(tables));
+        }
+        steps
+    }
+
     /// A server takes much longer to restart than the node, so about one seed in two kills one.
     fn step(&mut self, tables: &mut Vec<TableModel>) -> ScenarioStep {
         match self.roll(100) {
@@ -227,7 +265,7 @@ impl Generator {
 #[test]
 fn seeds_are_repeatable_and_cover_every_type() {
     for dialect in [Dialect::Postgres, Dialect::Mysql] {
-        let script = |seed| Scenario::generate(seed, dialect, dialect).to_string();
+        let script = |seed| Scenario::generate(seed, dialect, TargetKind::Sql(dialect)).to_string();
         assert_eq!(script(7), script(7));
         let scripts: String = (0..200).map(script).collect();
         for kind in column_types(dialect) {
