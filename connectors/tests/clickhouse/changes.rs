@@ -212,3 +212,45 @@ async fn i12_what_the_target_loses_is_reported() {
     writer.write(&[row(3, "a")]).await;
     assert_contains(&writer.divergences(), "restored");
 }
+
+#[tokio::test]
+async fn a_distributed_table_follows_changes() {
+    let target = Target::new(json!({}));
+    target.query(
+        "CREATE TABLE $.shard (id Int64, v String, ver UInt128, del UInt8) \
+         ENGINE = ReplacingMergeTree(ver, del) ORDER BY id",
+    );
+    target.query("CREATE TABLE $.t AS $.shard ENGINE = Distributed(single, $, shard, id)");
+
+    let mut writer = target.open().await;
+    writer.write(&[row(1, "a"), truncate(), row(2, "b")]).await;
+    writer.write(&[source().update(r#"{"id":2}"#)]).await;
+    assert_eq!(target.current("id, v"), "2,b");
+}
+
+#[tokio::test]
+async fn i9_a_batch_is_split_if_its_unchanged_values_are_large() {
+    let target = Target::with_table(
+        "(id Int64, v String, ver UInt128, del UInt8) ENGINE = ReplacingMergeTree(ver, del) ORDER BY id",
+    );
+    target.query("INSERT INTO $.t SELECT number, repeat('x', 1000000), 0, 0 FROM numbers(26)");
+
+    let updates: Vec<_> = (0..26)
+        .map(|id| source().update(&json!({"id": id}).to_string()))
+        .collect();
+    target.open().await.write(&updates).await;
+
+    let insert = target.expand("INSERT INTO `$`.`t`");
+    let statements = target.server.statements();
+    assert_eq!(
+        statements
+            .iter()
+            .filter(|sql| sql.starts_with(&insert))
+            .count(),
+        2
+    );
+    assert_eq!(
+        target.current("countIf(ver > 0), min(length(v))"),
+        "26,1000000"
+    );
+}

@@ -15,6 +15,7 @@ import threading
 from collections import deque
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
 
 # These exist only in the server's own environment, where the type checker does not look.
@@ -22,6 +23,11 @@ chdb_session = importlib.import_module("chdb.session")
 zstandard = importlib.import_module("zstandard")
 
 INSERT = re.compile(r"(INSERT\s.*)\sFORMAT\s+(\w+)\s*", re.DOTALL)
+
+# A cluster for `Distributed` tables. The engine recognizes itself by the port, and does not connect.
+CONFIG = """<clickhouse><tcp_port>{port}</tcp_port><remote_servers><single><shard>
+<replica><host>127.0.0.1</host><port>{port}</port></replica>
+</shard></single></remote_servers></clickhouse>"""
 
 
 class StatementError(Exception):
@@ -41,9 +47,13 @@ class Statement:
 class Engine:
     """A chdb session and its faults. Callers hold `lock`."""
 
-    def __init__(self, directory: str) -> None:
+    def __init__(self, directory: Path, port: int) -> None:
+        directory.mkdir(parents=True, exist_ok=True)
+        config = directory / "engine.xml"
+        config.write_text(CONFIG.format(port=port))
+
         self.lock = threading.Lock()
-        self.session = chdb_session.Session(directory)
+        self.session = chdb_session.Session(f"{directory}?config-file={config}")
         self.faults: list[tuple[str, str]] = []
         self.held: list[Statement] = []
         self.log: deque[str] = deque(maxlen=20_000)
@@ -168,5 +178,5 @@ class Server(ThreadingHTTPServer):
 
 
 if __name__ == "__main__":
-    Handler.engine = Engine(sys.argv[2])
+    Handler.engine = Engine(Path(sys.argv[2]).resolve(), int(sys.argv[1]))
     Server(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
