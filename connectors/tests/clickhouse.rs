@@ -76,15 +76,7 @@ impl Target {
     }
 
     async fn open_as(&self, workflow: &str, stream: &str, epoch: u64) -> Writer {
-        let cx = SinkContext {
-            workflow: workflow.into(),
-            sink: "out".into(),
-            stream: stream.into(),
-            epoch,
-            tenure: SinkOwnership::Owner,
-        };
-        let sink = factory(&self.config).open(cx.clone()).await.unwrap();
-        Writer { sink, cx, next: 1 }
+        Writer::open(&self.config, workflow, stream, epoch).await
     }
 }
 
@@ -99,6 +91,18 @@ struct Writer {
 }
 
 impl Writer {
+    async fn open(config: &Value, workflow: &str, stream: &str, epoch: u64) -> Self {
+        let cx = SinkContext {
+            workflow: workflow.into(),
+            sink: "out".into(),
+            stream: stream.into(),
+            epoch,
+            tenure: SinkOwnership::Owner,
+        };
+        let sink = factory(config).open(cx.clone()).await.unwrap();
+        Self { sink, cx, next: 1 }
+    }
+
     async fn write(&mut self, messages: &[Message]) {
         assert_eq!(self.try_write(messages).await.unwrap(), [""; 0]);
     }

@@ -3,9 +3,10 @@
 use std::ops::RangeInclusive;
 
 use hermod_sdk::{ErrorKind, Message};
+use hermod_testkit::ClickHouseTestServer;
 use serde_json::json;
 
-use super::{HELD_REQUESTS, Target, assert_contains, event};
+use super::{HELD_REQUESTS, Target, Writer, assert_contains, event};
 
 const PLAIN: &str = "(n Int32) ENGINE = MergeTree ORDER BY n";
 const COUNTS: &str = "SELECT count(), uniqExact(n) FROM $.t";
@@ -151,4 +152,22 @@ async fn i12_a_type_that_somebody_alters_is_noticed() {
     target.query("ALTER TABLE $.t MODIFY COLUMN n Float32");
     writer.write(&numbers(2..=2)).await;
     assert_eq!(target.query("SELECT n FROM $.t ORDER BY n"), "1 2");
+}
+
+#[tokio::test]
+async fn i3_rows_arrive_if_the_server_crashed_between_their_token_and_their_part() {
+    let mut server = ClickHouseTestServer::start();
+    server.query(&format!("CREATE TABLE t {PLAIN}"));
+    let config = json!({"url": server.url(), "table": "t"});
+    let mut writer = Writer::open(&config, "w", "s", 1).await;
+
+    server.lose_response("INTO `default`.`t`");
+    writer.try_write(&numbers(1..=3)).await.unwrap_err();
+    let part = server.query("SELECT path FROM system.parts WHERE table = 't'");
+    server.kill();
+    std::fs::remove_dir_all(part).unwrap();
+    server.restart();
+
+    writer.write(&numbers(1..=3)).await;
+    assert_eq!(server.query("SELECT count() FROM t"), "3");
 }

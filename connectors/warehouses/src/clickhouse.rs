@@ -28,6 +28,7 @@ mod error;
 mod evolution;
 mod insert;
 mod inspect;
+mod journal;
 mod keyless;
 mod ledger;
 mod mapping;

@@ -130,6 +130,8 @@ impl RowBuffers {
 pub(super) struct Insert {
     pub(super) table: TableName,
     columns: Vec<String>,
+    /// Whether the rows have versions, so that they need no deduplication.
+    pub(super) is_versioned: bool,
     /// Where the header ends, followed by the points between rows at which the data can be split,
     /// and by its length.
     boundaries: Vec<usize>,
@@ -172,6 +174,7 @@ impl Insert {
         Self {
             table: table.name.clone(),
             columns: columns.iter().map(|(name, _)| (*name).to_owned()).collect(),
+            is_versioned: table.versioning.is_some(),
             boundaries,
             data: data.into(),
             needs_journal: buffers.iter().any(|buffer| buffer.needs_journal),

@@ -14,12 +14,12 @@ use hermod_sdk::{
     CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext, SinkOwnership,
 };
 use serde::{Deserialize, Serialize};
-use uuid::Uuid;
 
 use super::{
     client::{decode_field, parse_field},
     error::{RequestError, ServerFault},
     insert::Insert,
+    journal::{Journal, new_token},
     syntax::{identifier, literal},
     table::TargetTable,
     token_table::{TokenRow, TokenTable},
@@ -28,13 +28,6 @@ use super::{
 
 /// I9: far more than the largest batch needs in base64.
 const JOURNAL_BYTES_MAX: usize = 1 << 30;
-
-/// The faults with which the same insert would fail again.
-const LASTING_FAULTS: &[ServerFault] = &[
-    ServerFault::Row,
-    ServerFault::Statement,
-    ServerFault::MissingTable,
-];
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct StoredOffset {
@@ -54,14 +47,6 @@ impl StoredOffset {
     }
 }
 
-#[derive(Serialize, Deserialize)]
-struct Journal {
-    /// The offset once the inserts are complete.
-    offset: StoredOffset,
-    token: String,
-    inserts: Vec<Insert>,
-}
-
 /// How far the table events of one message have been applied.
 #[derive(Clone, Serialize, Deserialize)]
 struct EventProgress {
@@ -72,7 +57,8 @@ struct EventProgress {
 #[derive(Default, Serialize, Deserialize)]
 struct StreamState {
     offset: StoredOffset,
-    journal: Option<Journal>,
+    /// Pending inserts, and the offset once they are complete.
+    journal: Option<(Journal, StoredOffset)>,
     event: Option<EventProgress>,
     /// Whether a later owner has settled this stream's last commit.
     is_closed: bool,
@@ -182,18 +168,9 @@ impl Ledger {
         revision: u128,
         state: &mut StreamState,
     ) -> Result<(), ConnectorError> {
-        let Some(mut journal) = state.journal.take() else {
+        let Some((mut journal, offset)) = state.journal.take() else {
             return Ok(());
         };
-
-        // A dropped table has none of the rows, so their messages can be delivered again.
-        if let [insert] = &journal.inserts[..]
-            && TargetTable::describe(&self.tokens.client, &insert.table)
-                .await?
-                .is_none()
-        {
-            return Ok(());
-        }
 
         let sql = format!(
             "SELECT base64Encode(journal) FROM {} WHERE kind = 'offset' AND {} AND name = {} \
@@ -213,10 +190,8 @@ impl Ledger {
             insert.restore(&mut data).ok_or(RequestError::Malformed)?;
         }
 
-        // After a refusal, the messages are delivered again. Only a bad row proves that the earlier
-        // attempt has failed too.
-        if self.apply(&journal, &[ServerFault::Row]).await?.is_none() {
-            state.offset = journal.offset;
+        if journal.redo(&self.tokens.client).await? {
+            state.offset = offset;
             state.event = None;
         }
         Ok(())
@@ -273,16 +248,13 @@ impl Ledger {
         }
 
         if !journaled.is_empty() {
-            self.state.journal = Some(Journal {
-                offset: offset.clone(),
-                token: new_token(),
-                inserts: journaled,
-            });
+            let journal = Journal::new(&self.tokens.client, journaled).await?;
+            self.state.journal = Some((journal, offset.clone()));
             self.save().await?;
             self.check_fence().await?;
         }
-        if let Some(journal) = self.state.journal.take()
-            && let Some(refusal) = self.apply(&journal, LASTING_FAULTS).await?
+        if let Some((journal, _)) = self.state.journal.take()
+            && let Some(refusal) = journal.apply(&self.tokens.client).await?
         {
             self.save().await?;
             return Err(reject_row_fault(refusal));
@@ -310,32 +282,6 @@ impl Ledger {
             last: Some(last),
             position: position.map(|position| BASE64_STANDARD.encode(position.to_bytes())),
         })
-    }
-
-    /// Inserts a journal. If the first insert fails with one of `refusals`, nothing is written, and
-    /// that error is returned so that the journal can be withdrawn.
-    async fn apply(
-        &self,
-        journal: &Journal,
-        refusals: &[ServerFault],
-    ) -> Result<Option<RequestError>, ConnectorError> {
-        for (index, insert) in journal.inserts.iter().enumerate() {
-            let token = format!("{}-{index}", journal.token);
-            let Err(error) = insert.send(&self.tokens.client, &token).await else {
-                continue;
-            };
-
-            return match error.fault() {
-                Some(fault) if index == 0 && refusals.contains(&fault) => Ok(Some(error)),
-                Some(fault) if LASTING_FAULTS.contains(&fault) => {
-                    let remedy =
-                        "these rows are committed; restore the table so that it takes them";
-                    Err(ConnectorError::from(error).with_remedy(remedy))
-                }
-                _ => Err(error.into()),
-            };
-        }
-        Ok(None)
     }
 
     pub(super) async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
@@ -409,7 +355,7 @@ impl Ledger {
         let journal: Vec<_> = state
             .journal
             .iter()
-            .flat_map(|journal| &journal.inserts)
+            .flat_map(|(journal, _)| &journal.inserts)
             .map(|insert| insert.data.clone())
             .collect();
 
@@ -441,10 +387,6 @@ impl Ledger {
             literal(&self.cx.sink)
         )
     }
-}
-
-fn new_token() -> String {
-    format!("hermod-{}", Uuid::new_v4().simple())
 }
 
 /// Lets the engine search the batch for the row that the server has refused.
