@@ -6,6 +6,8 @@ import react from "@vitejs/plugin-react";
 import postcss from "postcss";
 import type { Plugin } from "vite";
 import { defineConfig } from "vitest/config";
+import { chunkGroups } from "./scripts/chunks.ts";
+import described from "./src/editor/described.json" with { type: "json" };
 
 /** The node that `npm run dev` proxies to. */
 const node = process.env["HERMOD_SERVER"] ?? "http://127.0.0.1:8080";
@@ -73,35 +75,12 @@ function packed(): Plugin {
   };
 }
 
-/**
- * Shared code goes into one chunk instead of forty, to save requests. Rarely used code, such as the graph
- * canvas and the text editor, stays separate.
- */
-const SHARED = new RegExp(
-  "node_modules/(@mantine|@tabler|@tanstack/(?!(react-)?virtual)|lossless-json)/|/src/(api|app|format|forms|components|status|text)/(?![Dd]iff|ThreeWay|Conflict|FormDialog|users|alerts|audit|schemas|settings|logs|cluster|discovery|ConnectorFields|essentials|[Ss]avedConnection)",
-);
-/** Code that only forms need. */
-const FORMS = new RegExp(
-  "@mantine/core/.*/(TagsInput|Select|MultiSelect|Autocomplete|Combobox|Pill|PillsInput|NumberInput|NativeSelect|Switch|Pagination)/" +
-    "|/src/forms/(containers|scalars|Field|schema|JsonText|ProgramField|MessageWithKeyLinks|NewId|suggest|fieldErrors|drafts|Listing|Fold|HostField|address|[Qq]uantity)|/src/editor/described|/src/components/(listing|bulk|labels/Tags(Field|Dialog))|/src/text/(editor|users|schemas|settings)",
-);
-const groups = [
-  { name: "frame", tags: ["$initial" as const] },
-  // For virtualized tables.
-  { name: "rows", test: /node_modules\/@tanstack\/(react-)?virtual/, includeDependenciesRecursively: false },
-  { name: "forms", test: FORMS, minShareCount: 2, includeDependenciesRecursively: false },
-  { name: "parts", test: SHARED, minShareCount: 2, maxModuleSize: 50_000 },
-  // Code shared by closely linked pages.
-  {
-    name: "pages",
-    test: /\/src\/(pages\/(workflows?\/(?!wizard|trace\/(MessageTrace|Steps|Payload))|dead-letters\/letters)|canvas\/(useConnections|appearance))/,
-    minShareCount: 2,
-    maxModuleSize: 50_000,
-  },
-];
+/** The step types without their schemas, which the editor loads only with its forms. */
+const stepSummaries = described.nodes.map(({ type, title, summary }) => ({ type, title, summary }));
 
 export default defineConfig({
   plugins: [react(), packed()],
+  define: { STEP_SUMMARIES: JSON.stringify(stepSummaries) },
   server: {
     proxy: { "/api": node, "/readyz": node },
     // Error code pages come from the documentation.
@@ -112,7 +91,9 @@ export default defineConfig({
     cssCodeSplit: false,
     reportCompressedSize: false,
     chunkSizeWarningLimit: 900,
-    rolldownOptions: { output: { codeSplitting: { groups } } },
+    rolldownOptions: {
+      output: { codeSplitting: { groups: chunkGroups(resolve(import.meta.dirname, "src/main.tsx")) } },
+    },
   },
   test: {
     environment: "jsdom",

@@ -69,6 +69,13 @@ export const connectorsQuery = queryOptions({
   queryFn: async () => (await data(api.GET("/api/connectors"))).data,
 });
 
+/** All connectors, with only their required and secret options. It is a small fraction of the full list. */
+export const briefConnectorsQuery = queryOptions({
+  queryKey: ["connectors", "brief"],
+  staleTime: Infinity,
+  queryFn: async () => (await data(api.GET("/api/connectors", { params: { query: { brief: true } } }))).data,
+});
+
 /** Loads a single connector, because the full list is as large as the rest of a page. */
 export const connectorQuery = (direction: "source" | "sink", type: string) =>
   queryOptions({

@@ -3,7 +3,9 @@ import { namesOf } from "../format/connection";
 import { kindText as text } from "../text/editor";
 import { groupText, SYNONYMS } from "../text/palette";
 import type { NewNode } from "./graph";
-import { STEP_DESCRIPTORS } from "./settings";
+
+/** Defined by the build, from `described.json`. */
+declare const STEP_SUMMARIES: readonly { type: string; title: string; summary: string }[];
 
 export type Group = keyof typeof groupText;
 
@@ -43,7 +45,7 @@ const TRANSFORMATIONS = (["mapping", "filter", "condition"] as const).map((type)
 }));
 
 /** Step types described by the engine. */
-const DESCRIBED_STEPS = STEP_DESCRIPTORS.map(({ type, title, summary }): PaletteItem => ({
+const DESCRIBED_STEPS = STEP_SUMMARIES.map(({ type, title, summary }): PaletteItem => ({
   key: type,
   group: purposeOf(type),
   title,

@@ -106,7 +106,7 @@ interface StepDescriptor {
 }
 
 /** Step types whose form schemas come from the engine. */
-export const STEP_DESCRIPTORS = described.nodes as unknown as readonly StepDescriptor[];
+const STEP_DESCRIPTORS = described.nodes as unknown as readonly StepDescriptor[];
 
 function withOnError(type: string, schema: Schema): Schema {
   // Stateful operators always dead-letter messages that they cannot process.

@@ -1,6 +1,6 @@
 import { Button, Group, Select, Switch } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { connectorsQuery } from "../../api/connections";
+import { briefConnectorsQuery } from "../../api/connections";
 import { tagsQuery } from "../../api/labels";
 import type { ResourceKind } from "../../api/lists";
 import { useCan } from "../../app/session";
@@ -82,7 +82,7 @@ function TagSelect({ kind, ...props }: SelectProps & { kind: ResourceKind }) {
 }
 
 function TypeSelect({ kind, ...props }: SelectProps & { kind: ResourceKind }) {
-  const { data: connectors } = useQuery(connectorsQuery);
+  const { data: connectors } = useQuery(briefConnectorsQuery);
   const matchingConnectors = connectors?.filter(({ direction }) => `${direction}s` === kind) ?? [];
   const data = matchingConnectors.map(({ type, title }) => ({ value: type, label: title }));
   return <Choice label={text.anyType} data={data} {...props} />;

@@ -26,13 +26,13 @@ export function ConnectionPage({ side, id }: { side: Side; id: string }) {
     <Page
       title={title}
       subtitle={title === id ? "" : id}
+      labels={query.data && <Labels kind={side} id={id} document={query.data.document} />}
       actions={query.data && <Delete side={side} id={id} etag={query.data.etag} />}
     >
-      {query.data && <Labels kind={side} id={id} document={query.data.document} />}
       <UsedBy side={side} id={id} />
       <Loaded query={query}>{(loaded) => <EditConnection side={side} id={id} loaded={loaded} />}</Loaded>
       {side === "sources" && query.data && <SendToSource id={id} document={query.data.document} />}
-      <HistoryPanel scope={side === "sources" ? { source: id } : { sink: id }} />
+      <HistoryPanel scope={side === "sources" ? { source: id } : { sink: id }} isBelowFold />
     </Page>
   );
 }

@@ -3,7 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import {
   connectionsQuery,
-  connectorsQuery,
+  briefConnectorsQuery,
   documentOf,
   OPERATIONS,
   type Connection,
@@ -103,7 +103,7 @@ interface RowsProps {
 }
 
 function Rows({ side, rows, filters, selected, onSelect }: RowsProps) {
-  const { data: connectors } = useQuery(connectorsQuery);
+  const { data: connectors } = useQuery(briefConnectorsQuery);
   const usages = useConnectionUsage(side);
   const kind = (type: string) =>
     connectors?.find((connector) => `${connector.direction}s` === side && connector.type === type)?.title ??

@@ -3,7 +3,7 @@ import { notifications } from "@mantine/notifications";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import {
-  connectorsQuery,
+  connectorQuery,
   OPERATIONS,
   readConnection,
   saveEdit,
@@ -28,13 +28,12 @@ import { SubmitForm, SaveAndTest, useConnectionTest } from "./SaveAndTest";
 export function EditConnection({ side, id, loaded }: { side: Side; id: string; loaded: LoadedConnection }) {
   const can = useCan();
   const client = useQueryClient();
-  const { data: connectors } = useQuery(connectorsQuery);
   const [draft, setDraft] = useDraft<JsonObject>(`${side}/${id}`);
   const [resetKey, setResetKey] = useState(0);
   const value = draft?.value ?? loaded.document;
   const type = scalar(member(value, "type"));
-  const connector = connectors?.find(
-    (connector) => `${connector.direction}s` === side && connector.type === type,
+  const { data: connector, isPending } = useQuery(
+    connectorQuery(side === "sources" ? "source" : "sink", type),
   );
 
   const done = async () => {
@@ -59,7 +58,7 @@ export function EditConnection({ side, id, loaded }: { side: Side; id: string; l
     stale && draft && theirs.data && mergeDocuments(draft.base, draft.value, theirs.data.document);
   const form = useConnectionTest(side, value, save);
   const etag = draft?.etag ?? loaded.etag;
-  if (connectors === undefined) return null;
+  if (isPending) return null;
   return (
     <SubmitForm form={form} operation="update" onSave={() => save.mutate(etag)}>
       <Group gap="xs">

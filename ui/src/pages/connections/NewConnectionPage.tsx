@@ -1,7 +1,7 @@
 import { Badge, Card, Group, SimpleGrid, Stack, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
-import { connectorsQuery, type Connector, type Side } from "../../api/connections";
+import { briefConnectorsQuery, connectorQuery, type Connector, type Side } from "../../api/connections";
 import { KindTile } from "../../canvas/KindIcon";
 import { Loaded } from "../../components/Loaded";
 import { Page } from "../../components/Page";
@@ -11,7 +11,11 @@ import { NewConnection } from "./NewConnection";
 
 /** Creates a source or sink: select a connector, then fill in its fields. */
 export function NewConnectionPage({ side, type }: { side: Side; type: string | undefined }) {
-  const query = useQuery(connectorsQuery);
+  const query = useQuery(briefConnectorsQuery);
+  const connector = useQuery({
+    ...connectorQuery(side === "sources" ? "source" : "sink", type ?? ""),
+    enabled: type !== undefined,
+  });
   const navigate = useNavigate();
   const choose = (next: string | undefined) =>
     void navigate({ to: `/${side}/-new`, search: next === undefined ? {} : { type: next } });
@@ -22,13 +26,17 @@ export function NewConnectionPage({ side, type }: { side: Side; type: string | u
           const available = connectors.filter((connector) => `${connector.direction}s` === side);
           const selected = available.find((item) => item.type === type);
           return selected ? (
-            <NewConnection
-              key={selected.type}
-              side={side}
-              connector={selected}
-              onChangeConnector={() => choose(undefined)}
-              onCreated={(id) => void navigate({ to: `/${side}/$id`, params: { id } })}
-            />
+            <Loaded query={connector}>
+              {(loaded) => (
+                <NewConnection
+                  key={selected.type}
+                  side={side}
+                  connector={loaded}
+                  onChangeConnector={() => choose(undefined)}
+                  onCreated={(id) => void navigate({ to: `/${side}/$id`, params: { id } })}
+                />
+              )}
+            </Loaded>
           ) : (
             <ConnectorGrid connectors={available} onChoose={choose} />
           );

@@ -10,6 +10,14 @@ const text = editorText.node;
 /** The panel's minimum width, maximum width and keyboard resize step, in pixels. */
 const [MIN_WIDTH, MAX_WIDTH, STEP] = [320, 900, 40];
 
+const useWidth = () => useLocalStorage({ key: "hermod-inspect", defaultValue: 440 });
+
+/** Takes the panel's space while it loads, so that the canvas does not move twice. */
+export function InspectorPlaceholder() {
+  const [width] = useWidth();
+  return <div className="inspect" style={{ width }} aria-busy />;
+}
+
 /** A resizable panel for the selection, next to the canvas and never over it. */
 export function Inspector({
   title,
@@ -22,7 +30,7 @@ export function Inspector({
   onClose: () => void;
   children: ReactNode;
 }) {
-  const [width, setWidth] = useLocalStorage({ key: "hermod-inspect", defaultValue: 440 });
+  const [width, setWidth] = useWidth();
   const dragStart = useRef<{ x: number; width: number }>(undefined);
   const resize = (to: number) => setWidth(Math.round(Math.min(MAX_WIDTH, Math.max(MIN_WIDTH, to))));
   const onKeyDown = (event: KeyboardEvent) => {

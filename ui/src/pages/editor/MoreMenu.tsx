@@ -3,14 +3,15 @@ import { notifications } from "@mantine/notifications";
 import { IconDots } from "@tabler/icons-react";
 import { useMutation } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
-import { useState } from "react";
+import { lazy, Suspense, useState } from "react";
 import { deleteDraft } from "../../api/drafts";
 import type { LoadedWorkflow } from "../../api/workflows";
 import { DANGER } from "../../components/Action";
-import { Confirm } from "../../components/Confirm";
 import { editorText } from "../../text/editor";
 import type { EditorSearch } from "./search";
 import { endSession, type EditSession } from "./session";
+
+const Confirm = lazy(async () => ({ default: (await import("../../components/Confirm")).Confirm }));
 
 const text = editorText.tool;
 
@@ -79,17 +80,19 @@ export function MoreMenu({
         </Menu.Dropdown>
       </Menu>
       {isConfirming && (
-        <Confirm
-          title={editorText.discard.title}
-          submit={editorText.discard.action}
-          danger
-          pending={discard.isPending}
-          error={discard.error}
-          onConfirm={() => discard.mutate()}
-          onClose={() => setConfirming(false)}
-        >
-          {editorText.discard.text}
-        </Confirm>
+        <Suspense>
+          <Confirm
+            title={editorText.discard.title}
+            submit={editorText.discard.action}
+            danger
+            pending={discard.isPending}
+            error={discard.error}
+            onConfirm={() => discard.mutate()}
+            onClose={() => setConfirming(false)}
+          >
+            {editorText.discard.text}
+          </Confirm>
+        </Suspense>
       )}
     </>
   );

@@ -1,7 +1,7 @@
 import { Alert, Button, Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useEffect, useMemo, useRef, useState } from "react";
-import { connectionsQuery } from "../../api/connections";
+import { connectionsQuery, connectorsQuery } from "../../api/connections";
 import type { ProblemAt } from "../../api/problem";
 import type { LoadedWorkflow } from "../../api/workflows";
 import { IncomingMessageContext } from "../../databases/message";
@@ -28,7 +28,7 @@ import { editorText as text } from "../../text/editor";
 import { ConnectionSettings } from "./ConnectionPanel";
 import { SampleFields } from "./fields/SampleFields";
 import { GovernanceFields } from "./GovernanceFields";
-import { Inspector } from "./Inspector";
+import { Inspector, InspectorPlaceholder } from "./Inspector";
 import { liveSample } from "./liveSample";
 import { NodeName, NodeSettings } from "./NodePanel";
 import { Preview, SampleMessage } from "./Preview";
@@ -68,6 +68,12 @@ export function SidePanel(props: Props) {
   const index = graph.nodes.findIndex((node) => node.id === search.node);
   const node = graph.nodes[index];
   const edge = graph.edges.find((edge) => edge.id === search.edge);
+  // A form must have its fields when it mounts, so that the first one can take the focus.
+  const { isLoading } = useQuery({
+    ...connectorsQuery,
+    enabled: node !== undefined && isConnectionNode(node),
+  });
+  if (isLoading) return <InspectorPlaceholder />;
   if (node)
     return <NodeInspector key={`${node.id} ${workbench.resetKey}`} {...props} node={node} index={index} />;
   if (edge) return <EdgeInspector key={edge.id} {...props} edge={edge} />;

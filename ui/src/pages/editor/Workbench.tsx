@@ -9,6 +9,7 @@ import { Canvas } from "../../canvas/Canvas";
 import { NoteList } from "../../canvas/NoteList";
 import { StickyNotes } from "../../canvas/StickyNotes";
 import { DraftedContext } from "../../canvas/useConnections";
+import { Loading } from "../../components/Loaded";
 import { NoWorkerNotice } from "../../components/NoWorkerNotice";
 import { differences } from "../../editor/changed";
 import { paletteItems, type PaletteItem } from "../../editor/kinds";
@@ -18,8 +19,8 @@ import { noteText } from "../../text/canvasTools";
 import { editorText as text } from "../../text/editor";
 import { StartStop } from "../workflows/StartStop";
 import { AddStep } from "./AddStep";
-import { GraphList } from "./GraphList";
 import { EditorHeader, NewerVersionNotice } from "./EditorHeader";
+import { InspectorPlaceholder } from "./Inspector";
 import { MoreMenu } from "./MoreMenu";
 import { Minimap } from "./Minimap";
 import { DRAG_TYPE, Palette } from "./Palette";
@@ -34,6 +35,7 @@ import { useEditorKeys } from "./useEditorKeys";
 import { problemsByNode, useFindings } from "./useFindings";
 import { useGraph } from "./useGraph";
 
+const GraphList = lazy(async () => ({ default: (await import("./GraphList")).GraphList }));
 const SidePanel = lazy(async () => ({ default: (await import("./SidePanel")).SidePanel }));
 const PublishDialog = lazy(async () => ({ default: (await import("./PublishDialog")).PublishDialog }));
 
@@ -119,7 +121,9 @@ export function Workbench({
           changes={loaded && changes.length > 0 ? changes.length : undefined}
           onChanges={() => setPublishing(true)}
         >
-          {canEdit && <ProblemList graph={graph} problems={problems} onNavigate={workbench.goToProblem} />}
+          {canEdit && graph.nodes.length > 0 && (
+            <ProblemList graph={graph} problems={problems} onNavigate={workbench.goToProblem} />
+          )}
           {loaded && <StartStop workflow={loaded.view} />}
           {canEdit && <Button onClick={() => setPublishing(true)}>{text.publish.action}</Button>}
           <MoreMenu
@@ -172,13 +176,15 @@ export function Workbench({
                       <EditTools workbench={workbench} hasCanvas={false} />
                     </Group>
                   )}
-                  <GraphList
-                    graph={graph}
-                    problems={problems}
-                    guarantees={guarantees}
-                    onOpen={workbench.open}
-                    onAdd={canEdit ? workbench.editing.onAdd : undefined}
-                  />
+                  <Suspense fallback={<Loading />}>
+                    <GraphList
+                      graph={graph}
+                      problems={problems}
+                      guarantees={guarantees}
+                      onOpen={workbench.open}
+                      onAdd={canEdit ? workbench.editing.onAdd : undefined}
+                    />
+                  </Suspense>
                   {canEdit ? (
                     <EditableNoteList value={notes} notes={workbench.notes} />
                   ) : (
@@ -190,7 +196,7 @@ export function Workbench({
             </main>
           </DraftedContext>
           {!isText && (search.node ?? search.edge ?? search.settings) !== undefined && (
-            <Suspense>
+            <Suspense fallback={<InspectorPlaceholder />}>
               <SidePanel
                 session={session}
                 loaded={loaded}

@@ -1,7 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
 import { useStore } from "zustand";
-import { connectorsQuery, type Connector } from "../../api/connections";
+import { briefConnectorsQuery, connectorsQuery, type Connector } from "../../api/connections";
 import { useConnections } from "../../canvas/useConnections";
 import { positionedGraphOf, type DraftStore } from "../../editor/draft";
 import type { Graph } from "../../editor/graph";
@@ -23,8 +23,11 @@ export interface DraftView {
 export function useGraph(draft: DraftStore, liveBuffer: string | undefined): DraftView {
   const document = useStore(draft, (state) => state.document);
   const graph = positionedGraphOf(document);
-  const { data: connectors = NONE } = useQuery(connectorsQuery);
   const { sources = null, sinks = null } = document;
+  // The schemas are large, and only needed once the draft has a source or sink of its own.
+  const brief = useQuery(briefConnectorsQuery);
+  const full = useQuery({ ...connectorsQuery, enabled: sources !== null || sinks !== null });
+  const connectors = full.data ?? brief.data ?? NONE;
   const drafted = useMemo(() => ({ sources, sinks }), [sources, sinks]);
   const connections = useConnections(graph, drafted);
   const edgeGuarantees = useMemo(() => {

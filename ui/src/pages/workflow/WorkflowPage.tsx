@@ -13,7 +13,6 @@ import { Loaded, Loading } from "../../components/Loaded";
 import { Page } from "../../components/Page";
 import { text as base } from "../../text/en";
 import { workflowText as text } from "../../text/workflows";
-import { DeleteDialog } from "../workflows/DeleteDialog";
 import { useExport } from "../workflows/export";
 import { StartStop } from "../workflows/StartStop";
 import { SnapshotStatus } from "./snapshot/SnapshotStatus";
@@ -24,6 +23,9 @@ import { SavedVersionProblems } from "./SavedVersionProblems";
 import { LiveView } from "./LiveView";
 import { TABS, type Tab, type WorkflowSearch } from "./search";
 
+const DeleteDialog = lazy(async () => ({
+  default: (await import("../workflows/DeleteDialog")).DeleteDialog,
+}));
 const Messages = lazy(() => import("./messages/Messages").then((module) => ({ default: module.Messages })));
 const Tables = lazy(() => import("./tables/Tables").then((module) => ({ default: module.Tables })));
 const Versions = lazy(() => import("./Versions").then((module) => ({ default: module.Versions })));
@@ -136,11 +138,13 @@ function Actions({ workflow }: { workflow: Workflow }) {
       </ActionButton>
       {download.error && <ErrorAlert error={download.error} />}
       {deleting && (
-        <DeleteDialog
-          workflow={deleting}
-          onDone={() => void navigate({ to: "/workflows" })}
-          onClose={() => setDeleting(undefined)}
-        />
+        <Suspense>
+          <DeleteDialog
+            workflow={deleting}
+            onDone={() => void navigate({ to: "/workflows" })}
+            onClose={() => setDeleting(undefined)}
+          />
+        </Suspense>
       )}
     </>
   );

@@ -1,41 +1,18 @@
-import { Checkbox, Text } from "@mantine/core";
-import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
-import { startWorkflow, stopWorkflow, type Workflow } from "../../api/workflows";
-import { useLive } from "../../app/live";
-import { displayName } from "../../app/names";
+import { lazy, Suspense, useState } from "react";
+import { startWorkflow, type Workflow } from "../../api/workflows";
 import { ActionButton } from "../../components/Action";
-import { Confirm } from "../../components/Confirm";
 import { ErrorAlert } from "../../components/ErrorAlert";
-import { waitingMessages } from "../../status/states";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
-import { Readiness } from "./wizard/Readiness";
+
+const StartStopDialog = lazy(async () => ({ default: (await import("./StartStopDialog")).StartStopDialog }));
 
 /** Starts or stops a workflow after confirmation. */
 export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?: string }) {
   const [isConfirming, setConfirming] = useState(false);
-  const [drain, setDrain] = useState(false);
-  const client = useQueryClient();
-  // The backlog is shown only in the confirmation dialog.
-  const metrics = useLive((live) => (isConfirming ? live.metricsByWorkflow[workflow.id] : undefined));
   const { id, active } = workflow;
-  const strings = active ? workflowText.stop : workflowText.start;
   const label = active ? base.action.stop : base.action.start;
-  const change = useMutation({
-    mutationFn: () => (active ? stopWorkflow(id, drain) : startWorkflow(id)),
-    onSuccess: async () => {
-      setConfirming(false);
-      notifications.show({ message: strings.done(displayName(workflow)) });
-      await Promise.all([
-        client.invalidateQueries({ queryKey: ["workflows"] }),
-        client.invalidateQueries({ queryKey: ["workflow", id] }),
-      ]);
-    },
-  });
-  const status = metrics?.status ?? workflow.status;
-  const waiting = status ? waitingMessages(status) : undefined;
   return (
     <>
       {workflow.draining && <ResumeButton id={id} size={size} />}
@@ -44,39 +21,14 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
         variant={active ? "default" : "filled"}
         size={size}
         aria-label={`${label} ${id}`}
-        onClick={() => {
-          change.reset();
-          setDrain(false);
-          setConfirming(true);
-        }}
+        onClick={() => setConfirming(true)}
       >
         {label}
       </ActionButton>
       {isConfirming && (
-        <Confirm
-          title={strings.title(displayName(workflow))}
-          submit={label}
-          pending={change.isPending}
-          error={change.error}
-          onConfirm={() => change.mutate()}
-          onClose={() => setConfirming(false)}
-        >
-          <Text size="sm">{active ? workflowText.stop.text : workflowText.start.text(workflow.version)}</Text>
-          {!active && <Readiness workflow={id} />}
-          {active && (
-            <Text size="sm">
-              {waiting === undefined ? workflowText.stop.unknown : workflowText.stop.waiting(waiting)}
-            </Text>
-          )}
-          {active && !workflow.draining && (
-            <Checkbox
-              label={workflowText.stop.drain}
-              description={workflowText.stop.drainHint}
-              checked={drain}
-              onChange={(event) => setDrain(event.currentTarget.checked)}
-            />
-          )}
-        </Confirm>
+        <Suspense>
+          <StartStopDialog workflow={workflow} onClose={() => setConfirming(false)} />
+        </Suspense>
       )}
     </>
   );

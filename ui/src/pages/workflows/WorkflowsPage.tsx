@@ -3,7 +3,7 @@ import { useHotkeys } from "@mantine/hooks";
 import { IconChevronDown } from "@tabler/icons-react";
 import { useQuery } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
-import { useState } from "react";
+import { lazy, Suspense, useState } from "react";
 import { workflowPageQuery } from "../../api/workflows";
 import { useCan } from "../../app/session";
 import { ActionButton, ActionItem } from "../../components/Action";
@@ -18,10 +18,13 @@ import { workflowText as text } from "../../text/workflows";
 import { UnpublishedDrafts } from "./UnpublishedDrafts";
 import { GALLERY, TemplateDialog, Templates } from "./Templates";
 import type { Template } from "./catalog";
-import { TemplateWizard } from "./wizard/TemplateWizard";
 import type { WizardTemplate } from "./wizard/templates";
 import { BULK_ACTIONS } from "./bulkActions";
 import { WorkflowRows } from "./WorkflowRows";
+
+const TemplateWizard = lazy(() =>
+  import("./wizard/TemplateWizard").then((module) => ({ default: module.TemplateWizard })),
+);
 
 /** The workflow list page. */
 export function WorkflowsPage() {
@@ -68,7 +71,9 @@ export function WorkflowsPage() {
       </Listing>
       {template &&
         ("sink" in template ? (
-          <TemplateWizard template={template} taken={taken} onClose={close} />
+          <Suspense>
+            <TemplateWizard template={template} taken={taken} onClose={close} />
+          </Suspense>
         ) : (
           <TemplateDialog template={template} taken={taken} onClose={close} />
         ))}
