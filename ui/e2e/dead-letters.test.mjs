@@ -190,7 +190,7 @@ test("a dead letter links to its trace and to the sink that rejected it", async 
   await deadLetter.getByRole("link", { name: "Trace through workflow" }).click();
   await page.waitForURL(/\/workflows\/payments\?journey=.+/);
   const trace = page.getByTestId("journey");
-  await trace.locator('[data-sink="payments-ledger"][data-delivery="dead"]').waitFor();
+  await trace.locator('[data-sink="payments-ledger"][data-delivery="dead_lettered"]').waitFor();
 });
 
 test("a Viewer sees the cause and the required role, but not the payload", async () => {
@@ -206,8 +206,7 @@ test("a Viewer sees the cause and the required role, but not the payload", async
     .click();
   await viewer.getByText("Only Editors can view message contents.").waitFor();
   await viewer.keyboard.press("Escape");
-  const replay = viewer.getByRole("button", { name: /^Replay all/ });
-  await replay.hover();
-  await viewer.getByText("Requires the Editor role").waitFor();
+  await viewer.getByRole("dialog").waitFor({ state: "detached" });
+  assert.equal(await viewer.getByRole("button", { name: /^Replay/ }).count(), 0);
   await viewer.context().close();
 });

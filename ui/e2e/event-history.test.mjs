@@ -40,6 +40,11 @@ after(async () => {
 
 const rows = (kind) => page.getByTestId("timeline").locator(`li[data-kind="${kind}"]`);
 const inspectButton = (kind) => rows(kind).getByRole("button", { name: /^Inspect/ });
+const expand = (kind) =>
+  rows(kind)
+    .locator("summary")
+    .click()
+    .then(() => rows(kind).locator("[data-over]").waitFor());
 
 /** An event's start time, as shown on the page. */
 async function startTime(kind) {
@@ -72,6 +77,8 @@ test("the timeline lists the outage, restart, node loss and failover once each",
 
 test("the outage event shows the sink, start time and peak backlog", async () => {
   const { workflow, backlog, fromMs } = recorded.outage;
+  assert.ok((await rows("sink_away").boundingBox()).height < 40, "an entry starts as one line");
+  await expand("sink_away");
   const shown = await rows("sink_away").innerText();
   assert.match(shown, new RegExp(`Sink “${sinkName(workflow)}” in ${workflow} failing for \\d+ s\\. \\S`));
   assert.match(shown, new RegExp(`Peak backlog: ${backlog} messages\\.`));
@@ -81,6 +88,7 @@ test("the outage event shows the sink, start time and peak backlog", async () =>
 
 test("the restart event shows the node and its recovery", async () => {
   const { node, untilMs } = recorded.restart;
+  await expand("node_away");
   const shown = await rows("node_away").innerText();
   assert.match(shown, new RegExp(`Node ${node} down for (\\d+ s|less than 1 s): killed`));
   assert.match(shown, /Back online at/);

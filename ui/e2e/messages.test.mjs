@@ -86,7 +86,7 @@ test("resends only the messages in the time range", async () => {
   await expectCities("Oslo", "Bonn");
   await button("Resend messages").click();
   await button("Resend").click();
-  await page.getByTestId("sent").getByText("2 messages resent").waitFor();
+  await page.getByTestId("sent").getByText("2 messages queued").waitFor();
   await delivered(5);
   const lines = readFileSync(join(node.directory, "lines.ndjson"), "utf8");
   assert.deepEqual(lines.match(/Bonn|Oslo|Lima/g), ["Bonn", "Oslo", "Lima", "Bonn", "Oslo"]);
@@ -105,35 +105,58 @@ test("resends unlisted older messages, back to the start of the time range", asy
   await page.getByText("120 messages will be processed").waitFor();
   assert.deepEqual(await auditPage(page, "[role=dialog]"), []);
   await button("Resend").click();
-  await page.getByTestId("sent").getByText("120 messages resent").waitFor();
+  await page.getByTestId("sent").getByText("120 messages queued").waitFor();
   await delivered(245);
   const lines = readFileSync(join(node.directory, "lines.ndjson"), "utf8").trim().split("\n");
   assert.deepEqual(lines.slice(125), many);
 });
 
-test("resends only the messages that match the text, even after a failed request", async () => {
+test("resends only the messages that match the text, and only once after a lost response", async () => {
   await openPage(page, "/workflows/kept?tab=messages&contains=Lima");
   await expectCities("Lima");
-  await page.route("**/send-again", (route) => route.abort(), { times: 1 });
+  await page.route("**/resend-job", async (route) => {
+    if (route.request().method() !== "POST") return route.fallback();
+    await route.fetch();
+    await route.abort();
+  });
   await button("Resend messages").click();
   await button("Resend").click();
-  await page.getByTestId("sent").getByText("may or may not have been sent").waitFor();
+  await page.getByText("It is safe to try again").waitFor();
+  await page.unroute("**/resend-job");
   assert.doesNotMatch(await page.getByRole("dialog").textContent(), /retries automatically/);
-  await button("Resend remaining").click();
-  await page.getByTestId("sent").getByText("1 message resent").waitFor();
+  await button("Resend").click();
+  await page.getByRole("dialog").waitFor({ state: "detached" });
+  await page.getByTestId("sent").getByText("1 message queued").waitFor();
   await delivered(246);
   assert.match(readFileSync(join(node.directory, "lines.ndjson"), "utf8"), /"Lima"}\n$/);
 });
 
-test("does not resend after the workflow moves to another node", async () => {
-  const status = await apiRequest(page, "GET", "/api/workflows/kept/status");
-  const streams = [];
-  await page.route("**/api/events?*", (route) => void streams.push(route));
-  await openPage(page, "/workflows/kept?tab=messages");
-  await button("Resend messages").click();
-  await button("Resend").waitFor();
-  const body = `event: status\ndata: ${JSON.stringify([{ ...status, node: "another" }])}\n\n`;
-  await streams.at(-1).fulfill({ contentType: "text/event-stream", body });
-  await page.getByText("The workflow has moved to another node").waitFor();
-  assert.equal(await button("Resend").count(), 0);
+test("a resend continues without its page, and can be canceled", async () => {
+  // The job queues a few megabytes at a time, and then waits for the paused sink.
+  await postWebhook(node, "kept", Array(24).fill(JSON.stringify({ large: "x".repeat(1_000_000) })));
+  await delivered(270);
+  const control = (action) => apiRequest(page, "POST", `/api/workflows/kept/sinks/lines/${action}`);
+  const startWhilePaused = async () => {
+    await control("pause");
+    await waitForStatus(page, "kept", (status) => status.sinks[0].paused);
+    await openPage(page, "/workflows/kept?tab=messages");
+    await button("Resend messages").click();
+    await button("Resend").click();
+    await button("Cancel resend").waitFor();
+  };
+
+  await startWhilePaused();
+  assert.deepEqual(await auditPage(page), []);
+  await openPage(page, "/profile");
+  await control("resume");
+  await delivered(320);
+
+  await startWhilePaused();
+  await button("Cancel resend").click();
+  await page.getByText("Resend canceled").waitFor();
+});
+
+test("does not resend sequence numbers of another buffer", async () => {
+  const job = { id: "stale", epoch: 0, from: 0, until: 1 };
+  await assert.rejects(apiRequest(page, "POST", "/api/workflows/kept/resend-job", job), /list them again/);
 });

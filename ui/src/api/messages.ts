@@ -1,8 +1,12 @@
-import { infiniteQueryOptions, queryOptions } from "@tanstack/react-query";
+import { infiniteQueryOptions, queryOptions, skipToken } from "@tanstack/react-query";
 import { api, data, csrfHeader, type Schemas } from "./client";
 
 export type RetainedMessage = Schemas["KeptMessage"];
 export type RetainedPage = Schemas["KeptPage"];
+export type ResendJob = Schemas["ResendJob"];
+
+/** Sequence numbers, and the buffer that they refer to. */
+export type MessagePosition = Schemas["OutcomeQuery"];
 
 /** Message filters. */
 export interface MessageFilter {
@@ -42,10 +46,42 @@ export const messagesQuery = (id: string, filter: MessageFilter) =>
     refetchOnWindowFocus: false,
   });
 
-/** Resends a range of messages and returns what remains. */
-export function resendMessages(id: string, body: Schemas["SendAgain"]): Promise<Schemas["SentAgain"]> {
-  const params = { ...csrfHeader, path: { id } };
-  return data(api.POST("/api/workflows/{id}/messages/send-again", { params, body }));
+/** What became of messages. It is refreshed for as long as that can change. */
+export const outcomesQuery = (id: string, position: MessagePosition | undefined) =>
+  queryOptions({
+    queryKey: ["messages", id, "outcomes", position],
+    staleTime: 0,
+    queryFn: position
+      ? () =>
+          data(
+            api.POST("/api/workflows/{id}/messages/outcomes", {
+              params: { ...csrfHeader, path: { id } },
+              body: position,
+            }),
+          )
+      : skipToken,
+    refetchInterval: ({ state }) => {
+      const sinks = state.data?.data.flatMap((message) => message.sinks) ?? [];
+      if (sinks.some((sink) => sink.outcome === "pending")) return 1_000;
+      return sinks.length === 0 || sinks.some((sink) => sink.dead_letter != null) ? 5_000 : false;
+    },
+  });
+
+/** A workflow's latest resend job. */
+export const resendQuery = (id: string) =>
+  queryOptions({
+    queryKey: ["resend", id],
+    queryFn: () => data(api.GET("/api/workflows/{id}/resend-job", { params: { path: { id } } })),
+    refetchInterval: ({ state }) => (state.data?.job?.state === "running" ? 1_000 : 10_000),
+  });
+
+/** Starts a resend job. Repeating a request does not start another. */
+export function startResend(id: string, body: Schemas["ResendJobRequest"]): Promise<Schemas["ResendStatus"]> {
+  return data(api.POST("/api/workflows/{id}/resend-job", { params: { ...csrfHeader, path: { id } }, body }));
+}
+
+export function cancelResend(id: string): Promise<Schemas["ResendStatus"]> {
+  return data(api.POST("/api/workflows/{id}/resend-job/cancel", { params: { ...csrfHeader, path: { id } } }));
 }
 
 /** Sends a test message to a push source through the node. */

@@ -1,21 +1,17 @@
-import { Button, Menu, Tooltip, type ButtonProps } from "@mantine/core";
+import { Button, Menu, type ButtonProps } from "@mantine/core";
 import type { ReactNode } from "react";
 import { useCan } from "../app/session";
-import { text } from "../text/en";
 
 interface Action {
   /** The required API operation. */
   readonly operation: string;
-  /** The minimum role for the operation. */
-  readonly role?: string;
   readonly onClick: () => void;
   readonly children: ReactNode;
 }
 
-/** A button for an operation. Without permission it shows the required role and stays keyboard accessible. */
+/** A button for an operation. Users without permission do not see it. */
 export function ActionButton({
   operation,
-  role = "Editor",
   onClick,
   children,
   ...props
@@ -26,19 +22,11 @@ export function ActionButton({
     | { readonly type: "submit"; readonly onClick?: undefined }
   )) {
   const can = useCan()(operation);
-  if (can) {
-    return (
-      <Button {...props} {...(onClick ? { onClick } : {})}>
-        {children}
-      </Button>
-    );
-  }
+  if (!can) return null;
   return (
-    <Tooltip label={text.state.requiresRole(role)}>
-      <Button {...props} data-disabled aria-disabled onClick={(event) => event.preventDefault()}>
-        {children}
-      </Button>
-    </Tooltip>
+    <Button {...props} {...(onClick ? { onClick } : {})}>
+      {children}
+    </Button>
   );
 }
 
@@ -48,19 +36,15 @@ export const DANGER = "var(--mantine-color-red-text)";
 /** The menu item equivalent of `ActionButton`. */
 export function ActionItem({
   operation,
-  role = "Editor",
   onClick,
   children,
   ...props
 }: Action & { color?: string; leftSection?: ReactNode }) {
   const can = useCan()(operation);
+  if (!can) return null;
   return (
-    <Menu.Item
-      {...props}
-      {...(can ? { onClick } : { "data-disabled": true, "aria-disabled": true, closeMenuOnClick: false })}
-    >
+    <Menu.Item {...props} onClick={onClick}>
       {children}
-      {!can && ` (${text.state.requiresRole(role)})`}
     </Menu.Item>
   );
 }

@@ -50,3 +50,9 @@ export function absolute(ms: number, zone: Zone): string {
 export function clock(ms: number, zone: Zone): string {
   return absolute(ms, zone).slice(11, 19);
 }
+
+/** The time of day, or the date and time if it is not today. */
+export function shortTime(ms: number, nowMs: number, zone: Zone): string {
+  const time = absolute(ms, zone);
+  return time.startsWith(absolute(nowMs, zone).slice(0, 10)) ? time.slice(11, 19) : time.slice(5, 16);
+}

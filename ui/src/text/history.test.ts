@@ -12,7 +12,7 @@ const outage = {
 } as const;
 
 test("an outage shows the sink, duration, cause and peak backlog", () => {
-  const nameOf = () => "Orders DB";
+  const nameOf = (kind: string, id: string) => (kind === "sink" ? "Orders DB" : id);
   expect(describeEvent(outage, nameOf)).toBe(
     "Sink “Orders DB” in orders failing for 29 min. Connection refused. Peak backlog: 18.2 k messages.",
   );
@@ -37,7 +37,7 @@ test("restarts and failovers name the nodes", () => {
 test("audit log actions read as sentences", () => {
   const event = { at_ms: 0, kind: "administered", by: "ann", workflow: "orders" } as const;
   expect(describeEvent({ ...event, text: "workflow.migrate" })).toBe("ann migrated the buffer of orders");
-  expect(describeEvent({ ...event, text: "workflow.other" })).toBe("ann performed workflow.other on orders");
+  expect(describeEvent({ ...event, text: "workflow.other" })).toBe("ann changed workflow orders");
 });
 
 test("only a finished interval has an end time", () => {

@@ -35,11 +35,44 @@ const AUDIT_VERBS: Readonly<Record<string, string>> = {
   "workflow.snapshot": "requested a snapshot for",
   "workflow.wait": "waited for the sinks of",
   "workflow.mark_repaired": "marked tables as repaired in",
+  "workflow.verify": "started a verification of",
+  "workflow.verify_cancel": "canceled the verification of",
+  "message.send_again": "requested a resend of messages in",
+  "message.resend_cancel": "canceled resending messages in",
+  "dead_letter.replay": "replayed dead letters in",
+  "dead_letter.discard": "discarded dead letters in",
+  "sink.pause": "paused sink",
+  "sink.resume": "resumed sink",
+  "sink.skip": "skipped the backlog of sink",
+  "sink.delete": "deleted sink",
+  "source.delete": "deleted source",
+  "backlog.discard": "discarded a backlog of",
+  "backlog.release": "released a backlog of",
+  "backlog.declare_lost": "declared a backlog lost in",
+  "schema.register": "registered a version of schema",
+  "cluster.promote": "promoted node",
+  "cluster.remove": "removed node",
+  "cluster.resolve": "resolved a replica conflict on",
+  "cluster.transfer_leader": "transferred leadership to",
+  "worker.token": "replaced the token of worker",
   "worker.register": "registered worker",
   "worker.drain": "started draining worker",
   "worker.resume": "resumed worker",
   "worker.delete": "deleted worker",
 };
+
+/** The verbs of other actions, whose names have the form `noun.verb`. */
+const COMMON_VERBS: Readonly<Record<string, string>> = {
+  create: "created",
+  delete: "deleted",
+  import: "imported",
+  provision: "provisioned",
+};
+
+function describeAction(action: string): string {
+  const [noun = "", verb = ""] = action.split(".");
+  return AUDIT_VERBS[action] ?? `${COMMON_VERBS[verb] ?? "changed"} ${noun.replaceAll("_", " ")}`;
+}
 
 const asIs = (_: string, id: string) => id;
 
@@ -55,7 +88,9 @@ export function describeEvent(
 ): string {
   const { kind, node = "", part = "", from = "", text = "", version } = event;
   const by = event.by ? event.by : "Hermod";
-  const workflow = event.workflows ? plural(event.workflows, "workflow") : (event.workflow ?? "");
+  const workflow = event.workflows
+    ? plural(event.workflows, "workflow")
+    : nameOf("workflow", event.workflow ?? "");
   const isOngoing = event.until_ms == null;
   const durationText = () => {
     if (isOngoing && nowMs === undefined) return "(ongoing)";
@@ -96,9 +131,9 @@ export function describeEvent(
     case "workflow_removed":
       return `${by} deleted ${workflow}`;
     case "connection_changed":
-      return `${by} updated ${text} ${part}`;
+      return `${by} saved ${text} ${nameOf(text, part)}`;
     case "administered":
-      return `${by} ${AUDIT_VERBS[text] ?? `performed ${text} on`} ${part || workflow}`;
+      return `${by} ${describeAction(text)} ${part ? nameOf(text.split(".")[0] ?? "", part) + workflowSuffix : workflow}`;
     case "alert":
       return `Alert firing ${durationText()}${reasonSuffix}`;
     case "schema_changed":
@@ -128,6 +163,8 @@ export const historyText = {
   range: "Time range",
   ranges: { "1h": "1 hour", "12h": "12 hours", "2d": "2 days", "30d": "30 days" },
   inspect: (time: string) => `Inspect ${time}`,
+  diffShort: "Changes",
+  startedAt: (time: string) => `At ${time}`,
   diff: (version: number) => `View changes in v${version}`,
   none: "No events in this time range.",
   unresponsive: (nodes: string) => `Events from ${nodes} are missing: no response.`,

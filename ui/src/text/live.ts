@@ -35,7 +35,8 @@ export const liveText = {
     rate: "Messages",
     metrics: "Metrics",
     state: "State",
-    choose: "Select an edge to see its messages, or a step to see its status.",
+    choose:
+      "Select an edge to see its messages, or a step to see its status. Failures are counted since the workflow last started.",
     viewMessages: (from: string, to: string) => `View messages from ${from} to ${to}`,
   },
   node: {
@@ -56,7 +57,7 @@ export const liveText = {
     noWatermark: "Waiting for every input",
     lateEvents: "Late events",
     stateSize: "State size",
-    countersHint: "Counted since the workflow last started.",
+    countersHint: "Counted since the workflow last started",
     deadLetters: "Dead letters",
     logs: "View logs",
   },

@@ -13,8 +13,6 @@ export const messagesText = {
   since: "Messages on this node go back to",
   column: { received: "Received", id: "ID", key: "Key", payload: "Payload", state: "Status" },
   open: (id: string) => `Open ${id}`,
-  delivered: "processed by all sinks",
-  waitingFor: (sinks: string) => `waiting for ${sinks}`,
   loadOlder: "Load older",
   resend: {
     open: "Resend messages",
@@ -29,11 +27,13 @@ export const messagesText = {
     sinks: "Target sinks",
     duplicatesHint: "Sinks that already received these messages get them again as new messages.",
     send: "Resend",
-    stop: "Stop",
-    resume: "Resend remaining",
-    sent: (messages: number) => `${plural(messages, "message")} resent.`,
-    incomplete: "The remaining messages were not sent.",
-    outcomeUnknown: "The next 1,000 messages may or may not have been sent. The rest were not sent.",
-    moved: "The workflow has moved to another node, which does not have these messages.",
+    retryHint: "It is safe to try again: this request starts at most one job.",
+    backgroundHint:
+      "You can close this page. The job waits while the workflow is stopped or a sink is behind.",
+    states: { running: "Resending.", done: "Resend finished.", cancelled: "Resend canceled." },
+    started: "Started",
+    cancel: "Cancel resend",
+    sent: (messages: number) => `${plural(messages, "message")} queued for delivery.`,
+    expired: (messages: number) => `No longer retained: ${plural(messages, "message")}.`,
   },
 } as const;

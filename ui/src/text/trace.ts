@@ -1,5 +1,10 @@
 import { count, grouped, plural } from "../format/numbers";
-import type { OverallOutcome, Divergence } from "../pages/workflow/trace/deliveries";
+import type { Delivery, OverallOutcome, Divergence } from "../pages/workflow/trace/deliveries";
+
+function describeDivergence({ node, branch, isConnected }: Divergence) {
+  if (branch === undefined) return `by ${node}`;
+  return `(${node} routed it to “${branch}”${isConnected ? "" : ", which is not connected"})`;
+}
 
 /** Strings for the trace of a single message. */
 export const traceText = {
@@ -9,14 +14,18 @@ export const traceText = {
   received: "Received",
   sequenceNumber: "Sequence number",
   sinks: "Delivery status",
-  noSinks: "Sink status is currently unavailable.",
+  handledBy: "Workflow version",
+  loading: "Checking…",
   delivery: {
-    delivered: { shape: "✓", label: "delivered" },
-    filtered: { shape: "–", label: "not routed here" },
-    dead: { shape: "✕", label: "dead-lettered" },
-    pending: { shape: "◌", label: "pending" },
-    unknown: { shape: "?", label: "unknown" },
+    delivered: { shape: "✓", label: "delivered", color: "teal" },
+    filtered: { shape: "–", label: "filtered out", color: undefined },
+    dead_lettered: { shape: "✕", label: "dead-lettered", color: "red" },
+    replayed: { shape: "↻", label: "replayed", color: "yellow" },
+    skipped: { shape: "»", label: "skipped", color: "yellow" },
+    pending: { shape: "◌", label: "pending", color: "blue" },
+    unknown: { shape: "?", label: "unknown", color: undefined },
   },
+  atStep: (step: string) => ({ shape: "→", label: `passed to ${step}`, color: undefined }),
   /** The message's overall outcome across its target sinks. */
   overall: ({ kind, delivered, targets, by }: OverallOutcome) => {
     const prefix =
@@ -24,30 +33,32 @@ export const traceText = {
     const labels = {
       delivered: targets === 1 ? "Delivered" : `Delivered to all ${targets} target sinks`,
       filtered: `Filtered out${by.length === 0 ? "" : ` by ${by.join(", ")}`}`,
-      dead: prefix === "" ? "Not delivered: dead-lettered" : "dead-lettered for the rest",
+      replayed: prefix === "" ? "Dead-lettered, then replayed" : "replayed for the rest",
+      skipped: prefix === "" ? "Not delivered: skipped" : "skipped for the rest",
+      dead_lettered: prefix === "" ? "Not delivered: dead-lettered" : "dead-lettered for the rest",
       pending: prefix === "" ? "Waiting for delivery" : "waiting for the rest",
       unknown: prefix === "" ? "Delivery status unknown" : "unknown for the rest",
     };
     return prefix + labels[kind];
   },
-  divergence: ({ node, branch, isConnected }: Divergence) => {
-    if (branch === undefined) return `(filtered by ${node})`;
-    return isConnected
-      ? `(${node} routed it to “${branch}”)`
-      : `(${node} routed it to “${branch}”, which is not connected)`;
+  explanation: ({ kind, by, ahead, step, isClosed }: Delivery) => {
+    if (by) return describeDivergence(by);
+    if (ahead !== undefined) return ahead === 0 ? "(next in line)" : `(${plural(ahead, "message")} ahead)`;
+    if (step !== undefined) return "(its output is listed as new messages)";
+    if (kind === "replayed") return "(as a new message, which has its own status)";
+    return isClosed ? "(the dead letter has since been closed or moved)" : "";
   },
-  queuePosition: (messages: number) =>
-    messages === 0 ? "next in line" : `${plural(messages, "message")} ahead`,
-  deadLetter: (state: string, attempts: number, reason: string) =>
-    `after ${plural(attempts, "attempt")}${state === "open" ? "" : ` (later ${state})`}: ${reason}`,
+  deadLetter: (attempts: number, reason: string) => `after ${plural(attempts, "attempt")}: ${reason}`,
   viewDeadLetter: "View dead letter",
   traceTitle: (version: number) => `Trace through v${version}`,
-  recomputed:
-    "Intermediate results are not stored, so this trace is recomputed with the live version. Delivery status comes from the sink cursors.",
+  recomputed: "Intermediate results are not stored, so this trace is recomputed from the source step.",
+  recomputedLive:
+    "This trace is recomputed with the live version, which may not be the one that handled the message.",
   outcome: {
     passed: "passed",
     dropped: "filtered out",
     ended: "ends here: output not connected",
+    held: "received; what it emits depends on other messages",
     failed: "failed",
     delivered: "routed to this sink",
   },
@@ -72,7 +83,7 @@ export const traceText = {
   lookup: {
     none: "No dead letter with this ID",
     noneHint:
-      "The message was delivered, is in flight, or was never ingested. Delivered messages are not stored. To catch the next one, select an edge and filter by ID.",
+      "If the workflow retains messages, search the Messages tab. To catch the next one, select an edge and filter by ID.",
     unresponsive: (nodes: string) =>
       `No response from ${nodes}. Dead letters stored there were not searched.`,
   },

@@ -25,7 +25,7 @@ export const Star = memo(function Star({ kind, id }: { kind: ResourceKind; id: s
     <>
       <ActionButton
         operation={isOn ? "unsetFavourite" : "setFavourite"}
-        role="Viewer"
+
         variant="subtle"
         color={isOn ? "yellow" : "gray"}
         size="compact-sm"

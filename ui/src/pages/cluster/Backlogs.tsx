@@ -69,7 +69,6 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
         backlogStateOf(backlog) === "stranded" && (
           <ActionButton
             operation="declareLost"
-            role="Administrator"
             size="xs"
             variant="light"
             color="red"

@@ -78,7 +78,6 @@ export function Nodes({ cluster, receivedAtMs, backlogs }: Props) {
         {member.voter && member.role !== "leader" && (
           <ActionButton
             operation="transferLeader"
-            role="Administrator"
             size="xs"
             variant="default"
             onClick={() => setPendingAction({ member, action: "lead" })}
@@ -88,7 +87,6 @@ export function Nodes({ cluster, receivedAtMs, backlogs }: Props) {
         )}
         <ActionButton
           operation="removeNode"
-          role="Administrator"
           size="xs"
           variant="light"
           color="red"

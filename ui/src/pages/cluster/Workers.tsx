@@ -69,7 +69,6 @@ export function Workers({ workers }: { workers: readonly Worker[] }) {
       cell: (worker) => (
         <ActionButton
           operation={worker.draining ? "resumeWorker" : "drainWorker"}
-          role="Administrator"
           size="xs"
           variant="default"
           loading={change.isPending && change.variables.worker.id === worker.id}

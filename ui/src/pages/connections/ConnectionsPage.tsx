@@ -1,4 +1,4 @@
-import { Button, Group, Text, Tooltip } from "@mantine/core";
+import { Button, Group, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import {
@@ -54,20 +54,11 @@ export function ConnectionsPage({ side, search }: { side: Side; search: FilterSe
 
 function Create({ side }: { side: Side }) {
   const can = useCan()(OPERATIONS[side].create);
-  const label = text.side[side].create;
-  if (can) {
-    return (
-      <Button component={Link} to={`/${side}/-new`}>
-        {label}
-      </Button>
-    );
-  }
+  if (!can) return null;
   return (
-    <Tooltip label={base.state.requiresRole("Editor")}>
-      <Button data-disabled aria-disabled onClick={(event) => event.preventDefault()}>
-        {label}
-      </Button>
-    </Tooltip>
+    <Button component={Link} to={`/${side}/-new`}>
+      {text.side[side].create}
+    </Button>
   );
 }
 

@@ -14,7 +14,7 @@ import {
 import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
 import { comparePayloads, type FieldComparison } from "../../editor/compare";
-import type { Graph } from "../../editor/graph";
+import { isStateful, type Graph } from "../../editor/graph";
 import { stepResultAt, type StepResult } from "../../editor/trace";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { ServerMessage } from "../../components/ServerMessage";
@@ -48,10 +48,11 @@ export function Preview({
   const result = stepResultAt(graph, traced.trace, id);
   const { input, outputs, outcome, error: reason } = result;
   const [out] = outputs;
+  const type = graph.nodes.find((node) => node.id === id)?.type ?? "";
   if (!input) return <Text size="sm">{text.notReached}</Text>;
   return (
     <Stack gap="xs">
-      <Outcome result={result} />
+      <Outcome result={result} type={type} />
       {traced.problems.length > 0 && outcome === undefined && (
         <Alert color="yellow" p="xs" title={text.blocked}>
           <List size="sm">
@@ -68,7 +69,7 @@ export function Preview({
   );
 }
 
-function Outcome({ result: { outcome, outputs, error } }: { result: StepResult }) {
+function Outcome({ result: { outcome, outputs, error }, type }: { result: StepResult; type: string }) {
   const [out] = outputs;
   if (outcome === "failed") {
     return (
@@ -76,6 +77,10 @@ function Outcome({ result: { outcome, outputs, error } }: { result: StepResult }
         {error != null && <ServerMessage>{error}</ServerMessage>}
       </Alert>
     );
+  }
+  if (isStateful(type) && outcome !== undefined) {
+    const emitted = type === "join" ? text.joined : text.stateful;
+    return <Text size="sm">{out ? emitted : text.noOutput}</Text>;
   }
   const outcomeText =
     outcome === "dropped"

@@ -85,7 +85,11 @@ function EdgeTap({
   const { change } = useWorkflowNavigation(id);
   const [traced, setTraced] = useState<TracedMessage>();
   const traceRow = ({ message, entered, number, epoch }: Row) =>
-    setTraced({ message, original: entered ?? message, position: { seq: number, epoch } });
+    setTraced({
+      message,
+      original: entered ?? message,
+      position: epoch === undefined ? undefined : { epoch, seqs: [number] },
+    });
   return (
     <>
       {traced && (

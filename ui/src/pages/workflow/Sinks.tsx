@@ -3,12 +3,13 @@ import { useQuery } from "@tanstack/react-query";
 import { memo } from "react";
 import { connectionQuery } from "../../api/connections";
 import type { Workflow } from "../../api/workflows";
-import { useNow } from "../../app/clock";
+import { useNow, useZone } from "../../app/clock";
 import { useLive } from "../../app/live";
 import { useNameOf } from "../../app/names";
+import { useCan } from "../../app/session";
 import { namesOf } from "../../format/connection";
 import { count, grouped, rate } from "../../format/numbers";
-import { formatDuration } from "../../format/time";
+import { formatDuration, shortTime } from "../../format/time";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { ServerMessage } from "../../components/ServerMessage";
 import { StackTable, type Column } from "../../components/StackTable";
@@ -29,6 +30,9 @@ export function Sinks({ workflow }: { workflow: Workflow }) {
   const status = metrics?.status ?? workflow.status;
   const sinks = status?.sinks ?? [];
   const nameOf = useNameOf();
+  const zone = useZone((state) => state.zone);
+  const canControl = useCan()("pauseSink");
+  const sinceMs = sinks[0]?.delivered_since_ms;
   const columns: readonly Column<SinkState>[] = [
     { key: "sink", label: text.sink, cell: ({ id, type }) => <Name id={id} type={type} /> },
     {
@@ -45,7 +49,12 @@ export function Sinks({ workflow }: { workflow: Workflow }) {
       cell: (sink) => (sink.oldest_ms == null ? "–" : formatDuration(now - sink.oldest_ms)),
     },
     { key: "rate", label: text.rate, alignEnd: true, cell: (sink) => rate(metrics?.outRates[sink.id]) },
-    { key: "delivered", label: text.delivered, alignEnd: true, cell: (sink) => grouped(sink.delivered) },
+    {
+      key: "delivered",
+      label: sinceMs == null ? text.delivered : text.deliveredSince(shortTime(sinceMs, now, zone)),
+      alignEnd: true,
+      cell: (sink) => grouped(sink.delivered),
+    },
     {
       key: "hands",
       label: workflowText.column.actions,
@@ -53,6 +62,7 @@ export function Sinks({ workflow }: { workflow: Workflow }) {
       alignEnd: true,
       width: 44,
       cell: (sink) =>
+        canControl &&
         workflow.active && (
           <SinkControls
             workflow={workflow.id}

@@ -21,6 +21,7 @@ import { useCan } from "../../app/session";
 import { graphOf } from "../../editor/graph";
 import type { JsonObject } from "../../format/exact";
 import { ErrorAlert } from "../../components/ErrorAlert";
+import type { Status } from "../../status/states";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
 import {
@@ -29,7 +30,6 @@ import {
   entryPoint,
   grpcurlLine,
   messageOf,
-  needsNode,
   originOf,
   sampleBody,
   sendTest,
@@ -57,11 +57,16 @@ export function SourceEndpoints({ workflow, document }: { workflow: Workflow; do
   ));
 }
 
-/** The log position after everything accepted so far. */
-async function logEndPosition(id: string): Promise<NonNullable<TracedMessage["position"]>> {
-  const status = await readStatus(id).catch(() => undefined);
-  const seq = status?.next == null ? undefined : status.next - 1;
-  return { seq, epoch: status?.epoch ?? undefined };
+/** The most messages whose outcomes one request returns. */
+const CANDIDATES_MAX = 500;
+
+/** The messages that were accepted between two statuses. */
+function acceptedBetween(before: Status | undefined, after: Status | undefined): TracedMessage["position"] {
+  if (after?.epoch == null || after.next == null) return undefined;
+  const from = before?.epoch === after.epoch ? (before.next ?? 0) : 0;
+  const length = after.next - from;
+  if (length < 1 || length > CANDIDATES_MAX) return undefined;
+  return { epoch: after.epoch, seqs: Array.from({ length }, (_, index) => from + index) };
 }
 
 /** Sends a test message like a real client, and shows its outcome. */
@@ -86,6 +91,7 @@ export function SendTestMessage({
   const { id } = workflow;
   const [body, setBody] = useState(initialBody ?? (() => sampleBody(entry)));
   const [secret, setSecret] = useState("");
+  const [hasTried, setTried] = useState(false);
   const client = useQueryClient();
   const { data: address, error } = useQuery(addressQuery(entry.source));
   const send = useMutation({
@@ -93,9 +99,11 @@ export function SendTestMessage({
       // A source also returns 401 for a wrong secret, which does not mean that the session expired.
       try {
         const sourceAddress = await client.query(addressQuery(entry.source));
+        const before = await readStatus(id).catch(() => undefined);
         const message = messageOf(entry, await sendTest(entry, sourceAddress, body, secret), body);
         onSent?.(body);
-        return { accepted: { message, original: message, position: await logEndPosition(id) } };
+        const after = await readStatus(id).catch(() => undefined);
+        return { accepted: { message, original: message, position: acceptedBetween(before, after) } };
       } catch (rejected) {
         return { rejected };
       }
@@ -104,8 +112,8 @@ export function SendTestMessage({
   const origin = address && originOf(address, window.location);
   const listener = address && listenerAddress(address, window.location);
   const isGrpc = entry.type === "grpc";
-  const can = useCan();
-  const isDenied = address !== undefined && needsNode(entry, address) && !can("publishToSource");
+  const canSend = useCan()("publishToSource");
+  const isSecretMissing = entry.requiresSecret && secret === "";
   const command = isGrpc
     ? listener && { label: text.grpcurl, value: grpcurlLine(entry, listener, body) }
     : origin && { label: text.curl, value: curlLine(entry, origin, body) };
@@ -117,37 +125,43 @@ export function SendTestMessage({
         value={isGrpc ? entry.path : (origin ?? "") + entry.path}
       />
       {error && !send.data && <ErrorAlert error={error} />}
-      <Textarea
-        label={text.body}
-        autosize
-        minRows={1}
-        maxRows={12}
-        spellCheck={false}
-        value={body}
-        onChange={(event) => setBody(event.currentTarget.value)}
-        styles={{ input: { fontFamily: "var(--mantine-font-family-monospace)", fontSize: 13 } }}
-      />
-      {entry.requiresSecret && (
+      {canSend && (
+        <Textarea
+          label={text.body}
+          autosize
+          minRows={1}
+          maxRows={12}
+          spellCheck={false}
+          value={body}
+          onChange={(event) => setBody(event.currentTarget.value)}
+          styles={{ input: { fontFamily: "var(--mantine-font-family-monospace)", fontSize: 13 } }}
+        />
+      )}
+      {canSend && entry.requiresSecret && (
         <PasswordInput
           label={text.secret}
           description={text.secretHint}
           autoComplete="off"
+          error={isSecretMissing && hasTried && text.secretMissing}
           value={secret}
           onChange={(event) => setSecret(event.currentTarget.value)}
         />
       )}
       {!workflow.active && <Text size="sm">{text.stopped}</Text>}
       {address && !command && <Text size="sm">{text.noPort}</Text>}
-      {isDenied && <Text size="sm">{text.denied}</Text>}
       <Group align="flex-start">
-        <Button
-          autoFocus={autoFocus}
-          loading={send.isPending}
-          disabled={isDenied}
-          onClick={() => send.mutate()}
-        >
-          {text.send}
-        </Button>
+        {canSend && (
+          <Button
+            autoFocus={autoFocus}
+            loading={send.isPending}
+            onClick={() => {
+              setTried(true);
+              if (!isSecretMissing) send.mutate();
+            }}
+          >
+            {text.send}
+          </Button>
+        )}
         {command && (
           <details style={{ flex: 1, minWidth: 0 }}>
             <summary>{command.label}</summary>
@@ -194,13 +208,7 @@ function CopyableCode({ label, value }: { label: string; value: string }) {
 function Accepted({ id, sent }: { id: string; sent: TracedMessage }) {
   const { deliveries } = useMessageTrace(id, sent);
   return (
-    <Alert
-      color="teal"
-      role="status"
-      icon={<IconCheck />}
-      title={text.accepted(sent.message.id)}
-      data-testid="accepted"
-    >
+    <Alert variant="default" role="status" title={text.accepted(sent.message.id)} data-testid="accepted">
       <Deliveries id={id} deliveries={deliveries} />
     </Alert>
   );

@@ -62,7 +62,7 @@ export function originOf(address: Address, location: PageLocation): string {
  * Whether the message must be sent through the node. Browsers cannot use gRPC or other origins, and can sign
  * only in a secure context.
  */
-export function needsNode(entry: EntryPoint, { port }: Address): boolean {
+function needsNode(entry: EntryPoint, { port }: Address): boolean {
   const signs = entry.requiresSecret && entry.type === "webhook";
   return entry.type === "grpc" || port != null || (signs && !window.isSecureContext);
 }

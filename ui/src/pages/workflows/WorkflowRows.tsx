@@ -148,7 +148,7 @@ const Actions = memo(function Actions({ workflow }: { workflow: Workflow }) {
             >
               {base.action.edit}
             </Menu.Item>
-            <ActionItem operation="exportBundle" role="Viewer" onClick={() => download.mutate()}>
+            <ActionItem operation="exportBundle" onClick={() => download.mutate()}>
               {text.export}
             </ActionItem>
             <ActionItem operation="deleteWorkflow" color={DANGER} onClick={() => setDeleting(workflow)}>

@@ -48,7 +48,7 @@ export function WorkflowsPage() {
           >
             {text.import}
           </ActionButton>
-          <Create onChoose={setTemplate} />
+          {canCreate && <Create onChoose={setTemplate} />}
         </>
       }
     >

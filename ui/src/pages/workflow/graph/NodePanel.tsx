@@ -39,6 +39,7 @@ export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
   const sinkId = sinkIdOf(node);
   const sink = status?.sinks.find((sink) => sink.id === sinkId);
   const componentStatus = node.type === "source" ? status?.source : sink;
+  const sinceMs = status?.sinks[0]?.delivered_since_ms;
   const last = counters?.last_error;
   const facts: Fact[] = [
     [text.received, grouped(counters?.processed)],
@@ -76,6 +77,11 @@ export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
       <Facts facts={facts} />
       <Text size="xs" c="dimmed">
         {text.countersHint}
+        {sinceMs != null && (
+          <>
+            : <Timestamp ms={sinceMs} />
+          </>
+        )}
       </Text>
       <Group gap="sm">
         {node.ref_id !== undefined && (node.type === "source" || node.type === "sink") && (

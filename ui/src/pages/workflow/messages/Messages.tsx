@@ -2,12 +2,19 @@ import { Button, Group, Stack, Text, TextInput, UnstyledButton } from "@mantine/
 import { useDebouncedCallback } from "@mantine/hooks";
 import { useInfiniteQuery, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import { messageQuery, messagesQuery, type RetainedMessage, type MessageFilter } from "../../../api/messages";
+import {
+  messageQuery,
+  messagesQuery,
+  resendQuery,
+  type RetainedMessage,
+  type RetainedPage,
+  type MessageFilter,
+} from "../../../api/messages";
 import type { LoadedWorkflow } from "../../../api/workflows";
 import { without } from "../../../app/searchParams";
 import { useNow } from "../../../app/clock";
 import { useLive } from "../../../app/live";
-import { useNameOf } from "../../../app/names";
+import { isStateful } from "../../../editor/graph";
 import { formatDuration } from "../../../format/time";
 import { Empty } from "../../../components/Empty";
 import { ErrorAlert } from "../../../components/ErrorAlert";
@@ -23,7 +30,9 @@ import { MessageTrace } from "../trace/MessageTrace";
 import { Panel } from "../Panel";
 import type { WorkflowSearch } from "../search";
 import { useWorkflowNavigation } from "../useWorkflowNavigation";
-import { listedRange, oldestSequence, pendingSinks, type SequenceRange } from "./sequences";
+import { batchOf, listedRange, oldestSequence, type SequenceRange } from "./sequences";
+import { OutcomeCell } from "./OutcomeCell";
+import { ResendProgress } from "./ResendProgress";
 import { ResendDialog } from "./ResendDialog";
 import { timeRangeOf, TimeRangeFields, type TimeRange } from "./TimeRangeFields";
 
@@ -61,11 +70,11 @@ function MessageBrowser({ loaded, search }: { loaded: LoadedWorkflow; search: Wo
   const query = useInfiniteQuery(messagesQuery(id, filter));
   const status = useLive((live) => live.metricsByWorkflow[id]?.status) ?? loaded.view.status;
   const [opened, setOpened] = useState<RetainedMessage>();
-  // The list may change during a resend.
+  const job = useQuery(resendQuery(id)).data?.job;
+  // The list may change while the dialog is open.
   const [sending, setSending] = useState<{
     seqs: SequenceRange;
     first: number | undefined;
-    node: string | null | undefined;
   }>();
   const messages = query.data?.pages.flatMap((page) => page.data) ?? [];
   const seqs = listedRange(messages, status?.node);
@@ -89,14 +98,13 @@ function MessageBrowser({ loaded, search }: { loaded: LoadedWorkflow; search: Wo
             {text.anyTime}
           </Button>
         )}
-        {seqs && status?.state === "running" && (
+        {seqs && status?.state === "running" && job?.state !== "running" && (
           <Button
             variant="default"
             onClick={() =>
               setSending({
                 seqs,
                 first: oldestSequence(query.data?.pages ?? [], status.node),
-                node: status.node,
               })
             }
           >
@@ -104,12 +112,13 @@ function MessageBrowser({ loaded, search }: { loaded: LoadedWorkflow; search: Wo
           </Button>
         )}
       </Group>
+      {job && <ResendProgress id={id} job={job} />}
       {query.error && <ErrorAlert error={query.error} retry={() => void query.refetch()} />}
       {query.isPending && <Loading />}
       {query.data && messages.length === 0 && !query.hasNextPage && (
         <EmptyState id={id} isRetained={isFiltered && loaded.document["keep"] != null} />
       )}
-      {messages.length > 0 && <Rows id={id} rows={messages} status={status} onOpen={setOpened} />}
+      {messages.length > 0 && <Rows id={id} pages={query.data?.pages ?? []} onOpen={setOpened} />}
       {query.hasNextPage && (
         <Button
           variant="subtle"
@@ -130,9 +139,8 @@ function MessageBrowser({ loaded, search }: { loaded: LoadedWorkflow; search: Wo
           id={id}
           seqs={sending.seqs}
           first={sending.first}
-          isMoved={status?.node !== sending.node}
           contains={contains}
-          sinks={status?.sinks.map((sink) => sink.id) ?? []}
+          sinks={status?.sinks.filter((sink) => !isStateful(sink.type)).map((sink) => sink.id) ?? []}
           onClose={() => setSending(undefined)}
         />
       )}
@@ -158,24 +166,14 @@ function EmptyState({ id, isRetained }: { id: string; isRetained: boolean }) {
 
 function Rows({
   id,
-  rows,
-  status,
+  pages,
   onOpen,
 }: {
   id: string;
-  rows: readonly RetainedMessage[];
-  status: Parameters<typeof pendingSinks>[1];
+  pages: readonly RetainedPage[];
   onOpen: (message: RetainedMessage) => void;
 }) {
-  const nameOf = useNameOf();
   const now = useNow();
-  const statusText = (row: RetainedMessage) => {
-    const pending = pendingSinks(row, status);
-    if (pending === undefined) return "–";
-    return pending.length === 0
-      ? text.delivered
-      : text.waitingFor(pending.map((sink) => nameOf("sink", sink)).join(", "));
-  };
   const columns: Column<RetainedMessage>[] = [
     {
       key: "id",
@@ -212,12 +210,17 @@ function Rows({
         </Text>
       ),
     },
-    { key: "state", label: text.column.state, cell: statusText },
+    {
+      key: "state",
+      label: text.column.state,
+      width: 260,
+      cell: (row) => <OutcomeCell id={id} seq={row.seq} batch={batchOf(row, pages)} />,
+    },
   ];
   return (
     <StackTable
       label={`${text.title} ${id}`}
-      rows={rows}
+      rows={pages.flatMap((page) => page.data)}
       columns={columns}
       rowKey={(row) => `${row.node} ${row.epoch} ${row.seq}`}
     />
@@ -235,7 +238,7 @@ function MessageDetails({ id, message }: { id: string; message: RetainedMessage 
           traced={{
             message: stored.message,
             original: stored.message,
-            position: { seq: stored.seq, epoch: stored.epoch },
+            position: { node: stored.node, epoch: stored.epoch, seqs: [stored.seq] },
           }}
           onPath={noop}
         />

@@ -1,19 +1,15 @@
-import type { RetainedMessage, RetainedPage } from "../../../api/messages";
-import type { Status } from "../../../status/states";
+import type { MessagePosition, RetainedMessage, RetainedPage } from "../../../api/messages";
 
-/**
- * The sinks that have not processed a message yet; `undefined` if its sequence number is from another run.
- */
-export function pendingSinks(
-  message: RetainedMessage,
-  status: Status | null | undefined,
-): string[] | undefined {
-  if (!status || status.node !== message.node || status.epoch !== message.epoch) return undefined;
-  return status.sinks.filter((sink) => sink.next <= message.seq).map((sink) => sink.id);
+/** The position of a message and of those that were listed with it. */
+export function batchOf(message: RetainedMessage, pages: readonly RetainedPage[]): MessagePosition {
+  const { node, epoch } = message;
+  const page = pages.find(({ data }) => data.includes(message))?.data ?? [message];
+  return { node, epoch, seqs: page.filter((other) => other.node === node).map(({ seq }) => seq) };
 }
 
 /** A half-open range of sequence numbers. */
 export interface SequenceRange {
+  readonly epoch: number;
   readonly from: number;
   readonly until: number;
 }
@@ -23,8 +19,9 @@ export function listedRange(
   messages: readonly RetainedMessage[],
   node: string | null | undefined,
 ): SequenceRange | undefined {
-  const seqs = messages.filter((message) => message.node === node).map((message) => message.seq);
-  return seqs.length === 0 ? undefined : { from: Math.min(...seqs), until: Math.max(...seqs) + 1 };
+  const listed = messages.filter((message) => message.node === node);
+  const seqs = listed.map((message) => message.seq);
+  return listed[0] && { epoch: listed[0].epoch, from: Math.min(...seqs), until: Math.max(...seqs) + 1 };
 }
 
 /** A node's lowest sequence number in the time range, if messages older than the listed ones may match. */

@@ -1,5 +1,6 @@
 import { Stack, Text, Title } from "@mantine/core";
 import { useEffect } from "react";
+import { ErrorAlert } from "../../../components/ErrorAlert";
 import { Facts } from "../../../components/Facts";
 import { Loaded } from "../../../components/Loaded";
 import { Timestamp } from "../../../components/Time";
@@ -21,7 +22,8 @@ export function MessageTrace({
   onPath: (path: Path | undefined) => void;
 }) {
   const { message, original } = traced;
-  const { version, isComplete, trace, seq, deliveries } = useMessageTrace(id, traced);
+  const { version, handledBy, versionError, isComplete, trace, deliveries } = useMessageTrace(id, traced);
+  const seq = traced.position?.seqs[0];
   const steps = trace.data?.steps;
   useEffect(() => {
     onPath(steps && pathOf(steps));
@@ -32,12 +34,13 @@ export function MessageTrace({
       <Facts
         facts={[
           [text.received, <Timestamp key="came" ms={message.at_ms} />],
+          [text.handledBy, handledBy === undefined ? text.delivery.unknown.label : `v${handledBy}`],
           [text.sequenceNumber, seq === undefined ? "–" : text.seq(seq)],
         ]}
       />
       <Title order={3}>{text.sinks}</Title>
       <Deliveries id={id} deliveries={deliveries} />
-      {version === undefined && <Text size="sm">{text.stopped}</Text>}
+      {deliveries && version === undefined && <Text size="sm">{text.stopped}</Text>}
       {!isComplete && (
         <Text size="sm">{original ? text.truncated(original.truncated ?? 0) : text.originalNotStored}</Text>
       )}
@@ -45,9 +48,14 @@ export function MessageTrace({
         <>
           <Title order={3}>{text.traceTitle(version)}</Title>
           <Text size="xs" c="dimmed">
-            {text.recomputed} {original.payload.includes('"***"') && text.masked}
+            {handledBy === undefined ? text.recomputedLive : text.recomputed}{" "}
+            {original.payload.includes('"***"') && text.masked}
           </Text>
-          <Loaded query={trace}>{(data) => <Steps trace={data} />}</Loaded>
+          {versionError ? (
+            <ErrorAlert error={versionError} />
+          ) : (
+            <Loaded query={trace}>{(data) => <Steps trace={data} />}</Loaded>
+          )}
         </>
       )}
       <Payload message={message} />

@@ -1,5 +1,6 @@
 import { Code, List, Table, Text } from "@mantine/core";
 import type { Schemas } from "../../../api/client";
+import { isStateful } from "../../../editor/graph";
 import { Diff } from "../../../forms/Diff";
 import type { JsonChange } from "../../../format/changes";
 import { ServerMessage } from "../../../components/ServerMessage";
@@ -32,12 +33,13 @@ function Step({ step }: { step: TraceStep }) {
   const [output] = outputs;
   const branches = outputs.flatMap((output) => output.branch ?? []);
   const isDeadEnd = output !== undefined && outputs.every(({ edge }) => edge == null);
+  const shownOutcome = isStateful(type) && !error ? "held" : isDeadEnd ? "ended" : outcome;
   const outcomeText = stepDiff === undefined ? text.rewritten : text.changed(stepDiff.length);
   return (
     <>
       <b>{node}</b> <Text span size="xs" c="dimmed">{`${type} `}</Text>
-      {text.outcome[isDeadEnd ? "ended" : outcome]}
-      {outcome === "passed" && `, ${outcomeText}`}
+      {text.outcome[shownOutcome]}
+      {outcome === "passed" && shownOutcome !== "held" && `, ${outcomeText}`}
       {branches.length > 0 && ` (${[...new Set(branches)].join(", ")})`}
       {error && (
         <Text size="sm" fw={600}>

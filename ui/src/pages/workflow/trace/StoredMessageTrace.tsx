@@ -46,7 +46,7 @@ function tracedMessageOf(deadLetter: DeadLetter, graph: Graph): TracedMessage | 
   const { at, id } = deadLetter.origin;
   const sink = graph.nodes.find((node) => node.type === "sink" && node.ref_id === id);
   const isOriginal = at === "node" || (sink !== undefined && isUnchangedAt(graph, sink.id));
-  return { message, original: isOriginal ? message : undefined };
+  return { message, original: isOriginal ? message : undefined, deadLetter };
 }
 
 /** The trace of a message known only by ID, looked up among stored messages. */

@@ -2,16 +2,8 @@ import { expect, test } from "vitest";
 import type { Schemas } from "../../../api/client";
 import type { DeadLetter } from "../../../api/deadLetters";
 import type { Graph } from "../../../editor/graph";
-import type { Status } from "../../../status/states";
-import { deliveries, overallOutcome, type DeliveryEvidence } from "./deliveries";
+import { commonDeliveries, deadLetterDeliveries, overallOutcome, withFilters } from "./deliveries";
 
-const sink = (id: string, next: number) => ({ id, type: "file", backlog: 0, next, lagging: false });
-const status: Status = {
-  workflow: "orders",
-  state: "running",
-  sinks: [sink("file", 8), sink("http", 5), sink("archive", 9)],
-  at_ms: 0,
-};
 const deadLetter: DeadLetter = {
   node: "n1",
   seq: 3,
@@ -66,74 +58,49 @@ const trace: Schemas["Trace"] = {
   more: false,
 };
 
-const deliveriesWith = (more: Partial<DeliveryEvidence>) =>
-  deliveries({ status, seq: 7, trace, graph, deadLetters: [], ...more });
-const kinds = (more: Partial<DeliveryEvidence>) => deliveriesWith(more).map((item) => item.kind);
+const SINKS = ["file", "http", "archive"];
 
-test("each sink's status comes from its own cursor (D1)", () => {
-  expect(kinds({})).toEqual(["delivered", "pending", "filtered"]);
-  expect(deliveriesWith({})[1]).toEqual({ sink: "http", kind: "pending", before: 2 });
-});
-
-test("a cursor past a filtered message is not a delivery, and the filter is named", () => {
-  expect(deliveriesWith({})[2]).toEqual({
-    sink: "archive",
-    kind: "filtered",
-    by: { node: "large", branch: "true", isConnected: true },
+/** The deliveries of a message that is one of several, each with an outcome per sink. */
+const oneOf = (...messages: Schemas["DeliveryOutcome"][][]) =>
+  commonDeliveries({
+    node: "n1",
+    data: messages.map((outcomes, seq) => ({
+      seq,
+      sinks: outcomes.map((outcome, index) => ({ sink: SINKS[index] ?? "", outcome })),
+    })),
   });
-  const real = step("real", "filter", { outcome: "dropped" });
-  const filtered: Graph = {
-    nodes: [...graph.nodes.slice(0, 1), { id: "real", type: "filter" }, ...graph.nodes.slice(2)],
-    edges: [edge("in", "real"), edge("real", "to-file")],
-  };
-  const dropped = { steps: [step("in", "source"), real], sinks: [], more: false };
-  const [file] = deliveriesWith({ graph: filtered, trace: dropped });
-  expect(file).toMatchObject({ kind: "filtered", by: { node: "real", branch: undefined } });
+
+test("a trace names the filter, but never changes a recorded outcome (D1)", () => {
+  const [, http, archive] = withFilters(oneOf(["delivered", "filtered", "filtered"]), graph, trace);
+  expect([http?.kind, http?.by]).toEqual(["filtered", undefined]);
+  expect(archive?.by).toEqual({ node: "large", branch: "true", isConnected: true });
 });
 
 test("a message ends at a condition whose branch is not connected", () => {
-  const missing = { ...graph, edges: graph.edges.filter((edge) => edge.target_id !== "to-http") };
-  const ended = { ...large, outputs: [{ branch: "true", message }] };
-  const route = { ...trace, steps: [step("in", "source"), ended], sinks: ["file"] };
-  const by = { node: "large", branch: "true", isConnected: false };
-  expect(deliveriesWith({ graph: missing, trace: route })[2]).toEqual({
-    sink: "archive",
-    kind: "filtered",
-    by,
-  });
+  const ended = { ...trace, steps: [{ ...large, outputs: [{ branch: "true", message }] }] };
+  const [, , archive] = withFilters(oneOf(["delivered", "filtered", "filtered"]), graph, ended);
+  expect(archive?.by?.isConnected).toBe(false);
 });
 
-test("a cursor past a dead letter is not a delivery (I3)", () => {
-  expect(kinds({ deadLetters: [deadLetter] })).toEqual(["dead", "pending", "filtered"]);
-  // A failing step creates a dead letter. Until that exists, the outcome is unknown.
-  const failed = { ...trace, steps: [step("large", "condition", { outcome: "failed" })], sinks: [] };
-  expect(kinds({ trace: failed })).toEqual(["unknown", "pending", "unknown"]);
+test("a message among concurrent ones has only the outcomes that they share", () => {
+  expect(oneOf(["delivered", "filtered"], ["delivered", "delivered"]).map(({ kind }) => kind)).toEqual([
+    "delivered",
+    "unknown",
+  ]);
 });
 
-test("an unknown status is not guessed", () => {
-  expect(kinds({ seq: undefined })).toEqual(["unknown", "unknown", "filtered"]);
-  expect(kinds({ deadLetters: undefined })).toEqual(["unknown", "pending", "filtered"]);
-  expect(kinds({ trace: undefined })).toEqual(["unknown", "pending", "unknown"]);
-  expect(kinds({ status: undefined })).toEqual([]);
+test("a dead letter says nothing about other sinks", () => {
+  expect(deadLetterDeliveries(deadLetter, SINKS).map(({ kind }) => kind)).toEqual([
+    "dead_lettered",
+    "unknown",
+    "unknown",
+  ]);
 });
 
-test("a message has one overall outcome and a count of delivered sinks", () => {
-  const done = { ...status, sinks: status.sinks.map((sink) => ({ ...sink, next: 9 })) };
-  const by = ["large"];
-  expect(overallOutcome(deliveriesWith({}))).toEqual({ kind: "pending", delivered: 1, targets: 2, by });
-  expect(overallOutcome(deliveriesWith({ status: done }))).toEqual({
-    kind: "delivered",
-    delivered: 2,
-    targets: 2,
-    by,
-  });
-  const dead = deliveriesWith({ status: done, deadLetters: [deadLetter] });
-  expect(overallOutcome(dead)).toEqual({ kind: "dead", delivered: 1, targets: 2, by });
-  const nowhere = { ...trace, steps: [{ ...large, outputs: [] }], sinks: [] };
-  expect(overallOutcome(deliveriesWith({ trace: nowhere }))).toMatchObject({
-    kind: "filtered",
-    delivered: 0,
-    targets: 0,
-  });
-  expect(overallOutcome([])).toBeUndefined();
+test("the overall outcome is delivered only if every target has the message", () => {
+  expect(overallOutcome(oneOf(["delivered", "filtered"]))).toMatchObject({ kind: "delivered", targets: 1 });
+  for (const kind of ["pending", "dead_lettered", "replayed", "skipped", "unknown"] as const)
+    expect(overallOutcome(oneOf(["delivered", kind]))).toMatchObject({ kind, delivered: 1, targets: 2 });
+  expect(overallOutcome(oneOf(["filtered"])).kind).toBe("filtered");
+  expect(overallOutcome([]).kind).toBe("unknown");
 });

@@ -1,7 +1,6 @@
 import type { Schemas } from "../../../api/client";
 import type { DeadLetter } from "../../../api/deadLetters";
 import { downstreamOf, type Graph } from "../../../editor/graph";
-import type { Status } from "../../../status/states";
 
 /** The step at which a message left every path to a sink. */
 export interface Divergence {
@@ -12,25 +11,54 @@ export interface Divergence {
   readonly isConnected: boolean;
 }
 
-/** A message's status at one sink. It is never inferred from another sink or a later step (D1). */
-export type Delivery = { readonly sink: string } & (
-  | { readonly kind: "delivered" }
-  | { readonly kind: "filtered"; readonly by: Divergence | undefined }
-  | { readonly kind: "dead"; readonly deadLetter: DeadLetter }
-  | { readonly kind: "pending"; readonly before: number }
-  | { readonly kind: "unknown" }
-);
+/** A message's outcome at one sink, as the node recorded it (D1). */
+export interface Delivery {
+  readonly sink: string;
+  readonly kind: Schemas["DeliveryOutcome"];
+  /** The number of messages ahead of a pending one. */
+  readonly ahead?: number | undefined;
+  /** Its open dead letter. */
+  readonly deadLetter?: { readonly node: string; readonly seq: number } | undefined;
+  /** Whether its dead letter has left the queue. */
+  readonly isClosed?: boolean;
+  /** The stateful step that took the message. */
+  readonly step?: string | undefined;
+  readonly by?: Divergence | undefined;
+}
 
-/** The evidence used to determine delivery status. */
-export interface DeliveryEvidence {
-  readonly status: Status | undefined;
-  /** The sequence number in the current run's log, if known. */
-  readonly seq: number | undefined;
-  /** The message's trace, if known. */
-  readonly trace: Schemas["Trace"] | undefined;
-  readonly graph: Graph;
-  /** The message's dead letters; `undefined` unless every node responded. */
-  readonly deadLetters: readonly DeadLetter[] | undefined;
+export function deliveriesOf({ sinks }: Schemas["MessageOutcome"], node: string): Delivery[] {
+  return sinks.map(({ sink, outcome, ahead, dead_letter: seq, step }) => ({
+    sink,
+    kind: outcome,
+    ahead: ahead ?? undefined,
+    deadLetter: seq == null ? undefined : { node, seq },
+    isClosed: outcome === "dead_lettered" && seq == null,
+    step: step ?? undefined,
+  }));
+}
+
+/** The outcomes of a message that is one of those in `page`. They are unknown where those differ. */
+export function commonDeliveries(page: Schemas["OutcomePage"] | undefined): Delivery[] {
+  const [first = [], ...others] = page?.data.map((outcome) => deliveriesOf(outcome, page.node)) ?? [];
+  if (others.length === 0) return first;
+  return first.map(({ sink, kind }) => {
+    const isCommon = others.every((other) => other.some((item) => item.sink === sink && item.kind === kind));
+    return { sink, kind: isCommon ? kind : "unknown" };
+  });
+}
+
+/** The outcomes that a dead letter proves. It says nothing about the workflow's other sinks. */
+export function deadLetterDeliveries(
+  { node, seq, state, sinks }: DeadLetter,
+  all: readonly string[],
+): Delivery[] {
+  return [...new Set([...sinks, ...all])].map((sink) => {
+    if (!sinks.includes(sink)) return { sink, kind: "unknown" };
+    if (state === "open") return { sink, kind: "dead_lettered", deadLetter: { node, seq } };
+    return state === "replayed"
+      ? { sink, kind: "replayed" }
+      : { sink, kind: "dead_lettered", isClosed: true };
+  });
 }
 
 /** Finds the step at which a message left every path to a sink. */
@@ -49,21 +77,14 @@ function divergenceOf(graph: Graph, trace: Schemas["Trace"], sink: string): Dive
   );
 }
 
-/** Determines a message's status at each sink. */
-export function deliveries({ status, seq, trace, graph, deadLetters }: DeliveryEvidence): Delivery[] {
-  return (status?.sinks ?? []).map(({ id: sink, next }): Delivery => {
-    const deadLetter = deadLetters?.find((letter) => letter.sinks.includes(sink));
-    if (deadLetter) return { sink, kind: "dead", deadLetter };
-    const isTarget = trace?.sinks.includes(sink);
-    const hasFailed = trace?.steps.some((step) => step.outcome === "failed") === true;
-    // A failing step creates a dead letter. Until that exists, the outcome is unknown.
-    if (trace && !isTarget && !trace.more && !hasFailed)
-      return { sink, kind: "filtered", by: divergenceOf(graph, trace, sink) };
-    if (seq === undefined) return { sink, kind: "unknown" };
-    if (next <= seq) return { sink, kind: "pending", before: seq - next };
-    // A cursor also advances past dead letters, so all of them must be known (I3).
-    return deadLetters && isTarget ? { sink, kind: "delivered" } : { sink, kind: "unknown" };
-  });
+/** Names the step that filtered a message out, if the trace agrees with the recorded outcome. */
+export function withFilters(all: readonly Delivery[], graph: Graph, trace: Schemas["Trace"]): Delivery[] {
+  const isConclusive = !trace.more && trace.steps.every((step) => step.outcome !== "failed");
+  return all.map((delivery) =>
+    isConclusive && delivery.kind === "filtered" && !trace.sinks.includes(delivery.sink)
+      ? { ...delivery, by: divergenceOf(graph, trace, delivery.sink) }
+      : delivery,
+  );
 }
 
 /** A message's overall outcome across its target sinks. */
@@ -76,11 +97,11 @@ export interface OverallOutcome {
 }
 
 /** Outcome precedence: failed and pending outcomes come before completed ones. */
-const PRECEDENCE = ["dead", "pending", "unknown", "delivered"] as const;
+const PRECEDENCE = ["dead_lettered", "pending", "unknown", "skipped", "replayed", "delivered"] as const;
 
-/** Summarizes the deliveries; `undefined` if no sink is known. */
-export function overallOutcome(all: readonly Delivery[]): OverallOutcome | undefined {
-  if (all.length === 0) return undefined;
+/** Summarizes the deliveries. */
+export function overallOutcome(all: readonly Delivery[]): OverallOutcome {
+  if (all.length === 0) return { kind: "unknown", delivered: 0, targets: 0, by: [] };
   const unfiltered = all.filter((item) => item.kind !== "filtered");
   const kind = PRECEDENCE.find((item) => unfiltered.some((delivery) => delivery.kind === item)) ?? "filtered";
   const delivered = unfiltered.filter((item) => item.kind === "delivered").length;

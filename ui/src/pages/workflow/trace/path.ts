@@ -1,4 +1,5 @@
 import type { Schemas } from "../../../api/client";
+import { isStateful } from "../../../editor/graph";
 import { diffJson, type JsonChange } from "../../../format/changes";
 import { parseExact } from "../../../format/exact";
 
@@ -13,6 +14,20 @@ export function stepChanges(step: TraceStep): readonly JsonChange[] | undefined 
   } catch {
     return undefined;
   }
+}
+
+/** Ends a trace at its stateful steps, whose real output depends on other messages. */
+export function untilStatefulSteps(trace: Schemas["Trace"]): Schemas["Trace"] {
+  // Steps are listed in order, and those that follow a stateful step come last.
+  const steps: TraceStep[] = [];
+  let unvisited = 1;
+  for (const step of trace.steps) {
+    if (unvisited === 0) break;
+    const outputs = isStateful(step.type) ? [] : step.outputs;
+    steps.push({ ...step, outputs });
+    unvisited += outputs.filter((output) => output.edge != null).length - 1;
+  }
+  return { ...trace, steps };
 }
 
 /** The nodes and edges that a message passed through. */
