@@ -29,7 +29,9 @@ export function missingAddresses(draft: JsonObject, connectors: readonly Connect
     const connector = connectors.find(
       (item) => item.direction === node.type && item.type === drafted.value["type"],
     );
-    if (!(connector?.schema as Schema | undefined)?.properties?.["host"]) return [];
+    // These alternatives to `host` are secrets, so a brief schema lists them too.
+    const { properties = {} } = (connector?.schema ?? {}) as Schema;
+    if (!("connection_string" in properties || "uri" in properties)) return [];
     return [
       { pointer: `/nodes/${index}/connector/config/host`, message: connectionText.missing, warning: false },
     ];

@@ -58,7 +58,7 @@ export const alertsText = {
       replica_conflict: "Replica conflict",
     },
     limits: {
-      dead_letters: { label: "More than", unit: "messages" },
+      dead_letters: { label: "More than", unit: "" },
       lag: { label: "More than", unit: "s" },
       disk: { label: "At least", unit: "%" },
       quota: { label: "At least", unit: "%" },

@@ -70,6 +70,7 @@ export async function publish(
     });
   }
   const { view, text } = loaded;
+  localStorage.removeItem(session.storageKey);
   keepSample(session, view.id);
   session.draft.getState().replace(loaded.document);
   // Undoing past this point would create the new sources and sinks a second time.

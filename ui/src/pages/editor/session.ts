@@ -99,7 +99,11 @@ async function save({ id, draft, saved, storageKey }: EditSession, isLeaving: bo
   const { document } = draft.getState();
   const { base, text: savedText } = saved.getState();
   const text = printExact(document);
-  if (text === savedText) return;
+  if (text === savedText) {
+    // A save that outlived its page left a backup, which would come back as a draft after publishing.
+    localStorage.removeItem(storageKey);
+    return;
+  }
 
   try {
     if (text === base.text) await deleteDraft(id);

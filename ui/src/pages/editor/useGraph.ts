@@ -24,9 +24,9 @@ export function useGraph(draft: DraftStore, liveBuffer: string | undefined): Dra
   const document = useStore(draft, (state) => state.document);
   const graph = positionedGraphOf(document);
   const { sources = null, sinks = null } = document;
-  // The schemas are large, and only needed once the draft has a source or sink of its own.
+  // The schemas are large, so they are used only once a form has loaded them.
   const brief = useQuery(briefConnectorsQuery);
-  const full = useQuery({ ...connectorsQuery, enabled: sources !== null || sinks !== null });
+  const full = useQuery({ ...connectorsQuery, enabled: false });
   const connectors = full.data ?? brief.data ?? NONE;
   const drafted = useMemo(() => ({ sources, sinks }), [sources, sinks]);
   const connections = useConnections(graph, drafted);

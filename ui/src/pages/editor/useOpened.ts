@@ -38,7 +38,9 @@ export function useOpened(id: string): OpenedWorkflow {
     enabled: !session && base !== undefined && base !== latestVersion,
   });
   const isReady =
-    (isNew || loaded) && (!can || draft.isFetched) && (base === latestVersion || older.isFetched);
+    (isNew || loaded) &&
+    (!can || draft.isFetched) &&
+    (base === undefined || base === latestVersion || older.isFetched);
   if (!session && isReady && !draft.error && !older.error) {
     const text =
       base === undefined
