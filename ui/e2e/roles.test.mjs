@@ -21,6 +21,7 @@ const REQUIRED_OPERATIONS = {
   Workflows: "listWorkflows",
   Sources: "listSources",
   Sinks: "listSinks",
+  Connections: "listConnections",
   Schemas: "listSchemas",
   "Dead letters": "listDeadLetters",
   Alerts: "listAlerts",
