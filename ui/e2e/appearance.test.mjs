@@ -57,6 +57,7 @@ async function firstLoadBytes(path) {
 test("the first load of every page is under 400 kB with gzip", async (context) => {
   const all = [...PUBLIC_PAGES, ...listPages({ deadLetter: "" }).map(({ path }) => path)];
   const paths = routes().map((route) => all.find((path) => matchesRoute(route, path)));
+  paths.push("/workflows/payments?tab=metrics");
   await page.goto("about:blank");
   const tooLarge = [];
   for (const path of paths) {

@@ -78,7 +78,7 @@ const entries = (deadLetter) => [
   ["/workflows/payments?tab=messages"],
   ["/workflows/payments?tab=tables"],
   ["/workflows/payments?tab=tables", button("Verify all"), dialog],
-  ["/workflows/payments?range=12h"],
+  ["/workflows/payments?tab=metrics&range=12h"],
   ["/workflows/shipments?tab=versions"],
   ["/workflows/shipments?tab=versions", button(/^Compare v1/)],
   ["/workflows/shipments?tab=versions", button(/^Roll back to v1/), dialog],

@@ -11,7 +11,7 @@ const AUDIENCES = {
   workflow: /\/WorkflowPage\.tsx$/,
   graph: /\/LiveGraph\.tsx$/,
   editor: /\/EditorPage\.tsx$/,
-  pages: /\/(sides|(?!WorkflowPage|EditorPage)\w+Page)\.tsx$/,
+  pages: /\/(sides|lists|(?!WorkflowPage|EditorPage)\w+Page)\.tsx$/,
 };
 
 /** The chunks, named after their audiences. A chunk depends only on chunks that are listed before it. */

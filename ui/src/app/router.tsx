@@ -190,7 +190,7 @@ const connectionsRoute = <const Path extends "/sources" | "/sinks">(
     getParentRoute: () => authenticated,
     path,
     validateSearch: (search) => readFilterSearch(path === "/sources" ? "sources" : "sinks", search),
-    component: lazyRouteComponent(() => import("../pages/connections/sides"), name),
+    component: lazyRouteComponent(() => import("../pages/connections/lists"), name),
   });
 
 // IDs cannot start with `-`, so this route shadows none.

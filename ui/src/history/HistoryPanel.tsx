@@ -1,10 +1,10 @@
-import { Group, Paper, SegmentedControl, Stack, Text, Title } from "@mantine/core";
+import { Group, Paper, SegmentedControl, Stack, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useNavigate, useSearch } from "@tanstack/react-router";
 import { lazy, Suspense } from "react";
-import { RANGES, timelineQuery, type Range, type HistoryScope } from "../api/history";
+import { RANGES, timelineQuery, type Range, type HistoryEvent, type HistoryScope } from "../api/history";
 import { InView } from "../components/InView";
-import { Loaded } from "../components/Loaded";
+import { Loaded, Loading } from "../components/Loaded";
 import { historyText as text } from "../text/history";
 import { EventDetails } from "./EventDetails";
 import type { HistorySearch } from "./range";
@@ -50,12 +50,19 @@ interface Props {
   readonly defaultRange?: Range;
   /** The section is below the fold, so charts load when it scrolls into view. */
   readonly isBelowFold?: boolean;
+  /** Shows only the events. */
+  readonly withoutCharts?: boolean;
 }
 
 /** Metrics charts with the events from the same period, for diagnosing incidents. */
-export function HistoryPanel({ scope, defaultRange = "1h", isBelowFold = false }: Props) {
+export function HistoryPanel({
+  scope,
+  defaultRange = "1h",
+  isBelowFold = false,
+  withoutCharts = false,
+}: Props) {
   const { range, atMs, setRange, selectTime } = useHistorySearch(defaultRange);
-  const history = useChartedHistory(scope, range);
+  const title = withoutCharts ? text.title : text.titleWithCharts;
   const timeline = useQuery(timelineQuery(scope.workflow, range));
   const part = scope.source ?? scope.sink;
   const all = timeline.data?.data ?? [];
@@ -64,20 +71,16 @@ export function HistoryPanel({ scope, defaultRange = "1h", isBelowFold = false }
     (event) => matchesNode(event.node) && (part === undefined || event.part === part),
   );
   return (
-    <Stack component="section" gap="xs" mb="lg" aria-label={text.titleWithCharts}>
+    <Stack component="section" gap="xs" mb="lg" aria-label={title}>
       <Group justify="space-between">
-        <Title order={2}>{text.titleWithCharts}</Title>
+        <Title order={2}>{title}</Title>
         <RangeSelect range={range} onChange={setRange} />
       </Group>
-      <Loaded query={history}>
-        {(data) => (
-          <InView height={CHARTS_HEIGHT} eager={!isBelowFold}>
-            <Suspense fallback={<Text size="sm">&nbsp;</Text>}>
-              <Charts history={data} withDetails events={events} onPick={selectTime} />
-            </Suspense>
-          </InView>
-        )}
-      </Loaded>
+      {!withoutCharts && (
+        <InView height={CHARTS_HEIGHT} eager={!isBelowFold}>
+          <ScopeCharts scope={scope} range={range} events={events} onPick={selectTime} />
+        </InView>
+      )}
       {atMs !== undefined && (
         <EventDetails
           atMs={atMs}
@@ -94,5 +97,25 @@ export function HistoryPanel({ scope, defaultRange = "1h", isBelowFold = false }
         )}
       </Loaded>
     </Stack>
+  );
+}
+
+interface ScopeChartsProps {
+  readonly scope: HistoryScope;
+  readonly range: Range;
+  readonly events: readonly HistoryEvent[];
+  readonly onPick: (ms: number) => void;
+}
+
+function ScopeCharts({ scope, range, events, onPick }: ScopeChartsProps) {
+  const history = useChartedHistory(scope, range);
+  return (
+    <Loaded query={history}>
+      {(data) => (
+        <Suspense fallback={<Loading />}>
+          <Charts history={data} withDetails events={events} onPick={onPick} />
+        </Suspense>
+      )}
+    </Loaded>
   );
 }

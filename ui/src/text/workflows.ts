@@ -239,7 +239,14 @@ export const workflowText = {
     syntax: "Invalid JSON",
     done: (id: string) => `Imported ${id}`,
   },
-  tab: { live: "Live", tables: "Tables", messages: "Messages", versions: "Versions", text: "JSON" },
+  tab: {
+    live: "Live",
+    metrics: "Metrics",
+    tables: "Tables",
+    messages: "Messages",
+    versions: "Versions",
+    text: "JSON",
+  },
   facts: {
     title: "Status",
     enabled: "Enabled",

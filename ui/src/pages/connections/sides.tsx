@@ -1,16 +1,6 @@
 import { useParams, useSearch } from "@tanstack/react-router";
-import { useFilterSearch } from "../../components/listing/useFilterSearch";
 import { ConnectionPage } from "./ConnectionPage";
-import { ConnectionsPage } from "./ConnectionsPage";
 import { NewConnectionPage } from "./NewConnectionPage";
-
-export function SourcesPage() {
-  return <ConnectionsPage side="sources" search={useFilterSearch("sources")} />;
-}
-
-export function SinksPage() {
-  return <ConnectionsPage side="sinks" search={useFilterSearch("sinks")} />;
-}
 
 export function NewSourcePage() {
   return <NewConnectionPage side="sources" type={useSearch({ from: "/inside/sources/-new" }).type} />;

@@ -122,7 +122,7 @@ export function LiveView({
       </section>
       {children}
       <Sinks workflow={loaded.view} />
-      <HistoryPanel scope={{ workflow: id }} isBelowFold={search.at === undefined} />
+      <HistoryPanel scope={{ workflow: id }} withoutCharts />
     </Stack>
   );
 }

@@ -6,6 +6,7 @@ import { workflowQuery, type LoadedWorkflow, type Workflow } from "../../api/wor
 import { useLive, watch } from "../../app/live";
 import { graphOf } from "../../editor/graph";
 import { member, scalar } from "../../format/exact";
+import { HistoryPanel } from "../../history/HistoryPanel";
 import { ActionButton } from "../../components/Action";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { Labels } from "../../components/labels/Labels";
@@ -91,6 +92,9 @@ function WorkflowDetails({ loaded, search }: { loaded: LoadedWorkflow; search: W
             <SourceEndpoints workflow={loaded.view} document={loaded.document} />
             <SavedVersionProblems loaded={loaded} />
           </LiveView>
+        </Tabs.Panel>
+        <Tabs.Panel value="metrics">
+          <HistoryPanel scope={{ workflow: id }} />
         </Tabs.Panel>
         <Tabs.Panel value="tables">
           <Suspense fallback={<Loading />}>

@@ -1,7 +1,7 @@
 import { stringParam } from "../../app/searchParams";
 import { historySearch, type HistorySearch } from "../../history/range";
 
-export const TABS = ["live", "tables", "messages", "versions", "text"] as const;
+export const TABS = ["live", "metrics", "tables", "messages", "versions", "text"] as const;
 export type Tab = (typeof TABS)[number];
 
 /** The page's URL state. */
