@@ -1,7 +1,12 @@
 // Saves the screenshot of the README and the manual: `node e2e/readme-screenshot.mjs ../docs/images/workflow.png`.
 import { launchBrowser, openPage, completeSetup, waitForTransitions, newPage } from "./fixtures/browser.mjs";
-import { postWebhook } from "./fixtures/seed-data.mjs";
+import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
+import { startPostgres } from "./fixtures/postgres.mjs";
+import { startRedis } from "./fixtures/redis.mjs";
+
+const postgres = await startPostgres();
+const redis = await startRedis();
 
 const workflow = `workflow:
   id: orders
@@ -20,15 +25,16 @@ const workflow = `workflow:
 sources:
   - { id: shop, name: Shop webhook, type: webhook, config: { path: orders } }
 sinks:
-  - { id: review, name: Large orders, type: file, config: { filename: review.ndjson } }
-  - { id: archive, name: Other orders, type: file, config: { filename: archive.ndjson } }
+  - { id: review, name: Large orders, type: redis, config: { addr: "${redis.address}", stream: review } }
+  - { id: archive, name: Other orders, type: postgres, config: { connection_string: "${postgres.url()}", table: orders } }
 `;
 
 const node = await startNode({ workflows: { "orders.yaml": workflow } });
 const browser = await launchBrowser();
 try {
-  const page = await newPage(browser, node, { viewport: { width: 1440, height: 720 } });
+  const page = await newPage(browser, node, { viewport: { width: 1440, height: 730 } });
   await completeSetup(page, node);
+  await waitForStatus(page, "orders", (status) => status.state === "running");
   await openPage(page, "/workflows/orders");
   // Rates take a few seconds to appear.
   const end = Date.now() + 10_000;
@@ -41,4 +47,6 @@ try {
 } finally {
   await browser.close();
   await node.stop();
+  await postgres.stop();
+  await redis.stop();
 }
