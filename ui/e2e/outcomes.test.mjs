@@ -187,7 +187,8 @@ test("a Viewer sees no button that writes", async () => {
   await logIn(viewer, "vera");
   await viewer.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
 
-  const name = /^(Send|Stop|Start|Save|Test|Delete|New|Create|Add|Import|Replay|Discard|Roll back|Publish)\b/;
+  const name =
+    /^(Edit|Send|Stop|Start|Save|Test|Delete|New|Create|Add|Import|Replay|Discard|Roll back|Publish)\b/;
   for (const path of [
     "/workflows",
     "/workflows/orders",

@@ -71,6 +71,7 @@ export const text = {
     start: "Start",
     stop: "Stop",
     edit: "Edit",
+    viewDefinition: "View definition",
     delete: "Delete",
     create: "Create",
     test: "Test",

@@ -35,8 +35,7 @@ export const liveText = {
     rate: "Messages",
     metrics: "Metrics",
     state: "State",
-    choose:
-      "Select an edge to see its messages, or a step to see its status. Failures are counted since the workflow last started.",
+    choose: "Select an edge to see its messages, or a step to see its status.",
     viewMessages: (from: string, to: string) => `View messages from ${from} to ${to}`,
   },
   node: {

@@ -7,6 +7,7 @@ import { useLive, watch } from "../../app/live";
 import { graphOf } from "../../editor/graph";
 import { member, scalar } from "../../format/exact";
 import { HistoryPanel } from "../../history/HistoryPanel";
+import { useCan } from "../../app/session";
 import { ActionButton } from "../../components/Action";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { Labels } from "../../components/labels/Labels";
@@ -123,6 +124,7 @@ function WorkflowDetails({ loaded, search }: { loaded: LoadedWorkflow; search: W
 
 function Actions({ workflow }: { workflow: Workflow }) {
   const [deleting, setDeleting] = useState<Workflow>();
+  const canEdit = useCan()("updateWorkflow");
   const navigate = useNavigate();
   const download = useExport(workflow.id);
   return (
@@ -131,7 +133,7 @@ function Actions({ workflow }: { workflow: Workflow }) {
         variant="default"
         onClick={() => void navigate({ to: "/workflows/$id/edit", params: { id: workflow.id } })}
       >
-        {base.action.edit}
+        {canEdit ? base.action.edit : base.action.viewDefinition}
       </Button>
       <StartStop workflow={workflow} />
       <Button variant="default" loading={download.isPending} onClick={() => download.mutate()}>

@@ -6,6 +6,7 @@ import type { Workflow } from "../../api/workflows";
 import { useSummarized, type SummarizedWorkflow } from "../../app/summaries";
 import { displayName } from "../../app/names";
 import type { FilterSearch } from "../../forms/list-search";
+import { useCan } from "../../app/session";
 import { ActionItem, DANGER } from "../../components/Action";
 import { count, rate } from "../../format/numbers";
 import { ErrorAlert } from "../../components/ErrorAlert";
@@ -131,6 +132,7 @@ function Name({ workflow, statusSummary }: SummarizedWorkflow<Workflow>) {
 const Actions = memo(function Actions({ workflow }: { workflow: Workflow }) {
   const [deleting, setDeleting] = useState<Workflow>();
   const download = useExport(workflow.id);
+  const canEdit = useCan()("updateWorkflow");
   const navigate = useNavigate();
   return (
     <>
@@ -146,7 +148,7 @@ const Actions = memo(function Actions({ workflow }: { workflow: Workflow }) {
             <Menu.Item
               onClick={() => void navigate({ to: "/workflows/$id/edit", params: { id: workflow.id } })}
             >
-              {base.action.edit}
+              {canEdit ? base.action.edit : base.action.viewDefinition}
             </Menu.Item>
             <ActionItem operation="exportBundle" onClick={() => download.mutate()}>
               {text.export}

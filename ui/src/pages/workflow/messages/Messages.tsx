@@ -181,6 +181,7 @@ function Rows({
       cell: (row) => (
         <UnstyledButton
           fz="sm"
+          miw={170}
           c="var(--mantine-color-anchor)"
           aria-label={text.open(row.message.id)}
           style={{ overflowWrap: "anywhere" }}

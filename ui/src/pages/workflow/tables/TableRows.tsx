@@ -4,6 +4,7 @@ import type { TableStatus } from "../../../api/tables";
 import { useNameOf } from "../../../app/names";
 import { grouped } from "../../../format/numbers";
 import { formatDuration } from "../../../format/time";
+import { useCan } from "../../../app/session";
 import { ActionItem } from "../../../components/Action";
 import { LinkAnchor } from "../../../components/LinkAnchor";
 import { ServerMessage } from "../../../components/ServerMessage";
@@ -151,6 +152,8 @@ function Reasons({ workflow, table }: { workflow: string; table: TableStatus }) 
 }
 
 function Actions({ table, onAction }: { table: TableStatus; onAction: (action: TableAction) => void }) {
+  if (!useCan()("takeSnapshot")) return null;
+
   const kinds: TableAction["kind"][] = ["verify", "repair", "snapshot"];
   if (table.divergences.length > 0) kinds.push("markRepaired");
   return (
