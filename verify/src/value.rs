@@ -37,6 +37,8 @@ pub(crate) enum ValueRule {
     Json,
     /// JSON that the target stores as text.
     JsonAsText,
+    /// `longtext`, which is also MariaDB's `JSON`, that the target stores as a document if it is one.
+    TextAsJson,
     /// An array that the target stores as text. One that JSON cannot express is a string.
     ListAsText,
 }
@@ -60,6 +62,9 @@ impl ValueRule {
         Ok(match (field.kind, target.kind) {
             _ if !has_steps && field.native == "jsonb" && target.native == "jsonb" => {
                 Self::Verbatim
+            }
+            (ColumnKind::Text, Json) if field.native == "longtext" && !target.list => {
+                Self::TextAsJson
             }
             _ if is_json(target) => Self::Json,
             _ if field.list => Self::ListAsText,
@@ -88,7 +93,12 @@ impl ValueRule {
     pub(crate) fn suits_keys(self) -> bool {
         !matches!(
             self,
-            Self::Verbatim | Self::TextAsBytes | Self::Json | Self::JsonAsText | Self::ListAsText
+            Self::Verbatim
+                | Self::TextAsBytes
+                | Self::Json
+                | Self::JsonAsText
+                | Self::TextAsJson
+                | Self::ListAsText
         )
     }
 
@@ -117,6 +127,11 @@ impl ValueRule {
             Self::Timestamp => write_timestamp(&text, out),
             Self::Time => write_text(trim_fraction(&text), out),
             Self::Uuid => write_text(&text.to_ascii_lowercase(), out),
+            Self::TextAsJson => {
+                let is_quoted =
+                    side == Side::Expected && hermod_sdk::parse_json(text.as_bytes()).is_ok();
+                return write_document(if is_quoted { &text } else { json }, out);
+            }
             Self::JsonAsText | Self::ListAsText => return write_document(&text, out),
             _ => None,
         };
@@ -308,6 +323,22 @@ mod tests {
         rule.write(Side::Expected, expected.as_bytes(), &mut left);
         rule.write(Side::Actual, actual.as_bytes(), &mut right);
         left == right
+    }
+
+    #[test]
+    fn i12_mariadb_json_equals_its_document_and_not_a_string() {
+        let mut field = Column::new("c", Text);
+        field.native = "longtext".into();
+        let rule = ValueRule::choose(&field, &Column::new("c", Json), false).unwrap();
+        let form = |side, value: &str| {
+            let mut out = Vec::new();
+            rule.write(side, value.as_bytes(), &mut out);
+            out
+        };
+
+        let source = form(Side::Expected, r#""[1, 2]""#);
+        assert_eq!(source, form(Side::Actual, "[1,2]"));
+        assert_ne!(source, form(Side::Actual, r#""[1, 2]""#));
     }
 
     #[test]

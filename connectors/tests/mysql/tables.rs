@@ -370,3 +370,25 @@ async fn last_change_wins_for_keys_that_compare_equal() {
         "A|upper a|lowest"
     );
 }
+
+#[tokio::test]
+async fn i12_mariadb_json_stays_a_document_in_a_json_column() {
+    let database = MariaDbTestServer::shared().database();
+    database.sql("CREATE TABLE t (id bigint PRIMARY KEY, doc json)");
+    let mut sink = open(&database, json!({})).await;
+
+    let schema = RowSchema::new(vec![
+        key("id"),
+        column("doc", ColumnKind::Text, "longtext", None),
+    ]);
+    let messages = [(1, r#"{"a": 1}"#), (2, r#""a""#), (3, "null"), (4, "plain")]
+        .map(|(id, doc)| change("t", CREATE, &schema, &json!({"id": id, "doc": doc})));
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, messages)).await),
+        "wwww"
+    );
+    assert_eq!(
+        rows(&database, "SELECT doc FROM t ORDER BY id"),
+        r#"{"a": 1} "a" null "plain""#
+    );
+}

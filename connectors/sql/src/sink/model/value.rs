@@ -20,6 +20,8 @@ pub enum SqlRowCell<'a> {
     Base64(&'a str),
     /// A value from a JSON column, as raw text. A string includes its quotes.
     Document(&'a str),
+    /// A JSON string, as raw text, whose contents are the value if they are valid JSON.
+    QuotedDocument(&'a str),
     /// Text.
     Text(&'a str),
     /// Raw bytes.
@@ -92,6 +94,9 @@ impl<'a> SqlRowCell<'a> {
                 return Ok(SqlParameterValue::Text(text.into()));
             }
             SqlRowCell::Document(text) => return Ok(SqlParameterValue::Json(text.into())),
+            SqlRowCell::QuotedDocument(text) => {
+                return Ok(SqlParameterValue::Json(quoted_document(text)));
+            }
             SqlRowCell::Json(text) => (text, false),
             SqlRowCell::Base64(text) => (text, true),
         };
@@ -135,6 +140,7 @@ impl<'a> SqlRowCell<'a> {
             SqlRowCell::Json(text)
             | SqlRowCell::Base64(text)
             | SqlRowCell::Document(text)
+            | SqlRowCell::QuotedDocument(text)
             | SqlRowCell::Text(text) => {
                 key.extend_from_slice(text.as_bytes());
             }
@@ -154,6 +160,16 @@ pub(crate) fn unquoted(text: &str) -> Cow<'_, str> {
         Some(contents) if !contents.contains('\\') => Cow::Borrowed(contents),
         // The text was already parsed as JSON, so it is a valid string.
         _ => Cow::Owned(serde_json::from_str(text).unwrap_or_default()),
+    }
+}
+
+/// Returns the document that a JSON string contains, or else the string itself.
+pub(crate) fn quoted_document(text: &str) -> Cow<'_, str> {
+    let contents = unquoted(text);
+    if serde_json::from_str::<&serde_json::value::RawValue>(&contents).is_ok() {
+        contents
+    } else {
+        Cow::Borrowed(text)
     }
 }
 

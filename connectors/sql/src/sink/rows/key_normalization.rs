@@ -30,6 +30,7 @@ pub(crate) fn append_normalized(cell: SqlRowCell<'_>, column: &SqlTableColumn, o
         SqlRowCell::Json(text)
         | SqlRowCell::Base64(text)
         | SqlRowCell::Document(text)
+        | SqlRowCell::QuotedDocument(text)
         | SqlRowCell::Text(text) => Cow::Borrowed(text),
         SqlRowCell::Time(ms) => Cow::Owned(spelled::format_millis(ms)),
         SqlRowCell::Bytes(bytes) => {

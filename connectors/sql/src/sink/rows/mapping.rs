@@ -124,6 +124,7 @@ fn mapped_fields(
             name: column.spec.name.clone(),
             column: Some(index).filter(is_writable),
             kind: ColumnKind::Other,
+            quotes_documents: false,
         };
         return table.columns.iter().enumerate().map(field).collect();
     };
@@ -132,6 +133,13 @@ fn mapped_fields(
         name: column.name.clone(),
         column: table.position(&name).filter(is_writable),
         kind: column.kind,
+        // I12: MariaDB's `JSON` is an alias of `longtext`, and its binlog does not tell them apart.
+        quotes_documents: column.kind == ColumnKind::Text
+            && column.native == "longtext"
+            && table.position(&name).is_some_and(|index| {
+                let target = &table.columns[index].spec;
+                target.kind == ColumnKind::Json && !target.list
+            }),
     };
     row_schema.columns().iter().zip(names).map(field).collect()
 }

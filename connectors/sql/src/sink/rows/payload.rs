@@ -18,6 +18,18 @@ pub(crate) struct MappedField {
     /// The index of its column, unless it is not written.
     pub(crate) column: Option<usize>,
     pub(crate) kind: ColumnKind,
+    /// Whether its strings are documents for a JSON column.
+    pub(crate) quotes_documents: bool,
+}
+
+impl MappedField {
+    fn cell<'a>(&self, text: &'a str) -> SqlRowCell<'a> {
+        if self.quotes_documents && text.starts_with('"') {
+            SqlRowCell::QuotedDocument(text)
+        } else {
+            SqlRowCell::from_json(text, self.kind)
+        }
+    }
 }
 
 /// Parses a JSON object into `cells`, and returns its other fields.
@@ -85,7 +97,7 @@ impl<'a> Visitor<'a> for RowCellsVisitor<'_, 'a> {
                 FieldLookupResult::Field(index) => {
                     next = index + 1;
                     if let Some(column) = fields[index].column {
-                        self.cells[column] = SqlRowCell::from_json(value.get(), fields[index].kind);
+                        self.cells[column] = fields[index].cell(value.get());
                     }
                 }
                 FieldLookupResult::Extra(name) => self.extra_fields.push((name, value.get())),

@@ -7,7 +7,7 @@ use super::widening::{
 };
 use crate::sink::model::{
     config::{SqlDialect, SqlUnsupportedValue, SqlWriteSettings},
-    value::{SqlRowCell, integer_literal, unquoted},
+    value::{SqlRowCell, integer_literal, quoted_document, unquoted},
 };
 
 /// Source: MySQL manual, "DECIMAL Data Type Characteristics".
@@ -102,6 +102,9 @@ impl ColumnCheck {
         let text = match cell {
             SqlRowCell::Null => return self.lacks_null(target).then_some(Misfit::Null),
             SqlRowCell::Json(text) | SqlRowCell::Base64(text) | SqlRowCell::Document(text) => text,
+            SqlRowCell::QuotedDocument(text) => {
+                return self.special_value(&quoted_document(text), target);
+            }
             _ => return None,
         };
         if target.list {
