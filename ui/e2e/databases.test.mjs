@@ -74,7 +74,6 @@ test("selects two tables by keyboard, previews them and replicates them to anoth
   await openTemplate("Database → database");
   const from = dialog().getByRole("group", { name: "Read from" });
   const list = from.getByRole("button", { name: "List tables" });
-  assert.equal(await list.isDisabled(), true, "tables cannot be listed without a connection");
   await dialog().getByRole("button", { name: "Validate and start" }).click();
   await from.getByText("is missing").first().waitFor();
   await fill(from, "shop");

@@ -1,4 +1,4 @@
-// The Tables view of a CDC workflow: a schema change, a copy that is changed behind its back, and the repair.
+// A database copy: its setup, a schema change, a copy that is changed behind its back, and the repair.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import {
@@ -11,6 +11,7 @@ import {
 } from "./fixtures/browser.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { startPostgres } from "./fixtures/postgres.mjs";
+import { countingUser } from "./journeys/counting-user.mjs";
 import { expectEventually } from "./journeys/first-message.mjs";
 
 /** A key that a JavaScript number cannot hold. */
@@ -31,29 +32,6 @@ before(async () => {
   browser = await launchBrowser();
   page = await newPage(browser, node);
   await completeSetup(page, node);
-  await apiRequest(page, "POST", "/api/sources", {
-    id: "shop",
-    type: "postgres_cdc",
-    config: {
-      connection_string: server.url("shop"),
-      tables: ["public.customers", "public.orders"],
-      heartbeat_ms: 1_000,
-    },
-  });
-  await apiRequest(page, "POST", "/api/sinks", {
-    id: "copy",
-    type: "postgres",
-    config: { connection_string: server.url("copy") },
-  });
-  await apiRequest(page, "POST", "/api/workflows", {
-    id: "shop",
-    nodes: [
-      { id: "in", type: "source", ref_id: "shop" },
-      { id: "out", type: "sink", ref_id: "copy" },
-    ],
-    edges: [{ id: "in-out", source_id: "in", target_id: "out" }],
-  });
-  await apiRequest(page, "POST", "/api/workflows/shop/start");
 });
 after(async () => {
   await browser?.close();
@@ -64,8 +42,39 @@ after(async () => {
 const row = (table) => page.locator(`[data-row="public.${table}"]`);
 const button = (name) => page.getByRole("button", { name, exact: true });
 const headline = (health) => page.locator(`[data-testid=headline][data-standing=${health}]`);
+const copyState = (name) => page.getByRole("region", { name: "Copy" }).getByRole("heading", { name });
+const problems = (table) => page.locator(`[data-problems="public.${table}"]`);
 const confirm = (name) => page.getByRole("dialog").getByRole("button", { name, exact: true }).click();
 const totals = () => server.sql("SELECT string_agg(total::text, ' ' ORDER BY id) FROM orders", "copy");
+
+test("a database is copied and verified in at most 12 interactions", async (t) => {
+  await openPage(page, "/workflows");
+  const user = countingUser(page);
+  await user.click(button("Create workflow"));
+  await user.click(page.getByRole("menuitem", { name: "Database → database" }));
+  await page.locator('[id="/sources/config/host"]:focus').waitFor();
+  await user.type(server.url("shop"));
+  await user.click(button("List tables"));
+  await user.click(page.getByRole("option", { name: /^All tables in public/ }));
+  await user.fill(page.locator('[id="/sinks/config/host"]'), server.url("copy"));
+  await user.fill(page.getByLabel("Workflow name"), "shop");
+  await user.click(button("Validate and start"));
+  // The server has no WAL retention limit, which produces a warning.
+  await user.see(page.getByTestId("needed"));
+  await user.click(button("Start anyway"));
+  await user.see(copyState("Caught up"));
+  await user.click(button("Verify copy"));
+  await user.see(copyState("Verified"));
+  for (const table of ["customers", "orders"]) {
+    await user.see(row(table).locator("[role=progressbar][aria-valuenow='100']"));
+    const query = `SELECT * FROM ${table} ORDER BY id`;
+    assert.equal(server.sql(query, "copy"), server.sql(query, "shop"));
+  }
+
+  t.diagnostic(`${user.count()} interactions`);
+  assert.ok(user.count() <= 12, user.steps().join("\n"));
+  assert.deepEqual(await auditPage(page), []);
+});
 
 test("tables are listed with their last schema change, and can be searched", async () => {
   await openPage(page, "/workflows/shop");
@@ -91,6 +100,7 @@ test("I12: a copy that differs is never shown as healthy, even after a crash, un
   await differences.getByText("total: expected 20, found 21").waitFor();
   await row("orders").getByText("Diverged").waitFor();
   await headline("diverged").waitFor();
+  assert.doesNotMatch(await page.getByRole("main").innerText(), /hermod (workflow|verify)/);
   assert.deepEqual(await auditPage(page), []);
 
   await openPage(page, "/workflows/shop");
@@ -98,8 +108,9 @@ test("I12: a copy that differs is never shown as healthy, even after a crash, un
   await node.killAndRestart();
   await openPage(page, "/workflows/shop?tab=tables");
   await headline("diverged").waitFor();
-  await button("Actions for public.orders").click();
-  await page.getByRole("menuitem", { name: "Repair", exact: true }).click();
+  await copyState("Needs attention").waitFor();
+  await row("orders").getByText("2", { exact: true }).waitFor();
+  await problems("orders").getByRole("button", { name: "Repair" }).click();
   await confirm("Repair");
   await row("orders").getByText("Streaming").waitFor();
   assert.equal(totals(), "10 20");
@@ -115,4 +126,12 @@ test("a schedule is saved in the workflow", async () => {
   await page.getByText("Schedule saved").waitFor();
   const { verify } = await apiRequest(page, "GET", "/api/workflows/shop");
   assert.equal(verify.schedule, "0 3 * * *");
+});
+
+test("a rejected row leads to its dead letter", async () => {
+  server.sql("ALTER TABLE orders ADD CHECK (total > 0)", "copy");
+  server.sql("INSERT INTO orders VALUES (3, -1)", "shop");
+  await copyState("Needs attention").waitFor();
+  await problems("orders").getByRole("button", { name: "View 1 dead letter" }).click();
+  await page.waitForURL("**/dead-letters?workflow=shop");
 });

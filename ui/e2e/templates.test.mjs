@@ -1,6 +1,6 @@
 // Templates ask for all required settings, and deliver messages against real servers.
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -116,17 +116,6 @@ test("delivers webhook messages through a Redis stream into a table", async () =
   await fillRedis("sources");
   await start("broker-to-file");
   assert.match(await readWhenWritten("broker-to-file"), /hello/);
-});
-
-test("loads a CSV file into a table, using an advanced setting", async () => {
-  writeFileSync(join(node.directory, "cities.csv"), "id|city\n1|Bonn\n2|Köln\n");
-  await openTemplate("CSV file → database");
-  await field("sources", "local_path").fill("cities.csv");
-  await connectorGroup("sources").getByRole("button", { name: "Other settings" }).click();
-  await field("sources", "delimiter").fill("|");
-  await fillPostgresSink();
-  await start("csv-to-database");
-  assert.equal(await deliveredRows("csv-to-database", 2, "city"), "Bonn\nKöln");
 });
 
 test("loads records from an HTTP API into a table", async (t) => {

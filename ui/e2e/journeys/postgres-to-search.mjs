@@ -26,7 +26,7 @@ export async function buildPostgresToSearch(page, from, to) {
   await user.click(button(page, "Validate and start"));
   // The server has no WAL retention limit, which produces a warning.
   await user.click(button(page, "Start anyway"));
-  await page.waitForURL("**/workflows/database-to-search");
+  await page.waitForURL("**/workflows/database-to-search?tab=tables");
   return user.count();
 }
 

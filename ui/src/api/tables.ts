@@ -4,6 +4,7 @@ import { api, csrfHeader, data, type Schemas } from "./client";
 import { Problem } from "./problem";
 
 export type TableStatus = Schemas["TableStatus"];
+export type CopyProgress = Schemas["CopyProgress"];
 export type Verification = Schemas["Verification"];
 export type TableComparison = Schemas["TableComparison"];
 export type RowDifference = Schemas["RowDifference"];

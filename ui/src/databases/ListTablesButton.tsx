@@ -19,9 +19,11 @@ export function ListTablesButton({ listing, label = text.load }: { listing: List
           size="compact-sm"
           variant={isLoaded && !isStale ? "subtle" : "light"}
           leftSection={isLoaded ? <IconRefresh size={14} aria-hidden /> : <IconTable size={14} aria-hidden />}
-          disabled={!hasAddress}
           loading={query.isFetching}
-          onClick={load}
+          // Never disabled: a typed URL becomes an address only when this click takes its focus.
+          onClick={() => {
+            if (hasAddress) load();
+          }}
         >
           {isLoaded ? text.refresh : label}
         </ActionButton>

@@ -90,17 +90,12 @@ export const databaseText = {
     bytes: "binary values are written as base64 text; without a column mapping they stay binary",
   },
   source: {
-    title: "Source database",
     retained: "Retained WAL",
     remaining: "Remaining WAL retention",
     age: "Last change",
     ago: (time: string) => `${time} ago`,
   },
   snapshot: {
-    rows: (done: string, all: string) => `${done} of about ${all} rows`,
-    tables: (done: number, all: number) => `${grouped(done)} of ${plural(all, "table")}`,
-    remaining: (time: string) => `about ${time} left`,
-    progressLabel: "Snapshot progress",
     resnapshot: "Re-snapshot tables",
     confirmTitle: (id: string) => `Re-snapshot the tables in ${id}?`,
     effect:

@@ -140,6 +140,7 @@ export const profileText = {
       connections: "Connections",
       schemas: "Schemas",
       connectors: "Connectors",
+      uploads: "Uploaded files",
       "dead-letters": "Dead letter causes",
       jobs: "Jobs",
       drafts: "Drafts",

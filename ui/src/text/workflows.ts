@@ -103,10 +103,11 @@ export const workflowText = {
         hint: "Poll an HTTP API and sync its records to a table.",
       },
       csvDatabase: {
-        title: "CSV file → database",
-        hint: "Load a CSV file on the node into a table, once.",
+        title: "CSV or Excel file → database",
+        hint: "Upload a file, check its column types in a preview, and load it into a table.",
       },
     },
+    workflowName: "Workflow name",
     from: "Read from",
     to: "Write to",
     kind: "Connector",

@@ -1,18 +1,18 @@
-import { ActionIcon, Badge, Menu, Progress, Stack, Text } from "@mantine/core";
+import { ActionIcon, Badge, Group, Menu, Progress, Stack } from "@mantine/core";
 import { IconDots } from "@tabler/icons-react";
 import type { TableStatus } from "../../../api/tables";
-import { useNameOf } from "../../../app/names";
 import { grouped } from "../../../format/numbers";
 import { formatDuration } from "../../../format/time";
 import { useCan } from "../../../app/session";
 import { ActionItem } from "../../../components/Action";
-import { LinkAnchor } from "../../../components/LinkAnchor";
 import { ServerMessage } from "../../../components/ServerMessage";
 import { StackTable, type Column } from "../../../components/StackTable";
 import { Ago } from "../../../components/Time";
 import { tablesText as text } from "../../../text/tables";
 import { OPERATIONS, type TableAction } from "./TableActionDialog";
-import { describeProgress, describeRows, stateOf, type TableState } from "./state";
+import { problemsOf } from "./remedy";
+import { TableProblems, type TableContext } from "./TableProblems";
+import { describeProgress, describeRows, percentOf, stateOf, type TableState } from "./state";
 
 const STATE_COLORS: Readonly<Record<TableState, string>> = {
   diverged: "red",
@@ -26,22 +26,14 @@ const STATE_COLORS: Readonly<Record<TableState, string>> = {
   copied: "teal",
 };
 
+const FILE_COLUMNS = ["table", "state", "rows"];
+
 const UNKNOWN = "–";
 const WRAP = { overflowWrap: "anywhere" } as const;
 
 /** One page of tables. One that needs attention is followed by the reasons. */
-export function TableRows({
-  workflow,
-  tables,
-  isLive,
-  onAction,
-}: {
-  workflow: string;
-  tables: readonly TableStatus[];
-  /** Whether the running workflow reported them. Otherwise changes and lag are unknown (D6). */
-  isLive: boolean;
-  onAction: (action: TableAction) => void;
-}) {
+export function TableRows({ tables, ...context }: TableContext & { tables: readonly TableStatus[] }) {
+  const { source, isLive, onAction } = context;
   const live = (key: "changes" | "lag", cell: (table: TableStatus) => string) => ({
     key,
     label: text.columns[key],
@@ -49,9 +41,19 @@ export function TableRows({
     cell: (table: TableStatus) => (isLive ? cell(table) : UNKNOWN),
   });
   const columns: Column<TableStatus>[] = [
-    { key: "table", label: text.columns.table, cell: ({ name }) => <span style={WRAP}>{name}</span> },
+    {
+      key: "table",
+      label: text.columns.table,
+      width: "18%",
+      cell: ({ name }) => <span style={WRAP}>{name}</span>,
+    },
     { key: "state", label: text.columns.state, cell: (table) => <State table={table} /> },
-    { key: "rows", label: text.columns.rows, alignEnd: true, cell: (table) => <Rows table={table} /> },
+    {
+      key: "rows",
+      label: text.columns.rows,
+      width: source.isFile ? "50%" : "18%",
+      cell: (table) => <Rows table={table} />,
+    },
     live("changes", ({ changes }) => grouped(changes)),
     live("lag", ({ lag_ms: lagMs }) => (lagMs === 0 ? text.noLag : formatDuration(lagMs))),
     { key: "schema", label: text.columns.schemaChange, cell: (table) => <SchemaChange table={table} /> },
@@ -68,13 +70,9 @@ export function TableRows({
     <StackTable
       label={text.title}
       rows={tables}
-      columns={columns}
+      columns={source.isFile ? columns.filter(({ key }) => FILE_COLUMNS.includes(key)) : columns}
       rowKey={({ name }) => name}
-      renderExpanded={(table) =>
-        (table.divergences.length > 0 || obstacleOf(table) != null) && (
-          <Reasons workflow={workflow} table={table} />
-        )
-      }
+      renderExpanded={(table) => problemsOf(table).length > 0 && <TableProblems {...context} table={table} />}
     />
   );
 }
@@ -83,19 +81,32 @@ function State({ table }: { table: TableStatus }) {
   const state = stateOf(table);
   if (!state) return UNKNOWN;
   return (
-    <Badge color={STATE_COLORS[state]} variant={state === "diverged" ? "filled" : "outline"} tt="none">
+    <Badge
+      color={STATE_COLORS[state]}
+      variant={state === "diverged" ? "filled" : "outline"}
+      tt="none"
+      miw="max-content"
+    >
       {text.states[state]}
     </Badge>
   );
 }
 
 function Rows({ table }: { table: TableStatus }) {
-  if (table.percent == null) return describeRows(table);
+  const state = stateOf(table);
+  if (state === "notCaptured") return UNKNOWN;
+  if (!state || table.phase == null) return describeRows(table);
   return (
-    <Stack gap={2}>
-      <span>{describeRows(table)}</span>
-      <Progress value={table.percent} size="sm" aria-label={text.progressOf(table.name)} />
-      <Text size="xs">{describeProgress(table)}</Text>
+    <Stack gap={2} miw={160}>
+      <Progress
+        value={percentOf(table)}
+        color={STATE_COLORS[state]}
+        aria-label={text.progressOf(table.name)}
+      />
+      <Group gap="xs" justify="space-between" fz="xs">
+        <span>{describeRows(table)}</span>
+        <span>{describeProgress(table)}</span>
+      </Group>
     </Stack>
   );
 }
@@ -118,36 +129,6 @@ function Verified({ table: { last_verification: verification } }: { table: Table
       <Ago ms={verification.finished_ms} />
       {`: ${text.verdict(verification.outcome, verification.differences)}`}
     </span>
-  );
-}
-
-const obstacleOf = (table: TableStatus) => table.not_captured ?? table.paused;
-
-function Reasons({ workflow, table }: { workflow: string; table: TableStatus }) {
-  const nameOf = useNameOf();
-  const obstacle = obstacleOf(table);
-  return (
-    <Stack gap={4}>
-      {obstacle != null && (
-        <Text size="sm" style={WRAP}>
-          <ServerMessage>{obstacle}</ServerMessage>
-        </Text>
-      )}
-      {table.divergences.map(({ cause, sink, reason, since_ms: sinceMs }) => (
-        <Text key={`${cause} ${sink ?? ""}`} size="sm" style={WRAP}>
-          {sink != null && text.inSink(nameOf("sink", sink))}
-          <ServerMessage>{reason}</ServerMessage>
-          {` (${text.since} `}
-          <Ago ms={sinceMs} />
-          {") "}
-          {cause === "dead_letters" && (
-            <LinkAnchor inherit underline="always" to="/dead-letters" search={{ workflow }}>
-              {text.deadLetters(table.dead_letters)}
-            </LinkAnchor>
-          )}
-        </Text>
-      ))}
-    </Stack>
   );
 }
 

@@ -20,6 +20,12 @@ export function stateOf({
   return divergences.every(({ cause }) => cause === "unverified") ? "unverified" : "diverged";
 }
 
+/** How much of a table's snapshot the sinks have. Without an estimate, that is unknown until the end. */
+export function percentOf({ phase, percent, rows_copied: copied, dead_letters: dead }: TableStatus): number {
+  if (phase === "pending" || phase === "snapshotting") return percent ?? 0;
+  return dead === 0 ? 100 : Math.floor((copied / (copied + dead)) * 100);
+}
+
 /** The percentage and the time left, during a snapshot of known size. */
 export function describeProgress({ percent, time_left_ms: leftMs }: TableStatus): string | undefined {
   if (percent == null) return undefined;
@@ -79,4 +85,13 @@ export function withSchedule(document: JsonObject, { cron, zone, repair }: Sched
   const verify = member(document, "verify");
   const schedule = { schedule: cron.trim(), timezone: zone.trim() || DEFAULT_ZONE, repair };
   return { ...document, verify: { ...(isObject(verify) ? verify : {}), ...schedule } };
+}
+
+/** Gives a file's only table the workflow's dead letters, which a short run ends without counting by table. */
+export function withDeadLetters(table: TableStatus, count: number, atMs: number): TableStatus {
+  if (count <= table.dead_letters) return table;
+
+  const others = table.divergences.filter(({ cause }) => cause !== "dead_letters");
+  const mark = { reason: text.reasons.notLoaded, since_ms: atMs, latest_ms: atMs, repairing: false };
+  return { ...table, dead_letters: count, divergences: [...others, { cause: "dead_letters", ...mark }] };
 }

@@ -4,8 +4,11 @@ import type { Connector, Side } from "../../../api/connections";
 import type { ProblemAt } from "../../../api/problem";
 import { databaseFields } from "../../../databases/fields";
 import { Field, FormContext, type Form } from "../../../forms/Field";
+import { labelOf } from "../../../forms/labels";
+import { CONNECTION_KEYS } from "../../../forms/savedConnection";
+import { SavedConnectionSelect } from "../../../forms/SavedConnectionSelect";
 import { withMember, type Schema } from "../../../forms/schema";
-import { member } from "../../../format/exact";
+import { member, without } from "../../../format/exact";
 import { childPointer } from "../../../format/jsonLocation";
 import { workflowText } from "../../../text/workflows";
 import { templateFields } from "./fields";
@@ -21,6 +24,7 @@ export function ConnectorForm({
   choice,
   connectors,
   problems,
+  managedFields = [],
   value,
   onChange,
 }: {
@@ -29,6 +33,8 @@ export function ConnectorForm({
   choice: ConnectorOptions;
   connectors: readonly Connector[];
   problems: readonly ProblemAt[];
+  /** Settings that the wizard sets itself. */
+  managedFields?: readonly string[];
   value: ConfiguredConnector;
   onChange: (next: SelectedConnector) => void;
 }) {
@@ -51,7 +57,8 @@ export function ConnectorForm({
       />
     ),
   };
-  const { short, long, rest, needed } = templateFields(connector, choice.extraFields);
+  const hidden = [...managedFields, ...(value.connection === undefined ? [] : CONNECTION_KEYS)];
+  const { short, long, rest, needed } = templateFields(connector, choice.extraFields, hidden);
   const hasError = ([name]: (typeof rest)[number]) =>
     problems.some((problem) => `${problem.pointer}/`.startsWith(`${childPointer(pointer, name)}/`));
   const showsRest = isOpen || rest.some(hasError);
@@ -59,7 +66,11 @@ export function ConnectorForm({
     <Field
       key={name}
       schema={schema}
-      label={text.fieldLabels[`${connector.type}.${name}`] ?? text.fieldLabels[name] ?? name}
+      label={
+        text.fieldLabels[`${connector.type}.${name}`] ??
+        text.fieldLabels[name] ??
+        labelOf(name, connector.type)
+      }
       pointer={childPointer(pointer, name)}
       value={member(value.config, name)}
       onChange={(next) => onChange({ ...value, config: withMember(value.config, name, next) })}
@@ -75,13 +86,25 @@ export function ConnectorForm({
       data={available.map((item) => ({ value: item.type, label: item.title }))}
     />
   );
+  const selectConnection = (connection: string | undefined) =>
+    onChange({
+      type: value.type,
+      config: without(value.config, CONNECTION_KEYS),
+      ...(connection === undefined ? {} : { connection }),
+    });
   // The address comes before the credentials.
   const hasHost = short.some(([name]) => name === "host");
   return (
-    <Fieldset legend={title} p="sm">
+    <Fieldset legend={title} p="sm" miw={0}>
       <FormContext value={{ root: connector.schema as Schema, problems, readOnly: false, customFields }}>
         <Stack gap="sm" key={connector.type}>
           {available.length > 1 && !hasHost && kind}
+          <SavedConnectionSelect
+            type={connector.type}
+            pointer={`/${side}/connection`}
+            value={value.connection}
+            onChange={selectConnection}
+          />
           {!hasHost && others}
           {short.length > 0 && (
             <SimpleGrid cols={{ base: 1, sm: 2 }} spacing="sm" verticalSpacing="sm">

@@ -11,10 +11,16 @@ const LONG = ["tables", "filename", "endpoint", "region", "access_key", "secret_
 export type Fields = readonly (readonly [string, Schema])[];
 
 /** Splits a connector's fields for a template form into short, long and rarely needed ones. */
-export function templateFields({ schema }: Pick<Connector, "schema">, more: readonly string[] = []) {
+export function templateFields(
+  { schema }: Pick<Connector, "schema">,
+  more: readonly string[] = [],
+  hidden: readonly string[] = [],
+) {
   const { properties = {}, required = [] } = schema as Schema;
   const fieldsFor = (names: Iterable<string>): Fields =>
-    [...names].flatMap((name) => (properties[name] ? [[name, properties[name]] as const] : []));
+    [...names].flatMap((name) =>
+      properties[name] && !hidden.includes(name) ? [[name, properties[name]] as const] : [],
+    );
   const first = new Set([...required, ...LONG, ...more].filter((name) => !SHORT.includes(name)));
   const short: Fields = fieldsFor(SHORT).map(([name, property]) => [name, omit(property, "description")]);
   // The table list's full syntax is described on the source's page.

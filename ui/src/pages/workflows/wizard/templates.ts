@@ -1,3 +1,4 @@
+import type { Connector } from "../../../api/connections";
 import type { Json, JsonObject } from "../../../format/exact";
 import { workflowText } from "../../../text/workflows";
 import { bundle, type Named } from "../catalog";
@@ -72,6 +73,12 @@ export const WIZARD_TEMPLATES: readonly WizardTemplate[] = [
     types: ["clickhouse"],
     extraFields: ["database"],
   }),
+  wizardTemplate(
+    "csvDatabase",
+    "csv-to-database",
+    { types: ["file"] },
+    { types: DATABASES, extraFields: ["database"] },
+  ),
   wizardTemplate("databaseSearch", "database-to-search", CDC, {
     types: ["elasticsearch"],
     defaults: () => ({ index: "{table}" }),
@@ -115,17 +122,22 @@ export const WIZARD_TEMPLATES: readonly WizardTemplate[] = [
     { types: ["http"], extraFields: ["data_path", "id"] },
     TABLE,
   ),
-  wizardTemplate(
-    "csvDatabase",
-    "csv-to-database",
-    { types: ["file"], defaults: () => ({ format: "csv", mode: "once" }) },
-    TABLE,
-  ),
 ];
+
+/** What a wizard is opened with. */
+export interface WizardProps {
+  readonly template: WizardTemplate;
+  readonly connectors: readonly Connector[];
+  /** The IDs of existing workflows. */
+  readonly taken: readonly string[];
+  readonly onClose: () => void;
+}
 
 /** A configured source or sink. */
 export interface ConfiguredConnector {
   readonly type: string;
+  /** The ID of the saved connection that it uses. */
+  readonly connection?: string;
   readonly config: JsonObject;
 }
 
@@ -140,16 +152,25 @@ export const wizardBundle = (
 /** A source or sink whose connector has been selected. */
 export interface SelectedConnector {
   readonly type: string;
+  readonly connection?: string;
   /** Unset until the user edits it. */
   readonly config?: JsonObject;
 }
 
+/** The first of a template's connectors that this node has. */
+export const firstAvailable = (
+  { types }: ConnectorOptions,
+  connectors: readonly Connector[],
+): SelectedConnector => ({
+  type: types.find((kind) => connectors.some(({ type }) => type === kind)) ?? types[0] ?? "",
+});
+
 /** The effective configuration: the user's edits, or else the template's defaults. */
 export const withDefaults = (
-  { type, config }: SelectedConnector,
+  { config, ...selected }: SelectedConnector,
   { defaults }: ConnectorOptions,
   id: string,
 ): ConfiguredConnector => ({
-  type,
+  ...selected,
   config: config ?? defaults?.(id) ?? {},
 });
