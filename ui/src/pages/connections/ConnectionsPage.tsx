@@ -113,6 +113,7 @@ function Rows({ side, rows, filters, selected, onSelect }: RowsProps) {
     {
       key: "kind",
       label: text.column.type,
+      hideLabel: true,
       cell: (row) => (
         <Group gap={8} wrap="nowrap">
           <KindIcon type={row.type} size={20} />
@@ -125,7 +126,7 @@ function Rows({ side, rows, filters, selected, onSelect }: RowsProps) {
       label: text.column.state,
       cell: (row) => <ConnectionStatus usages={usages?.get(row.id)} />,
     },
-    { key: "changed", label: text.column.updated, cell: (row) => <Ago ms={row.changed_at} /> },
+    { key: "changed", label: text.column.updated, width: 120, cell: (row) => <Ago ms={row.changed_at} /> },
   ];
   return <StackTable label={text.side[side].title} rows={rows} columns={columns} rowKey={idOf} />;
 }
