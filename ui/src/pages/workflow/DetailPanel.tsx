@@ -88,7 +88,7 @@ function EdgeTap({
     setTraced({
       message,
       original: entered ?? message,
-      position: epoch === undefined ? undefined : { epoch, seqs: [number] },
+      position: { epoch, seqs: [number] },
     });
   return (
     <>
