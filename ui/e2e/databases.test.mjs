@@ -191,7 +191,7 @@ test("preserves configured tables and marks those missing from the server", asyn
     ["All tables in crm", "visits", "customers"],
   );
   await page.getByRole("option", { name: /^orders/ }).click();
-  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByRole("button", { name: "Save", exact: true }).click();
   await page.getByText("Saved: typed").waitFor();
   const { config } = await apiRequest(page, "GET", "/api/sources/typed");
   assert.deepEqual(config.tables, [...typed, "public.orders"]);
@@ -233,7 +233,7 @@ test("matches columns by exact and normalized name, and marks type mismatches", 
   await page.getByText("numeric(12,2) to integer").waitFor();
   await target("total").selectOption("");
   assert.deepEqual(await auditPage(page), []);
-  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByRole("button", { name: "Save", exact: true }).click();
   await page.getByText("Saved: sales").waitFor();
   const saved = await apiRequest(page, "GET", "/api/sinks/sales");
   assert.deepEqual(saved.config.columns, [

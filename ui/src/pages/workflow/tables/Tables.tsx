@@ -58,7 +58,7 @@ export function Tables({ loaded, search }: { loaded: LoadedWorkflow; search: Wor
           if (total === 0) return <Empty title={text.noMatches} />;
           const tables =
             source.isFile && status?.dead_letters
-              ? data.map((row) => withDeadLetters(row, status.dead_letters, status.at_ms))
+              ? data.map((row) => withDeadLetters(row, status.dead_letters ?? 0, status.at_ms))
               : data;
           return (
             <>

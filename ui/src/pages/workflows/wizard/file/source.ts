@@ -1,5 +1,5 @@
 import type { FilePreview } from "../../../../api/uploads";
-import type { JsonObject } from "../../../../format/exact";
+import type { Json } from "../../../../format/exact";
 import { idOf } from "../../../../format/id";
 
 /** A file on a node. */
@@ -46,9 +46,7 @@ export const fileSource = (file: ChosenFile, settings: FileSettings) => ({
     infer_types: true,
     null_if_empty: true,
     guarded_formulas: false,
-    ...(Object.fromEntries(
-      Object.entries(settings).filter(([, value]) => value !== undefined),
-    ) as JsonObject),
+    ...Object.fromEntries<Json>(Object.entries(settings).filter(([, value]) => value !== undefined)),
   },
 });
 
