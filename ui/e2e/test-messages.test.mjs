@@ -59,7 +59,7 @@ test("sends test messages to webhook, GraphQL and gRPC sources; a wrong key does
   await sendPanel("calls").getByText("Enter the source's secret").waitFor();
   await sendPanel("calls").getByLabel("Source secret").fill("another key");
   await send("calls");
-  await sendPanel("calls").getByRole("alert").getByText("/api_key").waitFor();
+  await sendPanel("calls").getByRole("alert").getByText("API key:").waitFor();
   await sendPanel("calls").getByLabel("Source secret").fill(KEY);
   await sendPanel("calls").getByLabel("Test message").fill('{"total": 12.50}');
   for (const { id } of SOURCES) {
