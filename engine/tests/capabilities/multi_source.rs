@@ -1,5 +1,6 @@
 //! Tests of one source's transactions interleaved with messages from other sources.
 
+use hermod_engine::WorkflowRunState;
 use hermod_sdk::StepOutput;
 use hermod_wal::{LogOptions, disk::SimDisk};
 
@@ -77,6 +78,10 @@ async fn transaction_stays_in_one_batch_despite_concurrent_pushes() {
         .start(plan_with_webhook(&source, &sink))
         .await
         .unwrap();
+    wait_until("the workflow accepts pushes", || {
+        workflow.status().state == WorkflowRunState::Running
+    })
+    .await;
     wait_until("the first part is read", || workflow.status().next == 120).await;
     let push = |from: usize, count: usize| {
         let ingress = workflow.ingresses()[0].clone();
