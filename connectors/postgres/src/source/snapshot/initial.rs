@@ -344,7 +344,8 @@ fn selections(
     let has_key = !projection.table.key.is_empty();
     // Without a key, a row written since the original snapshot would be duplicated by the stream.
     let keyless_filter = visible_before.clone().filter(|_| !has_key);
-    let (mut lower_bound, mut selections) = (format!("ctid >= '({},0)'", 0), Vec::new());
+    let mut lower_bound = "ctid >= '(0,0)'".to_owned();
+    let mut selections = Vec::new();
     let mut page = 0;
     if unit.leaf == state.table && (state.page, state.row) != (0, 0) {
         let ctid = format!("'({},{})'", state.page, state.row);
