@@ -110,8 +110,8 @@ async fn load(
     if compression.is_none() {
         let bodies: Vec<_> = ranges.map(|ids| row_binary(ids, operation)).collect();
         let started = Instant::now();
-        for body in &bodies {
-            insert(server.port(), body)?;
+        for (index, body) in bodies.iter().enumerate() {
+            insert(server.port(), index, body)?;
         }
         return Ok(started.elapsed());
     }
@@ -124,12 +124,15 @@ async fn load(
             "a row was rejected"
         );
     }
+    sink.flush().await?;
     Ok(started.elapsed())
 }
 
-fn insert(port: u16, body: &[u8]) -> anyhow::Result<()> {
+/// Without a `token`, the table's deduplication would slow the insert down by hashing its rows.
+fn insert(port: u16, token: usize, body: &[u8]) -> anyhow::Result<()> {
     let head = format!(
-        "POST /?async_insert=0&query=INSERT+INTO+bench.orders+FORMAT+RowBinary HTTP/1.1\r\n\
+        "POST /?async_insert=0&insert_deduplication_token={token}\
+         &query=INSERT+INTO+bench.orders+FORMAT+RowBinary HTTP/1.1\r\n\
          host: 127.0.0.1\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
         body.len()
     );

@@ -4,6 +4,7 @@ mod access;
 mod changes;
 mod contract;
 mod events;
+mod late_requests;
 mod schema;
 mod values;
 
@@ -157,13 +158,15 @@ impl Writer {
 struct SourceTable(Arc<RowSchema>);
 
 impl SourceTable {
-    /// Takes columns as `name:kind[:size[:scale]]`, with a `*` before those of the key.
+    /// Takes columns as `name:kind[:size[:scale]]`, with a `*` before those of the key, and `[]`
+    /// after those that are arrays.
     fn new(columns: &str) -> Self {
         let columns = columns.split(' ').map(|text| {
-            let parts: Vec<_> = text.trim_start_matches('*').split(':').collect();
+            let parts: Vec<_> = text.trim_matches(['*', '[', ']']).split(':').collect();
             let kind: ColumnKind = serde_json::from_value(parts[1].into()).unwrap();
             let mut column = Column::new(parts[0], kind);
             column.key = text.starts_with('*');
+            column.list = text.ends_with("[]");
             column.size = parts.get(2).map(|size| size.parse().unwrap());
             column.scale = parts.get(3).map(|scale| scale.parse().unwrap());
             column

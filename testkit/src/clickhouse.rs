@@ -124,6 +124,12 @@ impl ClickHouseTestServer {
         self.control("hold", pattern);
     }
 
+    /// Like [`hold_request`](Self::hold_request), but the statement counts as running, so that its
+    /// query ID is taken.
+    pub fn stall_request(&self, pattern: &str) {
+        self.control("stall", pattern);
+    }
+
     /// Runs the statements that were held, ignoring their errors.
     pub fn release_requests(&self) {
         self.control("release", "");

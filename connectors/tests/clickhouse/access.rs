@@ -4,7 +4,8 @@ use hermod_sdk::ColumnKind;
 use hermod_testkit::ClickHouseTestServer;
 use serde_json::json;
 
-use super::{Target, assert_contains, factory};
+use super::{Target, assert_contains, event, factory};
+use crate::http::tls::TlsProxy;
 
 #[tokio::test]
 async fn i10_a_wrong_login_is_told_apart_from_an_old_server() {
@@ -27,6 +28,22 @@ async fn i10_a_wrong_login_is_told_apart_from_an_old_server() {
         );
         assert!(!report.contains(password), "{report}");
     }
+}
+
+#[tokio::test]
+async fn i10_rows_are_written_over_tls_only_to_a_trusted_server() {
+    let mut target = Target::new(json!({"table": "t"}));
+    let proxy = TlsProxy::for_port(target.server.port()).await;
+    let other = TlsProxy::for_port(target.server.port()).await;
+    target.config["url"] = format!("https://{}", proxy.address).into();
+
+    target.config["tls"] = json!({"ca_file": other.ca_file});
+    let error = factory(&target.config).probe().await.unwrap_err();
+    assert_contains(&error.report(), "certificate");
+
+    target.config["tls"] = json!({"ca_file": proxy.ca_file});
+    target.open().await.write(&[event("hello")]).await;
+    assert_eq!(target.query("SELECT data FROM $.t"), "hello");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Changes keep a table equal to its source.
 
-use hermod_sdk::{ErrorKind, Message, SinkRecord};
+use hermod_sdk::{ErrorKind, Message, Operation, RowMetadata, SinkRecord, TableNoticeKind};
 use serde_json::json;
 
 use super::{HELD_REQUESTS, SourceTable, Target, assert_contains, truncate};
@@ -109,6 +109,35 @@ async fn i12_unchanged_values_come_from_the_batch_or_the_target() {
         target.current("id, n, length(big)"),
         "1,2,10000 2,3,\\N 3,5,10000 9,4,10000"
     );
+}
+
+#[tokio::test]
+async fn i12_an_unchanged_value_that_the_target_lacks_is_reported_until_a_snapshot() {
+    let target = Target::new(json!({}));
+    let partial = |id: u32| {
+        source()
+            .update(&json!({"id": id}).to_string())
+            .with_row(RowMetadata::new(source().0).with_unchanged([1]))
+    };
+
+    let mut writer = target.open().await;
+    writer.write(&[row(1, "a"), partial(1)]).await;
+    writer.write(&[partial(1)]).await;
+    assert_eq!(writer.divergences(), "");
+
+    writer.write(&[partial(2)]).await;
+    assert_contains(&writer.divergences(), "column `v`");
+
+    let mut writer = target.open_as("w", "other", 2).await;
+    writer
+        .write(&[row(2, "b").with_operation(Operation::Snapshot)])
+        .await;
+    assert_eq!(writer.sink.take_notices()[0].kind, TableNoticeKind::Reset);
+
+    // The snapshot has yet to reach this row.
+    let mut writer = target.open_as("w", "third", 3).await;
+    writer.write(&[partial(3)]).await;
+    assert_eq!(writer.divergences(), "");
 }
 
 #[tokio::test]

@@ -8,17 +8,27 @@ use serde_json::json;
 
 use super::{HELD_REQUESTS, Target, Writer, assert_contains, event};
 
-const PLAIN: &str = "(n Int32) ENGINE = MergeTree ORDER BY n";
-const COUNTS: &str = "SELECT count(), uniqExact(n) FROM $.t";
+pub(super) const PLAIN: &str = "(n Int32) ENGINE = MergeTree ORDER BY n";
+pub(super) const TRACEABLE: &str = "(n Int32, _hermod_insert_id UInt64 MATERIALIZED \
+    sipHash64(getSetting('insert_deduplication_token'))) ENGINE = MergeTree ORDER BY n";
+pub(super) const COUNTS: &str = "SELECT count(), uniqExact(n) FROM $.t";
 
-fn numbers(range: RangeInclusive<i32>) -> Vec<Message> {
+/// Tables that need a journal or only an intent, with the statements that can be interrupted.
+const INTERRUPTIONS: [(&str, &str); 4] = [
+    (PLAIN, "INTO `$`.`t`"),
+    (PLAIN, "INTO `$`.`hermod_tokens`"),
+    (TRACEABLE, "INTO `$`.`t`"),
+    (TRACEABLE, "INTO `$`.`hermod_tokens`"),
+];
+
+pub(super) fn numbers(range: RangeInclusive<i32>) -> Vec<Message> {
     range.map(|n| event(&json!({"n": n}).to_string())).collect()
 }
 
 #[tokio::test]
 async fn i3_a_lost_response_repeats_nothing_whatever_the_next_batches_are() {
-    for pattern in ["INTO `$`.`t`", "INTO `$`.`hermod_tokens`"] {
-        let target = Target::with_table(PLAIN);
+    for (definition, pattern) in INTERRUPTIONS {
+        let target = Target::with_table(definition);
         let mut writer = target.open().await;
         target.lose_response(pattern);
         writer.try_write(&numbers(1..=100)).await.unwrap_err();
@@ -33,8 +43,8 @@ async fn i3_a_lost_response_repeats_nothing_whatever_the_next_batches_are() {
 #[tokio::test]
 async fn i5_a_request_that_lands_after_a_takeover_repeats_nothing() {
     let _guard = HELD_REQUESTS.lock().await;
-    for pattern in ["INTO `$`.`t`", "INTO `$`.`hermod_tokens`"] {
-        let target = Target::with_table(PLAIN);
+    for (definition, pattern) in INTERRUPTIONS {
+        let target = Target::with_table(definition);
         let mut writer = target.open().await;
         target.server.hold_request(&target.expand(pattern));
         writer.try_write(&numbers(1..=100)).await.unwrap_err();
@@ -111,18 +121,21 @@ async fn i13_a_violated_constraint_rejects_the_batch_without_committing_it() {
 
 #[tokio::test]
 async fn i3_a_failing_materialized_view_pauses_the_sink_and_repeats_nothing() {
-    let target = Target::with_table(PLAIN);
+    let target = Target::with_table(TRACEABLE);
+    let mut writer = target.open().await;
+    writer.write(&numbers(0..=0)).await;
     target.query(
         "CREATE MATERIALIZED VIEW $.v ENGINE = Memory AS SELECT throwIf(n = 2) AS x FROM $.t",
     );
-    let mut writer = target.open().await;
 
-    let error = writer.try_write(&numbers(1..=3)).await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
+    for _ in 0..2 {
+        let error = writer.try_write(&numbers(1..=3)).await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
+    }
 
     target.query("DROP VIEW $.v");
     writer.write(&numbers(1..=3)).await;
-    assert_eq!(target.query(COUNTS), "3,3");
+    assert_eq!(target.query(COUNTS), "4,4");
 }
 
 #[tokio::test]
@@ -157,17 +170,71 @@ async fn i12_a_type_that_somebody_alters_is_noticed() {
 #[tokio::test]
 async fn i3_rows_arrive_if_the_server_crashed_between_their_token_and_their_part() {
     let mut server = ClickHouseTestServer::start();
-    server.query(&format!("CREATE TABLE t {PLAIN}"));
-    let config = json!({"url": server.url(), "table": "t"});
-    let mut writer = Writer::open(&config, "w", "s", 1).await;
+    let partitioned =
+        "(n Int32, v Nullable(Float64)) ENGINE = MergeTree PARTITION BY n % 2 ORDER BY n";
 
-    server.lose_response("INTO `default`.`t`");
-    writer.try_write(&numbers(1..=3)).await.unwrap_err();
-    let part = server.query("SELECT path FROM system.parts WHERE table = 't'");
+    // In the first two tables, the lost rows equal earlier ones.
+    let cases = [
+        ("plain", PLAIN, 1..=3),
+        ("traceable", TRACEABLE, 1..=3),
+        ("partitioned", partitioned, 4..=6),
+    ];
+    let mut writers = Vec::new();
+    for (table, definition, range) in cases {
+        server.query(&format!("CREATE TABLE {table} {definition}"));
+        server.query(&format!("SYSTEM STOP MERGES {table}"));
+        let config = json!({"url": server.url(), "table": table});
+        let mut writer = Writer::open(&config, table, "s", 1).await;
+        writer.write(&numbers(1..=3)).await;
+
+        let events = numbers(range);
+        server.lose_response(&format!("INTO `default`.`{table}`"));
+        writer.try_write(&events).await.unwrap_err();
+        writers.push((table, writer, events));
+    }
+
+    let parts = server.query(
+        "SELECT argMax(path, max_block_number) FROM system.parts WHERE table != 'hermod_tokens' GROUP BY table",
+    );
     server.kill();
-    std::fs::remove_dir_all(part).unwrap();
+    for part in parts.lines() {
+        std::fs::remove_dir_all(part).unwrap();
+    }
     server.restart();
 
-    writer.write(&numbers(1..=3)).await;
-    assert_eq!(server.query("SELECT count() FROM t"), "3");
+    for (table, mut writer, events) in writers {
+        writer.write(&events).await;
+        assert_eq!(
+            server.query(&format!("SELECT count() FROM {table}")),
+            "6",
+            "{table}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn i3_a_created_table_gets_its_rows_once_and_without_a_journal() {
+    let target = Target::new(json!({"table": "t"}));
+    let backlog = vec![event(&"x".repeat(1 << 20)); 5];
+    target.open().await.write(&backlog).await;
+
+    // The first writer has vanished before it could store more than its intent.
+    let states = "SELECT state FROM $.hermod_tokens FINAL WHERE kind = 'offset'";
+    assert_contains(&target.query(states), r#""intent":[{"#);
+    let writer = target.open_as("w", "other", 2).await;
+    assert_eq!(writer.sink.committed()[0].last, 5);
+
+    target.open_as("w", "s", 3).await.write(&backlog).await;
+    assert_eq!(target.query("SELECT count() FROM $.t"), "5");
+}
+
+#[tokio::test]
+async fn i3_a_closed_sink_keeps_its_offset_if_the_rows_are_deleted() {
+    let target = Target::new(json!({"table": "t"}));
+    let mut writer = target.open().await;
+    writer.write(&[event(&"x".repeat(5 << 20))]).await;
+    writer.sink.close().await.unwrap();
+
+    target.query("TRUNCATE TABLE $.t");
+    assert_eq!(target.open().await.sink.committed()[0].last, 1);
 }

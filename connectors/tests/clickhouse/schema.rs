@@ -5,14 +5,14 @@ use serde_json::{Value, json};
 
 use super::{SourceTable, Target, assert_contains, in_source_table, truncate};
 
-fn altered(table: &SourceTable, changes: &[ColumnChange]) -> Message {
+pub(super) fn altered(table: &SourceTable, changes: &[ColumnChange]) -> Message {
     in_source_table(Message::of_table(
         "ddl",
         TableEvent::schema_change_with(&table.0, changes.to_vec(), None),
     ))
 }
 
-fn renamed(from: &str, to: &str) -> ColumnChange {
+pub(super) fn renamed(from: &str, to: &str) -> ColumnChange {
     ColumnChange::Renamed {
         from: from.into(),
         to: to.into(),
@@ -53,21 +53,25 @@ async fn i12_existing_rows_get_the_default_of_a_new_or_reused_column() {
 #[tokio::test]
 async fn i12_an_interrupted_swap_of_names_is_applied_once() {
     let target = Target::new(json!({}));
-    let table = SourceTable::new("*id:integer a:text b:text");
+    let table = SourceTable::new("*id:integer left:text right:text");
     let log = [
-        table.insert(r#"{"id":1,"a":"A","b":"B"}"#),
+        table.insert(r#"{"id":1,"left":"A","right":"B"}"#),
         altered(
             &table,
-            &[renamed("a", "x"), renamed("b", "a"), renamed("x", "b")],
+            &[
+                renamed("left", "spare"),
+                renamed("right", "left"),
+                renamed("spare", "right"),
+            ],
         ),
     ];
 
-    for column in ["a", "b", "x"] {
-        target.lose_response(&format!("`$`.`t` RENAME COLUMN `{column}`"));
+    for column in ["left", "right", "spare"] {
+        target.lose_response(&format!("RENAME COLUMN `{column}`"));
         target.open().await.try_write(&log).await.unwrap_err();
     }
     target.open().await.write(&log).await;
-    assert_eq!(target.current("a, b"), "B,A");
+    assert_eq!(target.current("`left`, `right`"), "B,A");
 }
 
 #[tokio::test]

@@ -159,3 +159,33 @@ async fn i12_replacing_a_value_with_null_marks_the_table() {
     assert_eq!(target.current("id, d"), r"1,\N");
     assert_contains(&writer.divergences(), "column `d`");
 }
+
+#[tokio::test]
+async fn i12_an_array_is_exact_as_json_and_native_in_an_array_column() {
+    let table = SourceTable::new("*id:integer a:integer[]");
+    let rows = [
+        r#"{"id":1,"a":[1,null]}"#,
+        r#"{"id":2,"a":null}"#,
+        r#"{"id":3,"a":[[1],[2]]}"#,
+    ]
+    .map(|row| table.insert(row));
+
+    let target = Target::new(json!({}));
+    let mut writer = target.open().await;
+    writer.write(&rows[..1]).await;
+    target.query(
+        "ALTER TABLE $.t ADD COLUMN list Array(Nullable(Int64)) \
+         ALIAS JSONExtract(ifNull(a, ''), 'Array(Nullable(Int64))')",
+    );
+    assert_eq!(target.current("list"), "[1,NULL]");
+    writer.write(&rows[1..]).await;
+    assert_eq!(target.current("id, a"), r"1,[1,null] 2,\N 3,[[1],[2]]");
+
+    let target = Target::with_table(
+        "(id Int64, a Array(Nullable(Int64)), ver UInt128, del UInt8) \
+         ENGINE = ReplacingMergeTree(ver, del) ORDER BY id",
+    );
+    let rejected = target.open().await.try_write(&rows).await.unwrap();
+    assert_eq!(target.current("id, a"), "1,[1,NULL]");
+    assert_eq!(rejected.concat().matches("column `a`").count(), 2);
+}

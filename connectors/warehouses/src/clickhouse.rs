@@ -2,7 +2,8 @@
 //!
 //! ClickHouse has neither transactions nor cheap updates. A change is therefore inserted as a new
 //! [`version`] of its row, which is safe to repeat. Inserts that are not safe to repeat are first
-//! stored in the [`ledger`] together with their offset.
+//! recorded in the [`ledger`] together with their offset, as an [`intent`] or a [`journal`]. The
+//! [`fence`] stops requests that arrive late.
 //!
 //! A [`batch_write`] takes these steps:
 //!
@@ -20,14 +21,17 @@
 mod batch_write;
 mod catalog;
 mod client;
+mod completeness;
 mod config;
 mod data_type;
 mod definition;
 mod encoder;
 mod error;
 mod evolution;
+mod fence;
 mod insert;
 mod inspect;
+mod intent;
 mod journal;
 mod keyless;
 mod ledger;

@@ -39,6 +39,7 @@ class Statement:
     sql: str
     settings: dict[str, str] = field(default_factory=dict)
     data: bytes = b""
+    query_id: str | None = None
 
     def assignments(self) -> str:
         return ", ".join(f"{name}='{value}'" for name, value in self.settings.items())
@@ -56,6 +57,9 @@ class Engine:
         self.session = chdb_session.Session(f"{directory}?config-file={config}")
         self.faults: list[tuple[str, str]] = []
         self.held: list[Statement] = []
+        # The held statements that count as running.
+        self.running: list[Statement] = []
+        self.settings: dict[str, str] = {}
         self.log: deque[str] = deque(maxlen=20_000)
 
     def run(self, statement: Statement) -> bytes:
@@ -76,29 +80,35 @@ class Engine:
             self.session.query(f"{head} FROM INFILE '{file.name}' {settings} FORMAT {data_format}")
 
     def query(self, statement: Statement) -> bytes:
-        # Not every statement takes a SETTINGS clause.
-        if statement.settings:
-            self.session.query(f"SET {statement.assignments()}")
-        try:
-            return bytes(self.session.query(statement.sql, "TabSeparated").bytes())
-        finally:
-            if statement.settings:
-                self.session.query("SET " + ", ".join(f"{name}=DEFAULT" for name in statement.settings))
+        # Not every statement takes a SETTINGS clause, so the session's settings are changed.
+        changes = [f"{name}=DEFAULT" for name in self.settings if name not in statement.settings]
+        changes += [
+            f"{name}='{value}'" for name, value in statement.settings.items() if self.settings.get(name) != value
+        ]
+        if changes:
+            self.session.query(f"SET {', '.join(changes)}")
+            self.settings = statement.settings
+        return bytes(self.session.query(statement.sql, "TabSeparated").bytes())
 
     def serve(self, statement: Statement) -> bytes | None:
         """Runs a client's statement. Returns None if the client must get no response."""
         line = f"{statement.sql[:2000]} -- {statement.assignments()}".replace("\n", " ")
         self.log.append(line)
 
+        if statement.query_id and any(other.query_id == statement.query_id for other in self.running):
+            raise StatementError(f"Code: 216. DB::Exception: Query with id = {statement.query_id} is already running.")
+
         fault = next((fault for fault in self.faults if fault[1] in line), None)
         if fault is None:
             return self.run(statement)
 
         self.faults.remove(fault)
-        if fault[0] == "hold":
-            self.held.append(statement)
-        else:
+        if fault[0] == "lose":
             self.run_unobserved(statement)
+        else:
+            self.held.append(statement)
+        if fault[0] == "stall":
+            self.running.append(statement)
         return None
 
     def run_unobserved(self, statement: Statement) -> None:
@@ -113,11 +123,12 @@ class Engine:
                 return str(len(self.faults)).encode()
             case "statements":
                 return "\n".join(self.log).encode()
-            case "lose" | "hold":
+            case "lose" | "hold" | "stall":
                 self.faults.append((command, argument))
             case "clear":
                 self.faults.clear()
             case "release":
+                self.running.clear()
                 while self.held:
                     self.run_unobserved(self.held.pop(0))
             case _:
@@ -159,12 +170,13 @@ class Handler(BaseHTTPRequestHandler):
     def dispatch(self, body: bytes) -> bytes | None:
         url = urlsplit(self.path)
         settings = dict(parse_qsl(url.query))
+        query_id = self.headers.get("X-ClickHouse-Query-Id")
         with self.engine.lock:
             if url.path.startswith("/control/"):
                 return self.engine.control(url.path.removeprefix("/control/"), body.decode())
             if sql := settings.pop("query", None):
-                return self.engine.serve(Statement(sql, settings, body))
-            return self.engine.serve(Statement(body.decode(), settings))
+                return self.engine.serve(Statement(sql, settings, body, query_id))
+            return self.engine.serve(Statement(body.decode(), settings, b"", query_id))
 
     def respond(self, status: int, body: bytes) -> None:
         self.send_response_only(status)

@@ -16,7 +16,7 @@ pub(super) async fn write(
     ledger: &mut Ledger,
     batch: &Batch,
 ) -> Result<SinkWriteResult, ConnectorError> {
-    ledger.begin().await?;
+    ledger.next_batch();
     catalog.trim();
 
     let records = &batch.records;
@@ -52,6 +52,9 @@ pub(super) async fn write(
             }
         }
     }
+
+    // I5: a former owner must also stop if all of its batch was already committed.
+    ledger.begin().await?;
     Ok(SinkWriteResult::All)
 }
 

@@ -10,6 +10,7 @@ use hermod_sdk::{ConnectorError, ErrorKind, Message, TableNoticeKind};
 
 use super::{
     client::ClickHouseClient,
+    completeness::CompleteCopies,
     config::ClickHouseSinkConfig,
     definition::TableDefinition,
     error::{RequestError, TableError},
@@ -46,6 +47,7 @@ struct CatalogCache {
     tables: HashMap<TableName, Arc<TargetTable>>,
     claimed: HashSet<(TableName, Origin)>,
     mappings: HashMap<MappingKey, Arc<RowMapping>>,
+    complete: CompleteCopies,
 }
 
 pub(super) struct Catalog {
@@ -74,7 +76,12 @@ impl Catalog {
     }
 
     pub(super) fn trim(&mut self) {
-        if self.cache.mappings.len().max(self.cache.names.len()) > CACHE_ENTRIES_MAX {
+        let lens = [
+            self.cache.mappings.len(),
+            self.cache.names.len(),
+            self.cache.complete.len(),
+        ];
+        if lens.iter().any(|len| *len > CACHE_ENTRIES_MAX) {
             self.cache = CatalogCache::default();
         }
     }
@@ -94,10 +101,13 @@ impl Catalog {
             return Ok(Arc::clone(mapping));
         }
 
+        ledger.begin().await?;
+
         // The occupied tables are revalidated before anything is written to them.
         let name = self.locate(ledger, message).await?;
         if !occupied.contains(&name) {
-            self.revalidate(&[name.clone()].into()).await?;
+            let outdated = self.check(&[name.clone()].into()).find_outdated().await?;
+            self.forget_all(&outdated);
         }
 
         let table = self.open(ledger, message, name).await?;
@@ -106,7 +116,7 @@ impl Catalog {
             check_layout(&table, message, is_document)?;
         }
 
-        let mut editor = self.editor(message, table);
+        let mut editor = self.editor(ledger, message, table);
         if let Some(schema) = source_schema(message).filter(|_| !is_document) {
             editor
                 .conform(schema, !occupied.contains(&editor.table.name))
@@ -138,11 +148,13 @@ impl Catalog {
 
     pub(super) fn editor<'a>(
         &'a mut self,
+        ledger: &Ledger,
         source: &'a Message,
         table: TargetTable,
     ) -> TableEditor<'a> {
         TableEditor {
             client: &self.client,
+            fence: ledger.fence(),
             config: &self.config,
             notices: &mut self.notices,
             source,
@@ -177,35 +189,48 @@ impl Catalog {
             .is_some_and(|known| Arc::ptr_eq(known, table))
     }
 
-    /// Forgets those of the tables that somebody else has altered or dropped.
-    pub(super) async fn revalidate(
-        &mut self,
-        names: &HashSet<TableName>,
-    ) -> Result<(), RequestError> {
-        let names: Vec<_> = names
-            .iter()
-            .filter(|name| self.cache.tables.contains_key(*name))
-            .collect();
-        for chunk in names.chunks(TABLES_PER_QUERY) {
-            let sql = format!(
-                "SELECT {FINGERPRINT} FROM system.tables WHERE database IN ({}) AND name IN ({})",
-                list(chunk.iter().map(|name| literal(&name.database))),
-                list(chunk.iter().map(|name| literal(&name.table)))
-            );
-            let found = self.client.rows::<1>(&sql).await?.into_flattened();
-
-            for name in chunk {
-                if self
-                    .cache
-                    .tables
-                    .get(*name)
-                    .is_some_and(|known| !found.contains(&known.fingerprint))
-                {
-                    self.forget(name);
-                }
-            }
+    pub(super) fn forget_all(&mut self, names: &[TableName]) {
+        for name in names {
+            self.forget(name);
         }
-        Ok(())
+    }
+
+    /// Prepares a check of those of the tables that are cached.
+    pub(super) fn check(&self, names: &HashSet<TableName>) -> TableCheck {
+        TableCheck {
+            client: self.client.clone(),
+            tables: names
+                .iter()
+                .filter_map(|name| self.cache.tables.get(name).cloned())
+                .collect(),
+        }
+    }
+
+    /// See [`CompleteCopies::record`].
+    pub(super) async fn record_complete(
+        &mut self,
+        ledger: &Ledger,
+        table: &TableName,
+        message: &Message,
+    ) -> Result<(), RequestError> {
+        self.cache
+            .complete
+            .record(ledger, &mut self.notices, table, message)
+            .await
+    }
+
+    /// See [`CompleteCopies::report_missing`].
+    pub(super) async fn report_missing(
+        &mut self,
+        ledger: &Ledger,
+        table: &TableName,
+        message: &Message,
+        column: &str,
+    ) -> Result<(), RequestError> {
+        self.cache
+            .complete
+            .report_missing(ledger, &mut self.notices, table, message, column)
+            .await
     }
 
     /// I12: reports a column that has vanished since a mapping was made, with its values.
@@ -258,8 +283,9 @@ impl Catalog {
     ) -> Result<TargetTable, TableError> {
         let table = if let Some(known) = self.cache.tables.get(&name) {
             TargetTable::clone(known)
-        } else if let Some(table) = TargetTable::describe(&self.client, &name).await? {
+        } else if let Some(table) = ledger.fence().describe(&name).await? {
             self.check_columns(message, &table);
+            ledger.pass_fence(&table).await?;
             table
         } else {
             self.create(ledger, message, &name).await?
@@ -377,6 +403,35 @@ impl Catalog {
                 Ok(reason)
             }
         }
+    }
+}
+
+/// Compares cached descriptions with the server's, without borrowing the catalog.
+pub(super) struct TableCheck {
+    client: ClickHouseClient,
+    tables: Vec<Arc<TargetTable>>,
+}
+
+impl TableCheck {
+    /// Returns the tables that somebody else has altered or dropped.
+    pub(super) async fn find_outdated(self) -> Result<Vec<TableName>, RequestError> {
+        let mut outdated = Vec::new();
+        for chunk in self.tables.chunks(TABLES_PER_QUERY) {
+            let sql = format!(
+                "SELECT {FINGERPRINT} FROM system.tables WHERE database IN ({}) AND name IN ({})",
+                list(chunk.iter().map(|table| literal(&table.name.database))),
+                list(chunk.iter().map(|table| literal(&table.name.table)))
+            );
+            let found = self.client.rows::<1>(&sql).await?.into_flattened();
+
+            outdated.extend(
+                chunk
+                    .iter()
+                    .filter(|table| !found.contains(&table.fingerprint))
+                    .map(|table| table.name.clone()),
+            );
+        }
+        Ok(outdated)
     }
 }
 

@@ -21,7 +21,11 @@ use reqwest::{
 };
 use url::{Host, Url};
 
-use super::{config::ClickHouseSinkConfig, error::RequestError, syntax::unescape};
+use super::{
+    config::ClickHouseSinkConfig,
+    error::{RequestError, ServerFault},
+    syntax::unescape,
+};
 
 /// The first long-term release with every feature and setting that the sink uses.
 const VERSION_MIN: (u32, u32) = (24, 3);
@@ -32,6 +36,10 @@ const ERROR_BYTES_MAX: usize = 64 << 10;
 
 /// The timeout of statements whose duration depends on the size of a table.
 const LONG_TIMEOUT: Duration = Duration::from_hours(6);
+
+/// How long a write pauses while an earlier one with its query ID is running. The server may release
+/// an ID only just after it has responded.
+const BUSY_PAUSES_MS: [u64; 4] = [10, 50, 200, 500];
 
 /// A setting's name and value.
 pub(super) type Setting<'a> = (&'a str, &'a str);
@@ -64,6 +72,8 @@ pub(super) struct ClickHouseClient {
     has_proxy: bool,
     compression: RequestCompression,
     redactor: Arc<SecretRedactor>,
+    /// The query ID of all writes.
+    query_id: Option<String>,
 }
 
 impl ClickHouseClient {
@@ -104,8 +114,17 @@ impl ClickHouseClient {
                 .compression
                 .unwrap_or_else(|| default_compression(&url)),
             redactor: Arc::new(headers.credentials),
+            query_id: None,
             url,
         })
+    }
+
+    /// Returns a client whose writes start only once every earlier one with this ID has ended.
+    pub(super) fn with_query_id(&self, id: String) -> Self {
+        Self {
+            query_id: Some(id),
+            ..self.clone()
+        }
     }
 
     /// Logs in, and fails if the server is too old.
@@ -195,7 +214,7 @@ impl ClickHouseClient {
         let data = self.compression.compress(data).await?;
 
         let mut request = self
-            .post(&[&[("query", sql)], WRITE_SETTINGS, settings])
+            .post_write(&[&[("query", sql)], WRITE_SETTINGS, settings])
             .body(data);
         if let Some(encoding) = self.compression.content_encoding() {
             request = request.header(CONTENT_ENCODING, encoding);
@@ -204,8 +223,16 @@ impl ClickHouseClient {
     }
 
     fn statement(&self, sql: &str) -> RequestBuilder {
-        self.post(&[WRITE_SETTINGS, READ_SETTINGS, STATEMENT_SETTINGS])
+        self.post_write(&[WRITE_SETTINGS, READ_SETTINGS, STATEMENT_SETTINGS])
             .body(sql.to_owned())
+    }
+
+    fn post_write(&self, parameters: &[&[Setting<'_>]]) -> RequestBuilder {
+        let request = self.post(parameters);
+        match &self.query_id {
+            Some(id) => request.header("x-clickhouse-query-id", id),
+            None => request,
+        }
     }
 
     fn post(&self, parameters: &[&[Setting<'_>]]) -> RequestBuilder {
@@ -216,8 +243,23 @@ impl ClickHouseClient {
         self.http.post(url)
     }
 
-    /// A server that has already sent its status reports a failure in the body.
     async fn complete(&self, request: RequestBuilder) -> Result<(), RequestError> {
+        for pause_ms in BUSY_PAUSES_MS {
+            let Some(attempt) = request.try_clone() else {
+                break;
+            };
+            match self.attempt(attempt).await {
+                Err(error) if error.fault() == Some(ServerFault::Busy) => {
+                    tokio::time::sleep(Duration::from_millis(pause_ms)).await;
+                }
+                result => return result,
+            }
+        }
+        self.attempt(request).await
+    }
+
+    /// A server that has already sent its status reports a failure in the body.
+    async fn attempt(&self, request: RequestBuilder) -> Result<(), RequestError> {
         let response = self.send(request).await?;
         let status = response.status();
         let body = self.read_body(response, ERROR_BYTES_MAX).await?;

@@ -7,9 +7,11 @@ use super::{
     client::ClickHouseClient,
     data_type::type_name,
     error::RequestError,
+    fence::Fence,
     syntax::{TableName, identifier, list, literal},
     table::{
-        DELETED_COLUMN, OWN_COMMENT, ROW_ID_COLUMN, TargetColumn, TargetTable, VERSION_COLUMN,
+        DELETED_COLUMN, INSERT_ID_COLUMN, INSERT_ID_EXPRESSION, OWN_COMMENT, ROW_ID_COLUMN,
+        TargetColumn, TargetTable, VERSION_COLUMN,
     },
 };
 
@@ -80,6 +82,10 @@ impl TableDefinition {
                 columns.push(format!("{ROW_ID_COLUMN} UInt128"));
                 key.push_str(ROW_ID_COLUMN);
             }
+        } else {
+            columns.push(format!(
+                "{INSERT_ID_COLUMN} UInt64 MATERIALIZED {INSERT_ID_EXPRESSION}"
+            ));
         }
 
         let order = if key.is_empty() {
@@ -104,10 +110,11 @@ impl TableDefinition {
     /// the columns must correspond by position.
     pub(super) async fn replace(
         &self,
-        client: &ClickHouseClient,
+        fence: &Fence,
         old: &TargetTable,
         copies_rows: bool,
     ) -> Result<(), RequestError> {
+        let client = &fence.tokens.client;
         let database = &old.name.database;
         let prefix = format!(
             "_hermod_rebuild_{:x}_",
@@ -137,6 +144,10 @@ impl TableDefinition {
             );
             client.rewrite(&copy).await?;
         }
+
+        // I4: no tombstone would hide the rows of a late insert that was meant for the old key.
+        fence.refuse_earlier_inserts(&new, &[]).await?;
+        fence.check().await?;
 
         let exchange = format!("EXCHANGE TABLES {} AND {}", new.quoted(), old.name.quoted());
         client.execute(&exchange).await?;

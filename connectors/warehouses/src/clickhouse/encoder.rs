@@ -1,6 +1,7 @@
 //! Encodes the messages whose rows do not depend on what the target holds.
 
 use std::{
+    borrow::Cow,
     collections::BTreeMap,
     num::NonZeroUsize,
     sync::{Arc, LazyLock},
@@ -125,9 +126,10 @@ impl EncodedRows {
 
         let findings = self.findings.entry(row.mapping_index).or_default();
         let is_delete = message.operation == Operation::Delete;
-        let body = mapping
-            .document
-            .map_or_else(|| row_body(message), |format| format.body(message));
+        let document = mapping.document.map(|format| format.body(message));
+        let body = document
+            .as_deref()
+            .map_or_else(|| row_body(message), Cow::Borrowed);
         let cells = match mapping.document {
             Some(_) => mapping.document_cells()?,
             None if is_delete => mapping.key_cells(&body)?,

@@ -5,6 +5,8 @@
 use hermod_sdk::{ConnectorError, ErrorKind};
 use reqwest::StatusCode;
 
+use super::fence::{FENCE_PREFIX, TICKET_PREFIX};
+
 /// I9: the longest excerpt of a server's message.
 const MESSAGE_CHARS_MAX: usize = 400;
 
@@ -34,7 +36,10 @@ pub(super) enum ServerFault {
     /// A constraint or a column's expression failed on a row, before anything was written.
     Row,
     TooManyPartitions,
+    TooManyParts,
     Overloaded,
+    /// The statement has not run, because an earlier one with its query ID is still running.
+    Busy,
     Transient,
 }
 
@@ -52,6 +57,14 @@ impl RequestError {
             (Some(192..=195 | 516), _) | (None, 401 | 403 | 407) => ServerFault::Login,
             (Some(164 | 291 | 392 | 452 | 497), _) => ServerFault::Privilege,
             (Some(60 | 81), _) => ServerFault::MissingTable,
+            (Some(216), _) => ServerFault::Busy,
+            // Another writer has fenced the request off, which says nothing about the table or a row.
+            (Some(36), _) if body.contains(&format!("constraint `{TICKET_PREFIX}")) => {
+                ServerFault::Transient
+            }
+            (Some(469), _) if body.contains(&format!("Constraint `{FENCE_PREFIX}")) => {
+                ServerFault::Transient
+            }
             (Some(10 | 15 | 16 | 36 | 44 | 47 | 48 | 53 | 62 | 115 | 117 | 524), _) => {
                 ServerFault::Statement
             }
@@ -65,7 +78,8 @@ impl RequestError {
             (Some(252), _) if body.contains("Too many partitions") => {
                 ServerFault::TooManyPartitions
             }
-            (Some(201 | 202 | 241 | 252), _) | (None, 429) => ServerFault::Overloaded,
+            (Some(252), _) => ServerFault::TooManyParts,
+            (Some(201 | 202 | 241), _) | (None, 429) => ServerFault::Overloaded,
             (None, 300..=405) => ServerFault::WrongEndpoint,
             _ => ServerFault::Transient,
         };
@@ -83,9 +97,10 @@ impl RequestError {
         // A materialized view fails after its table has taken the rows.
         if let Some((_, view)) = body.rsplit_once("while pushing to view ") {
             message += &format!(", in materialized view {}", excerpt(view));
-            if fault != ServerFault::Overloaded {
-                fault = ServerFault::Transient;
-            }
+            fault = match fault {
+                ServerFault::TooManyParts | ServerFault::Overloaded => ServerFault::Overloaded,
+                _ => ServerFault::Transient,
+            };
         }
         Self::Server { fault, message }
     }
@@ -136,7 +151,13 @@ impl From<RequestError> for ConnectorError {
             ServerFault::Statement | ServerFault::Row | ServerFault::TooManyPartitions => {
                 Self::new(ErrorKind::ACTION_REQUIRED, message)
             }
-            ServerFault::Overloaded => Self::new(ErrorKind::Throttled, message),
+            ServerFault::TooManyParts | ServerFault::Overloaded => {
+                Self::new(ErrorKind::Throttled, message)
+            }
+            ServerFault::Busy => Self::new(
+                ErrorKind::Unavailable,
+                format!("waiting for an earlier request to end: {message}"),
+            ),
             ServerFault::MissingTable | ServerFault::Transient => {
                 Self::new(ErrorKind::Unavailable, message)
             }

@@ -10,6 +10,7 @@ use super::{
     data_type::{DataType, type_name},
     definition::{DEDUPLICATION_SETTING, TableDefinition, column_definition},
     error::{RequestError, TableError},
+    fence::Fence,
     syntax::{identifier, inline_rows, literal},
     table::{TargetColumn, TargetTable},
     value::{self, ValueNotation},
@@ -18,6 +19,7 @@ use super::{
 /// Alters one table on behalf of a message, and keeps its description current.
 pub(super) struct TableEditor<'a> {
     pub(super) client: &'a ClickHouseClient,
+    pub(super) fence: Fence,
     pub(super) config: &'a ClickHouseSinkConfig,
     pub(super) notices: &'a mut TableNotices,
     pub(super) source: &'a Message,
@@ -84,7 +86,7 @@ impl TableEditor<'_> {
             definition.columns.push(kept);
         }
 
-        let result = definition.replace(self.client, &self.table, false).await;
+        let result = definition.replace(&self.fence, &self.table, false).await;
         self.finish(change, result).await
     }
 
@@ -214,13 +216,12 @@ impl TableEditor<'_> {
         if let Some(versioning) = self.table.versioning.as_ref().filter(|_| !is_key)
             && (existing.data_type.is_nullable() || !value.is_null())
         {
-            let sql = format!(
-                "ALTER TABLE {} UPDATE {name} = {} WHERE {} < toUInt128('{version}')",
-                self.table.name.quoted(),
+            let clause = format!(
+                "UPDATE {name} = {} WHERE {} < toUInt128('{version}')",
                 self.constant(column, &existing.type_name, value).await?,
                 identifier(&versioning.version)
             );
-            self.client.rewrite(&sql).await?;
+            self.fence.alter(&self.table, &clause).await?;
         } else if self.table.has_rows(self.client).await? {
             let detail = format!("existing rows did not get the default of column {name}");
             self.notices.diverged(self.source, detail);
@@ -329,8 +330,7 @@ impl TableEditor<'_> {
             return Ok(());
         }
 
-        let sql = format!("ALTER TABLE {} {clause}", self.table.name.quoted());
-        let result = self.client.rewrite(&sql).await;
+        let result = self.fence.alter(&self.table, clause).await;
         self.finish(change, result).await
     }
 
@@ -343,7 +343,7 @@ impl TableEditor<'_> {
             return Ok(());
         }
 
-        let result = definition.replace(self.client, &self.table, true).await;
+        let result = definition.replace(&self.fence, &self.table, true).await;
         self.finish(change, result).await
     }
 

@@ -6,8 +6,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    client::{ClickHouseClient, Setting},
+    client::Setting,
     error::{RequestError, ServerFault},
+    fence::Fence,
     syntax::{TableName, identifier, list},
     table::{ROW_ID_COLUMN, TargetTable},
     value::{put_length, put_string},
@@ -127,9 +128,10 @@ impl RowBuffers {
 
 /// An insert that is ready to be sent. Its serialized form is stored in the journal.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Insert {
     pub(super) table: TableName,
-    columns: Vec<String>,
+    pub(super) columns: Vec<String>,
     /// Whether the rows have versions, so that they need no deduplication.
     pub(super) is_versioned: bool,
     /// Where the header ends, followed by the points between rows at which the data can be split,
@@ -141,6 +143,9 @@ pub(super) struct Insert {
     pub(super) needs_journal: bool,
     #[serde(skip)]
     pub(super) has_constraints: bool,
+    /// Whether an [intent](super::intent) can take the place of a journal.
+    #[serde(skip)]
+    pub(super) is_traceable: bool,
 }
 
 impl Insert {
@@ -179,6 +184,7 @@ impl Insert {
             data: data.into(),
             needs_journal: buffers.iter().any(|buffer| buffer.needs_journal),
             has_constraints: table.has_constraints,
+            is_traceable: table.has_traceable_inserts(),
         }
     }
 
@@ -189,26 +195,30 @@ impl Insert {
             .then(|| self.data = journal.split_to(len))
     }
 
+    /// Returns the token that the server gets from [`send`](Self::send) unless the rows are split.
+    pub(super) fn undivided_token(&self, token: &str) -> String {
+        range_token(token, 0, self.boundaries.len() - 1)
+    }
+
     /// Inserts the rows. Sending them again with the same token has no effect.
-    pub(super) async fn send(
-        &self,
-        client: &ClickHouseClient,
-        token: &str,
-    ) -> Result<(), RequestError> {
+    pub(super) async fn send(&self, fence: &Fence, token: &str) -> Result<(), RequestError> {
         let sql = format!(
             "INSERT INTO {} ({}) FORMAT RowBinaryWithNamesAndTypes",
             self.table.quoted(),
             list(self.columns.iter().map(|name| identifier(name)))
         );
 
+        let label = fence.insert_label();
+
         let mut remaining = vec![(0, self.boundaries.len() - 1)];
         while let Some((start, end)) = remaining.pop() {
-            let token = format!("{token}-{start}-{end}");
+            let token = range_token(token, start, end);
             let mut settings = INSERT_SETTINGS.to_vec();
             settings.push(("insert_deduplication_token", &token));
+            settings.push(("log_comment", &label));
 
             let data = self.slice(self.boundaries[start]..self.boundaries[end]);
-            match client.insert(&sql, &settings, data).await {
+            match fence.tokens.client.insert(&sql, &settings, data).await {
                 Ok(()) => {}
                 // Waiting would not help. A repetition is split alike, and so has the same tokens.
                 Err(error)
@@ -233,4 +243,8 @@ impl Insert {
         }
         [&self.data[..header_len], &self.data[rows]].concat().into()
     }
+}
+
+fn range_token(token: &str, start: usize, end: usize) -> String {
+    format!("{token}-{start}-{end}")
 }

@@ -2,11 +2,15 @@
 //!
 //! Versioned rows are safe to write again, so they are simply inserted before the offset. Appended
 //! rows are not, and a deduplication token only helps if the very same rows are sent again, which
-//! the engine cannot promise after a crash. They are therefore first stored as a *journal* in the
-//! offset's own row. Whoever finds a journal inserts it, under the stored token.
+//! the engine cannot promise after a crash. The offset's own row therefore first records them:
 //!
-//! I5: a writer stores its journal and then reads the fence. A new owner raises the fence and then
-//! reads the journals. So either the writer stops, or the new owner completes its commit.
+//! - As an [intent](super::intent), if they are one insert that can be traced in its table. Whoever
+//!   finds an intent advances the offset if the rows are there, and otherwise fences them off.
+//! - Or else as a [journal](super::journal), which has the rows themselves. Whoever finds a journal
+//!   inserts it, under the stored token.
+//!
+//! I5: a writer stores that record and then reads the fence. A new owner raises the fence and then
+//! reads the records. So either the writer stops, or the new owner settles its commit.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use hermod_connectors_kit::offset::fenced;
@@ -18,7 +22,9 @@ use serde::{Deserialize, Serialize};
 use super::{
     client::{decode_field, parse_field},
     error::{RequestError, ServerFault},
+    fence::{Fence, FenceStatus, sink_filter},
     insert::Insert,
+    intent::InsertIntent,
     journal::{Journal, new_token},
     syntax::{identifier, literal},
     table::TargetTable,
@@ -28,6 +34,12 @@ use super::{
 
 /// I9: far more than the largest batch needs in base64.
 const JOURNAL_BYTES_MAX: usize = 1 << 30;
+
+/// An insert of this size suggests a backlog, so the next commit's write can also store its offset.
+const BACKLOG_BYTES_MIN: usize = 4 << 20;
+
+/// The faults with which the server refuses an insert before it has written anything.
+const REFUSALS: &[ServerFault] = &[ServerFault::Row, ServerFault::TooManyParts];
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct StoredOffset {
@@ -59,6 +71,9 @@ struct StreamState {
     offset: StoredOffset,
     /// Pending inserts, and the offset once they are complete.
     journal: Option<(Journal, StoredOffset)>,
+    /// A pending insert, and the offset if it has arrived.
+    #[serde(default)]
+    intent: Option<(InsertIntent, StoredOffset)>,
     event: Option<EventProgress>,
     /// Whether a later owner has settled this stream's last commit.
     is_closed: bool,
@@ -72,6 +87,10 @@ pub(super) struct Ledger {
     /// The revision that was stored last. It starts above all that earlier writers can reach.
     revision: u128,
     state: StreamState,
+    /// Whether the offset is stored only as part of an intent.
+    has_deferred_offset: bool,
+    /// Whether the fence has been read for the current batch.
+    has_begun: bool,
 }
 
 impl Ledger {
@@ -88,6 +107,8 @@ impl Ledger {
             version_epoch: 0,
             revision: 0,
             state: StreamState::default(),
+            has_deferred_offset: false,
+            has_begun: false,
         };
         ledger.raise_fence().await?;
         let offsets = ledger.recover().await?;
@@ -97,7 +118,7 @@ impl Ledger {
 
     async fn raise_fence(&mut self) -> Result<(), ConnectorError> {
         // A writer may have used one epoch more than it has stored.
-        let highest = self.check_fence().await?;
+        let highest = self.fence().check().await?.version_epoch;
         self.set_version_epoch(self.cx.epoch.max(highest.saturating_add(2)))?;
         self.revision = u128::from(self.version_epoch) << 64;
 
@@ -116,7 +137,7 @@ impl Ledger {
         let sql = format!(
             "SELECT name, epoch, revision, state FROM {} FINAL WHERE kind = 'offset' AND {} ORDER BY revision",
             self.tokens.name.quoted(),
-            self.sink_filter()
+            sink_filter(&self.cx)
         );
 
         let mut offsets = Vec::new();
@@ -133,14 +154,22 @@ impl Ledger {
                 && !state.is_closed
                 && epoch < self.cx.epoch
                 && self.cx.tenure == SinkOwnership::Owner;
+            if is_abandoned {
+                self.fence().wait_for_stream(&stream).await?;
+            }
             if is_own || is_abandoned {
+                self.settle(&stream, &mut state).await?;
                 self.redo(&stream, parse_field(&revision)?, &mut state)
                     .await?;
                 state.is_closed = is_abandoned;
                 event = state.event.clone().or(event);
+            } else if let Some((intent, offset)) = state.intent.take()
+                && intent.has_arrived(&self.fence()).await?
+            {
+                state.offset = offset;
             }
             if is_abandoned {
-                // This supersedes any journal of that stream that is still on its way.
+                // This supersedes any record of that stream that is still on its way.
                 self.store(&stream, &state).await?;
             }
 
@@ -161,7 +190,18 @@ impl Ledger {
         Ok(offsets)
     }
 
-    /// Completes an interrupted commit, if there is one.
+    /// Finds out whether the insert of an intent has arrived, if there is one.
+    async fn settle(&self, stream: &str, state: &mut StreamState) -> Result<(), ConnectorError> {
+        if let Some((intent, offset)) = state.intent.take()
+            && intent.settle(&self.fence(), stream).await?
+        {
+            state.offset = offset;
+            state.event = None;
+        }
+        Ok(())
+    }
+
+    /// Inserts a journal again, if there is one.
     async fn redo(
         &self,
         stream: &str,
@@ -172,13 +212,14 @@ impl Ledger {
             return Ok(());
         };
 
-        let sql = format!(
-            "SELECT base64Encode(journal) FROM {} WHERE kind = 'offset' AND {} AND name = {} \
+        let stored = format!(
+            "FROM {} WHERE kind = 'offset' AND {} AND name = {} \
              AND revision = toUInt128('{revision}') LIMIT 1",
             self.tokens.name.quoted(),
-            self.sink_filter(),
+            sink_filter(&self.cx),
             literal(stream)
         );
+        let sql = format!("SELECT base64Encode(journal) {stored}");
         let mut data = decode_field(
             self.tokens
                 .client
@@ -190,7 +231,7 @@ impl Ledger {
             insert.restore(&mut data).ok_or(RequestError::Malformed)?;
         }
 
-        if journal.redo(&self.tokens.client).await? {
+        if journal.redo(&self.fence(), &stored).await? {
             state.offset = offset;
             state.event = None;
         }
@@ -201,11 +242,50 @@ impl Ledger {
         self.state.offset.last
     }
 
-    /// Checks that this writer is still the owner, and that its versions are still the highest.
+    pub(super) fn fence(&self) -> Fence {
+        Fence {
+            tokens: self.tokens.clone(),
+            cx: self.cx.clone(),
+            version_epoch: self.version_epoch,
+        }
+    }
+
+    /// Starts a batch, which must [`begin`](Self::begin) before it writes anything.
+    pub(super) fn next_batch(&mut self) {
+        self.has_begun = false;
+    }
+
+    pub(super) fn has_begun(&self) -> bool {
+        self.has_begun
+    }
+
+    /// Checks, once for each batch, that this writer is still the owner, and that its versions are
+    /// still the highest.
     pub(super) async fn begin(&mut self) -> Result<(), ConnectorError> {
-        let highest = self.check_fence().await?;
-        if highest > self.version_epoch {
-            self.set_version_epoch(highest.saturating_add(1))?;
+        if self.has_begun {
+            return Ok(());
+        }
+        self.begin_with(self.fence().check().await?)
+    }
+
+    /// Like [`begin`](Self::begin), with a status that was read since the last write.
+    pub(super) fn begin_with(&mut self, status: FenceStatus) -> Result<(), ConnectorError> {
+        self.check_revision(status)?;
+        if status.version_epoch > self.version_epoch {
+            self.set_version_epoch(status.version_epoch.saturating_add(1))?;
+        }
+
+        self.has_begun = true;
+        Ok(())
+    }
+
+    /// Raises the version epoch to what a table's constraints demand, which the offset table may
+    /// know nothing of.
+    pub(super) async fn pass_fence(&mut self, table: &TargetTable) -> Result<(), ConnectorError> {
+        let epoch_min = self.fence().epoch_min(table);
+        if epoch_min > self.version_epoch {
+            self.set_version_epoch(epoch_min)?;
+            self.save().await?;
         }
         Ok(())
     }
@@ -242,27 +322,78 @@ impl Ledger {
 
         for insert in repeatable {
             insert
-                .send(&self.tokens.client, &new_token())
+                .send(&self.fence(), &new_token())
                 .await
                 .map_err(reject_row_fault)?;
         }
 
-        if !journaled.is_empty() {
-            let journal = Journal::new(&self.tokens.client, journaled).await?;
-            self.state.journal = Some((journal, offset.clone()));
-            self.save().await?;
-            self.check_fence().await?;
+        match &journaled[..] {
+            [] => {}
+            [insert] if insert.is_traceable => {
+                self.insert_with_intent(insert, &offset).await?;
+                self.has_deferred_offset = insert.data.len() >= BACKLOG_BYTES_MIN;
+                if self.has_deferred_offset {
+                    self.advance(offset);
+                    return Ok(());
+                }
+            }
+            _ => self.insert_with_journal(journaled, &offset).await?,
         }
+
+        self.advance(offset);
+        self.save().await
+    }
+
+    /// Stores the offset in a form that no longer depends on the rows of the last insert.
+    pub(super) async fn flush(&mut self) -> Result<(), ConnectorError> {
+        if self.has_deferred_offset {
+            self.save().await?;
+        }
+        Ok(())
+    }
+
+    async fn insert_with_intent(
+        &mut self,
+        insert: &Insert,
+        offset: &StoredOffset,
+    ) -> Result<(), ConnectorError> {
+        let token = new_token();
+        self.state.intent = Some((InsertIntent::new(insert, &token), offset.clone()));
+        self.save().await?;
+        self.check_fence().await?;
+
+        self.state.intent = None;
+        let Err(error) = insert.send(&self.fence(), &token).await else {
+            return Ok(());
+        };
+        if error.fault().is_some_and(|fault| REFUSALS.contains(&fault)) {
+            self.save().await?;
+        }
+        Err(reject_row_fault(error))
+    }
+
+    async fn insert_with_journal(
+        &mut self,
+        inserts: Vec<Insert>,
+        offset: &StoredOffset,
+    ) -> Result<(), ConnectorError> {
+        let journal = Journal::new(&self.tokens.client, inserts).await?;
+        self.state.journal = Some((journal, offset.clone()));
+        self.save().await?;
+        self.check_fence().await?;
+
         if let Some((journal, _)) = self.state.journal.take()
-            && let Some(refusal) = journal.apply(&self.tokens.client).await?
+            && let Some(refusal) = journal.apply(&self.fence()).await?
         {
             self.save().await?;
             return Err(reject_row_fault(refusal));
         }
+        Ok(())
+    }
 
+    fn advance(&mut self, offset: StoredOffset) {
         self.state.offset = offset;
         self.state.event = None;
-        self.save().await
     }
 
     fn next_offset(
@@ -311,29 +442,20 @@ impl Ledger {
         self.save().await
     }
 
-    /// Fails if a later owner has taken over. Returns the highest version epoch of any writer.
-    async fn check_fence(&self) -> Result<u64, ConnectorError> {
-        let sql = format!(
-            "SELECT max(version_epoch), maxIf(epoch, {sink} AND kind = 'fence' AND name IN ('', {stream})), \
-             maxIf(revision, {sink} AND kind = 'offset' AND name = {stream}) FROM {}",
-            self.tokens.name.quoted(),
-            sink = self.sink_filter(),
-            stream = literal(&self.cx.stream)
-        );
-        let [version_epoch, fence, revision] = self.tokens.client.row(&sql).await?;
+    async fn check_fence(&self) -> Result<(), ConnectorError> {
+        self.check_revision(self.fence().check().await?)
+    }
 
-        let fence: u64 = parse_field(&fence)?;
-        if fence > self.cx.epoch {
-            return Err(fenced("", fence, self.cx.epoch));
+    fn check_revision(&self, status: FenceStatus) -> Result<(), ConnectorError> {
+        if status.revision == self.revision {
+            return Ok(());
         }
-        if self.revision > 0 && parse_field::<u128>(&revision)? != self.revision {
-            let message = format!(
-                "table `{}` does not have the sink's last commit, so the server was restored or is another replica",
-                self.tokens.name
-            );
-            return Err(ConnectorError::new(ErrorKind::Unavailable, message));
-        }
-        Ok(parse_field(&version_epoch)?)
+
+        let message = format!(
+            "table `{}` does not have the sink's last commit, so the server was restored or is another replica",
+            self.tokens.name
+        );
+        Err(ConnectorError::new(ErrorKind::Unavailable, message))
     }
 
     fn set_version_epoch(&mut self, epoch: u64) -> Result<(), ConnectorError> {
@@ -347,6 +469,7 @@ impl Ledger {
 
     async fn save(&mut self) -> Result<(), ConnectorError> {
         self.revision += 1;
+        self.has_deferred_offset = false;
         self.store(&self.cx.stream, &self.state).await
     }
 
@@ -378,14 +501,6 @@ impl Ledger {
             revision: self.revision,
             ..TokenRow::default()
         }
-    }
-
-    fn sink_filter(&self) -> String {
-        format!(
-            "workflow = {} AND sink = {}",
-            literal(&self.cx.workflow),
-            literal(&self.cx.sink)
-        )
     }
 }
 

@@ -1,8 +1,7 @@
 //! Maps the fields of messages to the columns of their table.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
-use bytes::Bytes;
 use hermod_connectors_sql::sink::{SqlNewColumn, is_complete_document};
 use hermod_sdk::{
     Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, temporal::format_instant,
@@ -59,6 +58,8 @@ pub(super) struct MappingFindings {
     pub(super) unknown: BTreeSet<String>,
     /// Columns in which NULL has replaced a value.
     pub(super) nulled: BTreeSet<usize>,
+    /// Columns whose unchanged value was neither in a change nor in the target.
+    pub(super) missing: BTreeSet<usize>,
 }
 
 impl MappingFindings {
@@ -269,6 +270,14 @@ impl RowMapping {
         }
     }
 
+    /// Returns whether the source says that it has omitted a column's value as unchanged.
+    pub(super) fn is_unchanged(&self, message: &Message, index: usize) -> bool {
+        message
+            .row()
+            .zip(self.sources[index].declared)
+            .is_some_and(|(row, position)| row.unchanged().contains(&position))
+    }
+
     /// Returns the key that a row had before an update, if it is another one now.
     pub(super) fn moved_from<'a>(
         &self,
@@ -410,12 +419,15 @@ pub(super) fn is_change(message: &Message) -> bool {
 }
 
 /// Returns the part of a message that holds the row. For a delete, this may be the before image.
-pub(super) fn row_body(message: &Message) -> Bytes {
+pub(super) fn row_body(message: &Message) -> Cow<'_, [u8]> {
     match &message.before {
         Some(before) if message.operation == Operation::Delete && message.payload.is_empty() => {
-            before.clone()
+            Cow::Borrowed(before)
         }
-        _ => message.payload.bytes(),
+        _ => match message.payload.unparsed() {
+            Some(bytes) => Cow::Borrowed(bytes),
+            None => Cow::Owned(message.payload.bytes().into()),
+        },
     }
 }
 

@@ -36,6 +36,10 @@ impl Origin {
             name: [&message.database, &message.schema, &message.table].map(Text::clone),
         }
     }
+
+    pub(super) fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("an origin has only strings")
+    }
 }
 
 /// A record that a workflow copies an origin to the target.
@@ -104,7 +108,7 @@ impl TargetClaims {
     ) -> Result<(), RequestError> {
         self.revision += 1;
 
-        let origin = serde_json::to_string(&claim.origin).expect("an origin has only strings");
+        let origin = claim.origin.to_json();
         let row = TokenRow {
             kind: "origin",
             workflow: &claim.workflow,

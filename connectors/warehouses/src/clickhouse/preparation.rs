@@ -1,16 +1,18 @@
 //! Turns records into inserts, altering their tables as needed.
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::Arc,
 };
 
-use hermod_sdk::{ConnectorError, ErrorKind, Message, SinkRecord};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, Operation, SchemaChangePolicy, SinkRecord};
+use tokio::task::JoinSet;
 
 use super::{
     catalog::{Catalog, MappingKey},
     encoder::{EncodedRows, PlannedRow},
     error::{RequestError, TableError},
+    fence::FenceStatus,
     insert::Insert,
     keyless,
     ledger::Ledger,
@@ -46,9 +48,11 @@ enum Route {
 #[derive(Default)]
 struct Routes<'a> {
     /// Each with the first message that takes it.
-    routes: Vec<(&'a Message, Route)>,
+    distinct: Vec<(&'a Message, Route)>,
     /// The index of each record's route. Table events have none.
     by_record: Vec<Option<usize>>,
+    /// The indexes of the routes that a snapshot's rows take.
+    snapshots: BTreeSet<usize>,
 }
 
 impl<'a> Routes<'a> {
@@ -68,15 +72,15 @@ impl<'a> Routes<'a> {
             }
 
             if found
-                .routes
+                .distinct
                 .get(current)
                 .is_none_or(|(other, _)| !has_same_mapping(message, other))
             {
                 current = *indexes
                     .entry(MappingKey::of(message))
-                    .or_insert(found.routes.len());
+                    .or_insert(found.distinct.len());
             }
-            if current == found.routes.len() {
+            if current == found.distinct.len() {
                 let route = match catalog.mapping(ledger, message, tables).await {
                     Ok(mapping) => {
                         tables.insert(mapping.table.name.clone());
@@ -86,7 +90,10 @@ impl<'a> Routes<'a> {
                         reason: catalog.refuse(message, error)?,
                     },
                 };
-                found.routes.push((message, route));
+                found.distinct.push((message, route));
+            }
+            if message.operation == Operation::Snapshot {
+                found.snapshots.insert(current);
             }
             found.by_record.push(Some(current));
         }
@@ -94,25 +101,25 @@ impl<'a> Routes<'a> {
     }
 
     fn are_current(&self, catalog: &Catalog) -> bool {
-        self.routes.iter().all(|(_, route)| match route {
+        self.distinct.iter().all(|(_, route)| match route {
             Route::Table(mapping) => catalog.is_current(&mapping.table),
             Route::Refused { .. } => true,
         })
     }
 
-    async fn encode(
-        &self,
-        catalog: &Catalog,
+    /// Returns the records that have a table, and the reasons why the others have none.
+    fn plan<'b>(
+        &'b self,
         epoch: u64,
-        records: &[SinkRecord],
-    ) -> Result<EncodedRows, RequestError> {
+        records: &'b [SinkRecord],
+    ) -> (Vec<PlannedRow<'b>>, BTreeMap<usize, String>) {
         let mut rows = Vec::with_capacity(records.len());
         let mut refused = BTreeMap::new();
         for (index, version) in versions(epoch, records).enumerate() {
             let Some(mapping_index) = self.by_record[index] else {
                 continue;
             };
-            match &self.routes[mapping_index].1 {
+            match &self.distinct[mapping_index].1 {
                 Route::Table(mapping) => rows.push(PlannedRow {
                     index,
                     message: &records[index].message,
@@ -125,46 +132,25 @@ impl<'a> Routes<'a> {
                 }
             }
         }
-
-        let mut encoded = EncodedRows::encode(&rows);
-        encoded.rejections.append(&mut refused);
-
-        let mut budget = if is_divisible(records) {
-            LOOKUP_BYTES_MAX
-        } else {
-            SINGLE_LOOKUP_BYTES_MAX
-        };
-        for table in std::mem::take(&mut encoded.dependent) {
-            let changes: Vec<_> = rows
-                .iter()
-                .filter(|row| Arc::ptr_eq(&row.mapping.table, &table))
-                .copied()
-                .collect();
-            if table.has_row_id() {
-                keyless::encode(&catalog.client, &table, &changes, &mut encoded).await?;
-            } else {
-                unchanged::encode(&catalog.client, &table, &changes, &mut budget, &mut encoded)
-                    .await?;
-            }
-        }
-        Ok(encoded)
+        (rows, refused)
     }
 
     /// Adds or widens the columns that values did not fit. If that fails, they stay rejected.
     async fn accommodate(
         &self,
         catalog: &mut Catalog,
+        ledger: &Ledger,
         encoded: &EncodedRows,
     ) -> Result<(), ConnectorError> {
         for (index, findings) in &encoded.findings {
-            let (message, Route::Table(mapping)) = &self.routes[*index] else {
+            let (message, Route::Table(mapping)) = &self.distinct[*index] else {
                 continue;
             };
             if findings.needed.is_empty() || !catalog.is_current(&mapping.table) {
                 continue;
             }
 
-            let mut editor = catalog.editor(message, TargetTable::clone(&mapping.table));
+            let mut editor = catalog.editor(ledger, message, TargetTable::clone(&mapping.table));
             for column in &findings.needed {
                 match editor.accommodate(column).await {
                     Ok(()) => {}
@@ -179,9 +165,24 @@ impl<'a> Routes<'a> {
     }
 
     /// I12: reports the values that are not written as they are.
-    fn report(&self, catalog: &mut Catalog, encoded: &EncodedRows) {
+    async fn report(
+        &self,
+        catalog: &mut Catalog,
+        ledger: &Ledger,
+        encoded: &EncodedRows,
+    ) -> Result<(), RequestError> {
+        for index in &self.snapshots {
+            if let (message, Route::Table(mapping)) = &self.distinct[*index]
+                && mapping.table.versioning.is_some()
+            {
+                catalog
+                    .record_complete(ledger, &mapping.table.name, message)
+                    .await?;
+            }
+        }
+
         for (index, findings) in &encoded.findings {
-            let (message, Route::Table(mapping)) = &self.routes[*index] else {
+            let (message, Route::Table(mapping)) = &self.distinct[*index] else {
                 continue;
             };
 
@@ -200,7 +201,61 @@ impl<'a> Routes<'a> {
                 );
                 catalog.notices.diverged(message, detail);
             }
+            if let Some(column) = findings.missing.first() {
+                let column = &table.columns[*column].name;
+                catalog
+                    .report_missing(ledger, &table.name, message, column)
+                    .await?;
+            }
         }
+        Ok(())
+    }
+}
+
+/// Checks the fence and the tables in a task of its own, so that rows can be encoded meanwhile.
+struct TargetCheck(JoinSet<Result<TargetStatus, ConnectorError>>);
+
+struct TargetStatus {
+    /// `None` if the batch has already begun.
+    fence: Option<FenceStatus>,
+    outdated: Vec<TableName>,
+}
+
+impl TargetCheck {
+    fn start(catalog: &Catalog, ledger: &Ledger, tables: &HashSet<TableName>) -> Self {
+        let fence = (!ledger.has_begun()).then(|| ledger.fence());
+        let tables = catalog.check(tables);
+
+        let mut task = JoinSet::new();
+        task.spawn(async move {
+            Ok(TargetStatus {
+                fence: match fence {
+                    Some(fence) => Some(fence.check().await?),
+                    None => None,
+                },
+                outdated: tables.find_outdated().await?,
+            })
+        });
+        Self(task)
+    }
+
+    async fn finish(
+        mut self,
+        catalog: &mut Catalog,
+        ledger: &mut Ledger,
+    ) -> Result<(), ConnectorError> {
+        while let Some(joined) = self.0.join_next().await {
+            let status = joined.map_err(|error| {
+                ConnectorError::new(ErrorKind::Internal, "cannot check the target")
+                    .with_source(error)
+            })??;
+
+            catalog.forget_all(&status.outdated);
+            if let Some(fence) = status.fence {
+                ledger.begin_with(fence)?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -212,26 +267,37 @@ pub(super) async fn prepare(
     let mut tables = HashSet::new();
     for _ in 0..ROUNDS_MAX {
         let routes = Routes::find(catalog, ledger, records, &mut tables).await?;
-        catalog.revalidate(&tables).await?;
-        if !routes.are_current(catalog) {
+        let epoch = ledger.version_epoch;
+
+        let check = TargetCheck::start(catalog, ledger, &tables);
+        let (rows, mut refused) = routes.plan(epoch, records);
+        let mut encoded = EncodedRows::encode(&rows);
+        encoded.rejections.append(&mut refused);
+        check.finish(catalog, ledger).await?;
+        if !routes.are_current(catalog) || epoch != ledger.version_epoch {
             continue;
         }
 
-        let encoded = match routes.encode(catalog, ledger.version_epoch, records).await {
+        match encode_dependent(catalog, records, &rows, &mut encoded).await {
             Err(RequestError::TooLarge) if is_divisible(records) => return Ok(Preparation::Split),
-            encoded => encoded?,
-        };
-        routes.accommodate(catalog, &encoded).await?;
+            result => result?,
+        }
+        routes.accommodate(catalog, ledger, &encoded).await?;
         if !routes.are_current(catalog) {
             continue;
         }
         if !encoded.rejections.is_empty() {
             return Ok(Preparation::Rejected(encoded.rejections));
         }
-        routes.report(catalog, &encoded);
+        routes.report(catalog, ledger, &encoded).await?;
+
+        // An intent may have to be settled by adding a constraint.
+        let mut inserts = encoded.buffers.into_inserts();
+        for insert in &mut inserts {
+            insert.is_traceable &= catalog.config.on_schema_change != SchemaChangePolicy::Ignore;
+        }
 
         // Only the first insert of a journal can still be rejected.
-        let mut inserts = encoded.buffers.into_inserts();
         inserts.sort_by_key(|insert| !insert.has_constraints);
         let constrained = inserts
             .iter()
@@ -247,6 +313,34 @@ pub(super) async fn prepare(
         ErrorKind::Unavailable,
         "the target tables keep changing",
     ))
+}
+
+/// Encodes the tables that have a change which depends on an earlier row.
+async fn encode_dependent(
+    catalog: &Catalog,
+    records: &[SinkRecord],
+    rows: &[PlannedRow<'_>],
+    encoded: &mut EncodedRows,
+) -> Result<(), RequestError> {
+    let mut budget = if is_divisible(records) {
+        LOOKUP_BYTES_MAX
+    } else {
+        SINGLE_LOOKUP_BYTES_MAX
+    };
+
+    for table in std::mem::take(&mut encoded.dependent) {
+        let changes: Vec<_> = rows
+            .iter()
+            .filter(|row| Arc::ptr_eq(&row.mapping.table, &table))
+            .copied()
+            .collect();
+        if table.has_row_id() {
+            keyless::encode(&catalog.client, &table, &changes, encoded).await?;
+        } else {
+            unchanged::encode(&catalog.client, &table, &changes, &mut budget, encoded).await?;
+        }
+    }
+    Ok(())
 }
 
 fn has_same_mapping(message: &Message, other: &Message) -> bool {

@@ -12,8 +12,8 @@ use hermod_sdk::{
 };
 
 use super::{
-    batch_write, catalog::Catalog, client::ClickHouseClient, config::ClickHouseSinkConfig, inspect,
-    ledger::Ledger, token_table::TokenTable,
+    batch_write, catalog::Catalog, client::ClickHouseClient, config::ClickHouseSinkConfig,
+    fence::query_id, inspect, ledger::Ledger, token_table::TokenTable,
 };
 
 /// Appends events to ClickHouse, and keeps copies of changing tables in it.
@@ -69,12 +69,16 @@ impl Sink for ClickHouseSink {
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // `write` returns only after its commit.
+        // `write` returns only after its commit, so this only shortens the next recovery.
+        if let Some(mut ledger) = self.ledger.take() {
+            ledger.flush().await?;
+            self.ledger = Some(ledger);
+        }
         Ok(())
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        Ok(())
+        self.flush().await
     }
 
     fn take_notices(&mut self) -> Vec<TableNotice> {
@@ -116,7 +120,8 @@ impl SinkConnector for ClickHouseSink {
     const BATCH: Option<BatchSize> = Some(BatchSize::new(100_000, 32 << 20).with_wait_ms(1000));
 
     async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let client = ClickHouseClient::new(&config)?;
+        let id = query_id(&config.database_name(), &cx, &cx.stream);
+        let client = ClickHouseClient::new(&config)?.with_query_id(id);
         client.check_version().await?;
 
         let mut sink = Self {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use hermod_sdk::{Message, Operation, RowSchema, TableEvent};
 
 use super::{
-    client::ClickHouseClient,
+    client::{ClickHouseClient, parse_field},
     data_type::DataType,
     error::RequestError,
     syntax::{TableName, identifier, list, literal, split_call, split_list, unquote},
@@ -16,11 +16,17 @@ pub(super) const DELETED_COLUMN: &str = "_hermod_deleted";
 /// The key of a table whose source has none: the version with which the row was inserted.
 pub(super) const ROW_ID_COLUMN: &str = "_hermod_row_id";
 
+/// A computed column that tells which insert has appended a row, and its expression.
+pub(super) const INSERT_ID_COLUMN: &str = "_hermod_insert_id";
+pub(super) const INSERT_ID_EXPRESSION: &str = "sipHash64(getSetting('insert_deduplication_token'))";
+
 /// The comment of the tables that the sink has created, and may therefore rebuild.
 pub(super) const OWN_COMMENT: &str = "Created by Hermod";
 
-/// An expression over `system.tables` that changes whenever a table is altered or replaced.
-pub(super) const FINGERPRINT: &str = "cityHash64(toString(uuid), create_table_query)";
+/// An expression over `system.tables` that changes whenever a table is altered or replaced, or
+/// gets a materialized view.
+pub(super) const FINGERPRINT: &str =
+    "cityHash64(toString(uuid), create_table_query, dependencies_table)";
 
 /// A column that takes values from messages.
 #[derive(Clone, Debug)]
@@ -70,7 +76,13 @@ pub(super) struct TargetTable {
     pub(super) versioning: Option<Versioning>,
     pub(super) is_own: bool,
     pub(super) is_distributed: bool,
+    /// Whether there are constraints other than `own_constraints`.
     pub(super) has_constraints: bool,
+    /// The names of the constraints that belong to the [fence](super::fence).
+    pub(super) own_constraints: Vec<String>,
+    has_views: bool,
+    has_insert_id: bool,
+    has_column_ttl: bool,
     pub(super) has_narrow_dates: bool,
 }
 
@@ -107,17 +119,36 @@ impl TargetTable {
     ) -> Result<Option<Self>, RequestError> {
         let sql = format!(
             "SELECT {FINGERPRINT}, engine_full, sorting_key, comment, \
-             position(create_table_query, ', CONSTRAINT '), toString(toDate32OrZero('9999-12-31')) \
+             countSubstrings(create_table_query, ', CONSTRAINT '), \
+             arrayStringConcat(extractAll(create_table_query, ', CONSTRAINT `?(_hermod_[0-9a-z_]+)'), ' '), \
+             length(dependencies_table), \
+             countSubstrings(create_table_query, ' TTL ') > countSubstrings(engine_full, ' TTL '), \
+             toString(toDate32OrZero('9999-12-31')) \
              FROM system.tables WHERE database = {} AND name = {}",
             literal(&name.database),
             literal(&name.table)
         );
-        let Some([fingerprint, engine, key, comment, constraint, last_date]) =
-            client.rows(&sql).await?.pop()
+        let Some(
+            [
+                fingerprint,
+                engine,
+                key,
+                comment,
+                constraints,
+                own_constraints,
+                views,
+                column_ttl,
+                last_date,
+            ],
+        ) = client.rows(&sql).await?.pop()
         else {
             return Ok(None);
         };
 
+        let own_constraints: Vec<_> = own_constraints
+            .split_whitespace()
+            .map(str::to_owned)
+            .collect();
         let key = key
             .strip_prefix('(')
             .filter(|_| split_list(&key).len() == 1 && key.ends_with(')'))
@@ -132,7 +163,11 @@ impl TargetTable {
             versioning: None,
             is_own: comment == OWN_COMMENT,
             is_distributed: engine.starts_with("Distributed"),
-            has_constraints: constraint != "0",
+            has_constraints: parse_field::<usize>(&constraints)? > own_constraints.len(),
+            own_constraints,
+            has_views: views != "0",
+            has_insert_id: false,
+            has_column_ttl: column_ttl != "0",
             has_narrow_dates: last_date != "9999-12-31",
             engine,
         }))
@@ -159,6 +194,10 @@ impl TargetTable {
 
         for [name, type_name, default_kind, default] in client.rows(&sql).await? {
             if matches!(&*default_kind, "MATERIALIZED" | "ALIAS") {
+                self.has_insert_id |= name == INSERT_ID_COLUMN
+                    && type_name == "UInt64"
+                    && default_kind == "MATERIALIZED"
+                    && default == INSERT_ID_EXPRESSION;
                 self.computed.push(name);
             } else {
                 self.columns.push(TargetColumn {
@@ -224,16 +263,40 @@ impl TargetTable {
             .is_some_and(|variant| !matches!(variant, "" | "Replicated" | "Shared"))
     }
 
+    /// Returns whether one `ALTER TABLE` can drop a constraint and make any other change.
+    pub(super) fn can_be_fenced(&self) -> bool {
+        self.is_local_merge_tree() && !self.is_distributed
+    }
+
+    /// Returns whether appended rows stay as they were inserted, unless they are deleted.
+    pub(super) fn keeps_rows(&self) -> bool {
+        self.engine_name() == "MergeTree"
+            && !self.is_distributed
+            && !self.has_column_ttl
+            && !self.engine.contains(" GROUP BY ")
+    }
+
+    /// Returns whether an insert is atomic, and can be found by its [`INSERT_ID_COLUMN`].
+    pub(super) fn has_traceable_inserts(&self) -> bool {
+        self.has_insert_id
+            && self.keeps_rows()
+            && !self.has_views
+            && !self.engine.contains(" PARTITION BY ")
+    }
+
+    fn is_local_merge_tree(&self) -> bool {
+        self.engine_name().ends_with("MergeTree")
+            && !self.engine.starts_with("Replicated")
+            && !self.engine.starts_with("Shared")
+    }
+
     /// Returns whether deduplication tokens would work, but are not enabled.
     pub(super) fn lacks_deduplication(&self) -> bool {
         let window = self
             .engine
             .split_once("non_replicated_deduplication_window = ");
 
-        self.engine_name().ends_with("MergeTree")
-            && !self.engine.starts_with("Replicated")
-            && !self.engine.starts_with("Shared")
-            && window.is_none_or(|(_, value)| value.starts_with('0'))
+        self.is_local_merge_tree() && window.is_none_or(|(_, value)| value.starts_with('0'))
     }
 
     /// Returns whether the table is meant to hold whole payloads.

@@ -1,16 +1,17 @@
 //! Applies truncates and schema changes.
 
 use hermod_sdk::{
-    Column, ColumnChange, ConnectorError, Message, RowSchema, SinkRecord, TableEvent,
+    Column, ColumnChange, ConnectorError, Message, RowSchema, SchemaChangePolicy, SinkRecord,
+    TableEvent,
 };
 
 use super::{
     catalog::Catalog,
-    error::TableError,
+    error::{RequestError, TableError},
     ledger::Ledger,
     origins::{Origin, TargetClaims},
     syntax::{identifier, list},
-    table::TargetTable,
+    table::{TargetTable, Versioning},
     version::first_version,
 };
 
@@ -48,6 +49,12 @@ impl<'a> EventWriter<'a> {
         &mut self,
         message: &Message,
     ) -> Result<Option<String>, ConnectorError> {
+        if message.table_event().is_some() {
+            // The event may remove the rows that prove the last commit.
+            self.ledger.begin().await?;
+            self.ledger.flush().await?;
+        }
+
         let (result, is_data) = match message.table_event() {
             Some(TableEvent::Truncate {
                 before_snapshot, ..
@@ -72,20 +79,15 @@ impl<'a> EventWriter<'a> {
         let name = self.catalog.locate(self.ledger, message).await?;
         self.catalog.forget(&name);
 
-        if let Some(table) = TargetTable::describe(&self.catalog.client, &name).await? {
+        // This comes first so that the rows of a snapshot cannot clear the mark of a refused truncate.
+        self.catalog
+            .record_complete(self.ledger, &name, message)
+            .await?;
+
+        if let Some(table) = self.ledger.fence().describe(&name).await? {
             self.check_exclusive(message, &table, "truncated").await?;
             self.ledger.outrank(&table).await?;
-            let statement = if self.ledger.cx.stream == COPY_REPLACE_STREAM && !table.is_distributed
-            {
-                format!("TRUNCATE TABLE {}", name.quoted())
-            } else {
-                truncate_statement(&table, self.version())?
-            };
-            self.catalog
-                .client
-                .rewrite(&statement)
-                .await
-                .map_err(|error| error.during(&format!("cannot truncate table `{name}`")))?;
+            self.empty(&table).await?;
         } else {
             // The rows of a dropped table are no longer missed.
             let tokens = &self.ledger.tokens;
@@ -99,6 +101,44 @@ impl<'a> EventWriter<'a> {
         notices.forget(message);
         notices.reset(message, notices.position());
         Ok(())
+    }
+
+    async fn empty(&self, table: &TargetTable) -> Result<(), TableError> {
+        let is_replaced = self.ledger.cx.stream == COPY_REPLACE_STREAM && !table.is_distributed;
+        let result = match &table.versioning {
+            Some(versioning) if !is_replaced => {
+                let statement = tombstone_statement(table, versioning, self.version());
+                self.catalog.client.rewrite(&statement).await
+            }
+            None if table.is_distributed => {
+                let reason = format!(
+                    "table `{}` is `Distributed`, so it cannot be truncated",
+                    table.name
+                );
+                return Err(TableError::Unsuitable { reason });
+            }
+            _ => self.drop_rows(table).await,
+        };
+        Ok(result
+            .map_err(|error| error.during(&format!("cannot truncate table `{}`", table.name)))?)
+    }
+
+    async fn drop_rows(&self, table: &TargetTable) -> Result<(), RequestError> {
+        if !table.can_be_fenced() {
+            let statement = format!("TRUNCATE TABLE {}", table.name.quoted());
+            return self.catalog.client.rewrite(&statement).await;
+        }
+
+        // I4: the table forgets its tokens, so it would take a late insert for a new one.
+        let fence = self.ledger.fence();
+        if self.ledger.cx.stream != COPY_REPLACE_STREAM
+            && self.catalog.config.on_schema_change != SchemaChangePolicy::Ignore
+        {
+            fence
+                .refuse_earlier_inserts(&table.name, &table.own_constraints)
+                .await?;
+        }
+        fence.alter(table, "DROP PARTITION ALL").await
     }
 
     async fn change_schema(
@@ -136,7 +176,7 @@ impl<'a> EventWriter<'a> {
 
         let version = self.version();
         let completed = self.ledger.event_steps(&id).saturating_sub(first_step);
-        let mut editor = self.catalog.editor(message, table);
+        let mut editor = self.catalog.editor(self.ledger, message, table);
         for (index, change) in changes.iter().enumerate().skip(completed) {
             match change {
                 ColumnChange::Renamed { from, to } => editor.rename(from, to).await?,
@@ -186,25 +226,15 @@ impl<'a> EventWriter<'a> {
 
 /// A versioned table is emptied with tombstones. Unlike `TRUNCATE`, they neither remove later rows
 /// if they land late, nor let an earlier insert that lands late bring its rows back (I4).
-fn truncate_statement(table: &TargetTable, version: u128) -> Result<String, TableError> {
-    let name = table.name.quoted();
-    match &table.versioning {
-        Some(versioning) => Ok(format!(
-            "INSERT INTO {name} ({key}, {column}, {}) SELECT {key}, toUInt128('{version}'), 1 \
-             FROM {name} FINAL WHERE {column} < toUInt128('{version}')",
-            identifier(&versioning.deleted),
-            key = list(table.sorting_key.iter().map(|column| identifier(column))),
-            column = identifier(&versioning.version)
-        )),
-        None if table.is_distributed => {
-            let reason = format!(
-                "table `{}` is `Distributed`, so it cannot be truncated",
-                table.name
-            );
-            Err(TableError::Unsuitable { reason })
-        }
-        None => Ok(format!("TRUNCATE TABLE {name}")),
-    }
+fn tombstone_statement(table: &TargetTable, versioning: &Versioning, version: u128) -> String {
+    format!(
+        "INSERT INTO {name} ({key}, {column}, {}) SELECT {key}, toUInt128('{version}'), 1 \
+         FROM {name} FINAL WHERE {column} < toUInt128('{version}')",
+        identifier(&versioning.deleted),
+        name = table.name.quoted(),
+        key = list(table.sorting_key.iter().map(|column| identifier(column))),
+        column = identifier(&versioning.version)
+    )
 }
 
 fn affects_rows(change: &ColumnChange) -> bool {

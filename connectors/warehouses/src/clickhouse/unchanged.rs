@@ -13,7 +13,7 @@ use super::{
     encoder::{EncodedRows, PlannedRow, RowValues, concatenate},
     error::RequestError,
     insert::RowStamp,
-    mapping::{RowError, RowMapping, json_nulls, row_body},
+    mapping::{RowError, json_nulls, row_body},
     syntax::{identifier, inline_rows, list},
     table::TargetTable,
 };
@@ -23,7 +23,8 @@ const KEY_BYTES_PER_QUERY: usize = 96 << 10;
 
 /// The last state of a key in the batch.
 struct FoldedRow<'a> {
-    mapping: &'a RowMapping,
+    /// The last change.
+    change: PlannedRow<'a>,
     stamp: RowStamp,
     values: RowValues,
     /// The columns that must be read from the target, and the key under which it has them.
@@ -62,7 +63,6 @@ pub(super) async fn encode(
     let mut stored = read_stored(client, table, &keys, &columns, budget).await?;
 
     for mut row in folded.into_values() {
-        // If the target lacks the row, its snapshot has yet to deliver these values.
         if !row.missing.is_empty()
             && let Some(mut values) = stored.remove(&row.stored_key[..])
         {
@@ -70,7 +70,25 @@ pub(super) async fn encode(
                 row.values[index] = values[index].take();
             }
         }
-        encoded.push(row.mapping, &row.values, row.stamp, needs_journal);
+
+        let PlannedRow {
+            message,
+            mapping,
+            mapping_index,
+            ..
+        } = row.change;
+        if !row.stamp.is_deleted {
+            let missing = (0..row.values.len()).filter(|index| {
+                row.values[*index].is_none() && mapping.is_unchanged(message, *index)
+            });
+            encoded
+                .findings
+                .entry(mapping_index)
+                .or_default()
+                .missing
+                .extend(missing);
+        }
+        encoded.push(mapping, &row.values, row.stamp, needs_journal);
     }
     Ok(())
 }
@@ -84,7 +102,7 @@ fn fold<'a>(
         message, mapping, ..
     } = *row;
     let new_row = |values: RowValues, is_deleted| FoldedRow {
-        mapping,
+        change: *row,
         stamp: RowStamp::new(row.version, is_deleted),
         stored_key: concatenate(&values, &mapping.table.key),
         missing: Vec::new(),

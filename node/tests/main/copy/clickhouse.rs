@@ -1,8 +1,10 @@
 //! `hermod copy` into ClickHouse.
 
-use hermod_testkit::{ClickHouseTestServer, MariaDbTestServer, PostgresTestServer};
+use std::process::Stdio;
 
-use super::CopyDirectory;
+use hermod_testkit::{ClickHouseTestServer, MariaDbTestServer, PostgresTestServer, wait_for};
+
+use super::{CopyDirectory, servers::RunningCopy};
 use crate::process::text;
 
 fn url(server: &ClickHouseTestServer) -> String {
@@ -43,6 +45,37 @@ fn i12_databases_are_copied_verified_and_replaced() {
     );
 
     assert_eq!(target.query("SELECT price FROM shop.items FINAL"), "1.5");
+}
+
+#[test]
+fn i12_followed_copy_applies_changes_across_a_kill() {
+    let source = PostgresTestServer::start_with(&[("wal_level", "logical")]);
+    source.psql("CREATE TABLE items (id int PRIMARY KEY, name text)");
+    let target = ClickHouseTestServer::start();
+    let sides = format!("{} {} --follow", source.url(), url(&target));
+    let directory = CopyDirectory::new();
+
+    let follow = || {
+        let mut command = directory.command(&sides);
+        RunningCopy(command.stdout(Stdio::null()).spawn().unwrap())
+    };
+    let wait_for_rows = |expected: &str| {
+        let rows = "SELECT concat(id, name) FROM shop.items FINAL ORDER BY id";
+        wait_for(expected, || {
+            target.try_query(rows).is_ok_and(|rows| rows == expected)
+        });
+    };
+
+    source.psql("INSERT INTO items VALUES (1, 'a'), (2, 'b')");
+    let copy = follow();
+    wait_for_rows("1a\n2b");
+    source.psql("UPDATE items SET name = 'c' WHERE id = 1");
+    wait_for_rows("1c\n2b");
+
+    drop(copy);
+    source.psql("UPDATE items SET id = 3 WHERE id = 2");
+    let _copy = follow();
+    wait_for_rows("1c\n3b");
 }
 
 #[test]

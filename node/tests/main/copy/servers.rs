@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::CopyDirectory;
 
 /// A copy in the background, which is killed on drop.
-struct RunningCopy(Child);
+pub(super) struct RunningCopy(pub(super) Child);
 
 impl Drop for RunningCopy {
     fn drop(&mut self) {

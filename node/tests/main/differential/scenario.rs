@@ -236,6 +236,7 @@ impl Generator {
                     let pattern = LOST_STATEMENTS[self.index(LOST_STATEMENTS.len())];
                     steps.push(ScenarioStep::Fault(RequestFault::LoseResponse(pattern)));
                 }
+                12..=14 => steps.push(ScenarioStep::Fault(RequestFault::Delay("DROP CONSTRAINT"))),
                 _ => {}
             }
             steps.push(self.step(tables));

@@ -133,6 +133,8 @@ impl TargetServer {
                 "config": {"url": server.url(), "database": database},
                 // The default would gather most of a run in a few batches.
                 "batch": {"wait": "20ms"},
+                // Faults come in runs, after which the default backoff would take many seconds.
+                "retry": {"max_retries": 0, "interval": "20ms", "interval_max": "200ms"},
             }),
         }
     }

@@ -1,7 +1,7 @@
 //! Verifying and repairing a copy in ClickHouse.
 
-use hermod_testkit::ClickHouseTestServer;
-use serde_json::json;
+use hermod_testkit::{ClickHouseTestServer, wait_for};
+use serde_json::{Value, json};
 
 use super::{check_planted_differences, start_copy, start_items, verify, workflow};
 
@@ -28,4 +28,34 @@ fn i12_every_planted_difference_is_found_and_repaired() {
         target.query(&format!("{rows} FINAL ORDER BY id")),
         source.psql(&format!("{rows} ORDER BY id"))
     );
+}
+
+#[test]
+fn i4_replayed_dead_letters_restore_their_rows_but_no_outdated_one() {
+    let source = start_items(3);
+    let target = ClickHouseTestServer::start();
+    let directory = tempfile::tempdir().unwrap();
+    let sink = ("clickhouse", json!({"url": target.url()}));
+    let platform = start_copy(directory.path(), &workflow(&source, sink, None), 3);
+    let path = "/api/workflows/shop/dead-letters";
+    let wait_until = |totals: &str, dead_letters: usize| {
+        wait_for(totals, || {
+            let page = platform.call("GET", path, &Value::Null).json();
+            page["data"].as_array().map(Vec::len) == Some(dead_letters)
+                && target.query("SELECT total FROM items FINAL ORDER BY id") == totals
+        });
+    };
+
+    target.query("ALTER TABLE items ADD CONSTRAINT small CHECK total < 100");
+    source.psql("UPDATE items SET total = 210 / id");
+    wait_until("0.25\n0.5\n70", 2);
+    source.psql("UPDATE items SET total = 2 WHERE id = 2");
+    wait_until("0.25\n2\n70", 1);
+
+    target.query("ALTER TABLE items DROP CONSTRAINT small");
+    platform.call("POST", &format!("{path}/replay"), &json!({"all": true}));
+    wait_until("210\n2\n70", 0);
+
+    let (code, report) = verify(&platform, directory.path(), &[]);
+    assert_eq!(code, 0, "{report}");
 }
