@@ -26,6 +26,11 @@ const INSERT_SETTINGS: &[Setting<'static>] = &[
     ("deduplicate_blocks_in_dependent_materialized_views", "1"),
 ];
 
+/// A full buffer is followed by another, because growing it would copy its rows and leave as much
+/// memory unused. The capacity has room for the row that fills it.
+const BUFFER_FULL_BYTES: usize = 240 << 10;
+const BUFFER_CAPACITY_BYTES: usize = 256 << 10;
+
 /// What a versioned table stores with a row besides its values.
 #[derive(Clone, Copy)]
 pub(super) struct RowStamp {
@@ -98,11 +103,13 @@ impl RowBuffers {
             .0
             .iter()
             .rposition(|buffer| buffer.takes(table, omitted));
-        let index = existing.unwrap_or_else(|| {
+        let open = existing.filter(|index| self.0[*index].data.len() < BUFFER_FULL_BYTES);
+
+        let index = open.unwrap_or_else(|| {
             self.0.push(RowBuffer {
                 table: Arc::clone(table),
                 omitted: omitted.to_vec(),
-                data: Vec::new(),
+                data: Vec::with_capacity(existing.map_or(0, |_| BUFFER_CAPACITY_BYTES)),
                 row_ends: Vec::new(),
                 needs_journal: table.versioning.is_none() || table.has_row_id(),
             });
