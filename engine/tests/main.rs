@@ -25,6 +25,7 @@ mod lanes;
 mod lookups;
 mod model;
 mod outages;
+mod outcomes;
 mod ownership;
 mod replays;
 mod restart;

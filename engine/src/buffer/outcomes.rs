@@ -9,6 +9,7 @@
 
 mod entries;
 mod run;
+mod skips;
 mod stored;
 #[cfg(test)]
 mod tests;
@@ -22,8 +23,9 @@ use hermod_sdk::Text;
 use hermod_wal::Log;
 
 use super::WorkflowBuffer;
-use crate::plan::ExecutionPlan;
+use crate::{plan::ExecutionPlan, storage::log::LogError};
 use entries::{EntryKind, LedgerEntries};
+use skips::SkipStore;
 
 pub(crate) use entries::{SeqBits, SinkEvidence, insert_seq};
 pub(crate) use run::{RunRecord, RunSink};
@@ -38,6 +40,7 @@ pub(crate) struct OutcomeLedger {
     /// The sinks of this run, in plan order.
     sinks: Vec<Text>,
     is_stored: bool,
+    skips: Option<SkipStore>,
     state: Mutex<LedgerState>,
 }
 
@@ -57,6 +60,7 @@ impl OutcomeLedger {
         let mut ledger = match buffer {
             WorkflowBuffer::File(file) if *plan.id == *scope => Self {
                 is_stored: plan.options.retention.is_some(),
+                skips: Some(SkipStore::new(file.log(), &plan.id, file.name())),
                 ..Self::load(file.log(), scope, file.name(), end)
             },
             _ => Self::default(),
@@ -99,6 +103,17 @@ impl OutcomeLedger {
     pub(crate) fn record_routed(&self, sink: usize, seqs: Range<u64>, filtered: &[SeqBits]) {
         if let Some(sink) = self.sinks.get(sink) {
             self.lock().entries.push_routed(sink, seqs, filtered);
+        }
+    }
+
+    /// Prepares for skipping a sink's messages below `until`, before any later one is written.
+    ///
+    /// # Durability
+    /// When this returns, no later run reports one of them as delivered.
+    pub(crate) async fn begin_skip(&self, sink: &Text, until: u64) -> Result<(), LogError> {
+        match &self.skips {
+            Some(skips) => skips.store(sink, until).await,
+            None => Ok(()),
         }
     }
 

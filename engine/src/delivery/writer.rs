@@ -181,6 +181,13 @@ impl SinkDelivery {
         let skip_until = self.flow.skip_until();
         let records = batch.records();
         let records = &records[..records.partition_point(|record| record.seq < skip_until)];
+        if !records.is_empty() {
+            self.progress
+                .outcomes()
+                .begin_skip(&self.id, skip_until)
+                .await
+                .map_err(|error| StopReason::failed(error.to_string()))?;
+        }
         for record in records {
             self.progress.exclude(record.seq..record.seq + 1);
             self.progress

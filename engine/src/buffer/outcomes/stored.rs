@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use super::{
     LedgerState, OutcomeLedger,
     entries::{EntryKind, LedgerPage},
+    skips,
 };
 use crate::storage::keys;
 
@@ -73,13 +74,17 @@ impl OutcomeLedger {
         first_retained: u64,
         update: &mut LedgerUpdate,
     ) {
-        // A run replaces all that earlier runs have stored.
+        // A run replaces all that earlier runs have stored. Skips are not written with the cursors.
         let is_first = update.pages.is_none();
         if is_first {
-            let stored = log.registers(&keys::outcomes(scope, ""));
+            let skips = skips::prefix(scope);
+            let replaced = log
+                .registers(&keys::outcomes(scope, ""))
+                .into_iter()
+                .filter(|(name, _)| !name.starts_with(&skips));
             update
                 .registers
-                .extend(stored.into_iter().map(|(name, _)| (name, None)));
+                .extend(replaced.map(|(name, _)| (name, None)));
         }
         let previous_pages = update.pages.get_or_insert(0..0).clone();
         if !self.is_stored {
@@ -131,12 +136,14 @@ pub(super) fn load(log: &Log, workflow: &str, stream: &str, end: u64) -> LedgerS
         dead_letters_end,
         ..LedgerState::default()
     };
+    let skips = skips::load(log, workflow, stream);
     let Some((head, pages)) = read_pages(log, workflow).filter(|(head, _)| *head.stream == *stream)
     else {
         // An earlier run may have dead-lettered any message of the backlog.
         if dead_letters_end > 0 {
             state.entries.known_from = end;
         }
+        doubt_skips(&mut state, skips, &BTreeMap::new());
         return state;
     };
 
@@ -153,7 +160,18 @@ pub(super) fn load(log: &Log, workflow: &str, stream: &str, end: u64) -> LedgerS
             state.entries.push(sink, *cursor..end, EntryKind::Uncertain);
         }
     }
+    doubt_skips(&mut state, skips, &head.cursors);
     state
+}
+
+/// Makes the outcome unknown where a skip got further than the sink's stored cursor.
+fn doubt_skips(state: &mut LedgerState, skips: BTreeMap<Text, u64>, cursors: &BTreeMap<Text, u64>) {
+    for (sink, until) in skips {
+        let cursor = cursors.get(&sink).copied().unwrap_or(0);
+        state
+            .entries
+            .push(&sink, cursor..until, EntryKind::Uncertain);
+    }
 }
 
 fn read_pages(log: &Log, workflow: &str) -> Option<(LedgerHead, Vec<LedgerPage>)> {
