@@ -6,6 +6,7 @@
 //!
 //! All methods block on disk I/O.
 
+mod applied_writes;
 mod backup;
 mod checkpoint;
 mod commit_marker;
@@ -13,6 +14,7 @@ mod receive;
 mod replace;
 mod reset;
 mod verify;
+mod write_back;
 
 use std::{
     borrow::Cow,
@@ -27,7 +29,7 @@ use std::{
 };
 
 use hermod_wal::disk::{Disk, DiskCapacity, DiskFile, FileAccessMode};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio_util::task::TaskTracker;
 
 use crate::{
@@ -36,6 +38,7 @@ use crate::{
     sync::lock,
     type_config::{CommandOutcome, GroupEntry, PaddedBytes, SegmentOp},
 };
+use applied_writes::AppliedWrites;
 pub(crate) use backup::BackupPin;
 pub(crate) use receive::SegmentChunk;
 pub(crate) use reset::ignore_missing;
@@ -75,6 +78,8 @@ pub(crate) struct ReplicaFiles {
     checkpoint_lock: Mutex<()>,
     commit_marker: Mutex<commit_marker::CommitMarker>,
     bytes_since_checkpoint: AtomicU64,
+    portion_applied: Notify,
+    pub(crate) applied_writes: AppliedWrites,
     pub(crate) damage: DamageReports,
     /// Number of backups in progress. While there are any, no segment is deleted and the Raft log is
     /// not purged.
@@ -86,8 +91,10 @@ pub(crate) struct ReplicaFiles {
 /// The state that changes with every entry.
 struct CurrentFiles {
     state: GroupState,
-    /// Segments that have been written since they were last synced.
+    /// Segments that have been written since the last checkpoint.
     dirty: BTreeMap<u64, Arc<dyn DiskFile>>,
+    /// Bytes applied since the last request to write them back.
+    portion_bytes: usize,
     incoming: receive::IncomingSegments,
     /// Why the files are closed: a write or sync has failed, or the replica has stopped. They then
     /// do not match `state`, or belong to a newer instance, and must not be written or synced again
@@ -115,6 +122,7 @@ impl ReplicaFiles {
             current: Mutex::new(CurrentFiles {
                 state: state.clone(),
                 dirty: BTreeMap::new(),
+                portion_bytes: 0,
                 incoming: receive::IncomingSegments::default(),
                 closed: None,
             }),
@@ -122,6 +130,8 @@ impl ReplicaFiles {
             checkpoint_lock: Mutex::new(()),
             commit_marker: Mutex::default(),
             bytes_since_checkpoint: AtomicU64::new(0),
+            portion_applied: Notify::new(),
+            applied_writes: AppliedWrites::default(),
             damage: DamageReports::default(),
             backups: AtomicUsize::new(0),
             transfers: TaskTracker::new(),
@@ -147,16 +157,26 @@ impl ReplicaFiles {
     pub(crate) fn apply(&self, entries: Vec<GroupEntry>) -> io::Result<Vec<CommandOutcome>> {
         self.modify(|current| {
             let mut outcomes = Vec::with_capacity(entries.len());
+            let mut writers = Vec::new();
             for entry in entries {
                 let (outcome, ops) = current.state.apply(entry);
                 for op in &ops {
                     current.incoming.invalidate(op.segment());
                     self.apply_op(current, op)?;
+                    self.add_to_portion(current, op.encoded_bytes());
+                }
+                if !ops.is_empty() {
+                    writers.extend(current.state.session_id());
                 }
                 outcomes.push(outcome);
             }
+
             if let Some(applied) = current.state.applied {
                 self.mark_committed(applied);
+            }
+            // I1: the entries are committed, readable and covered by the commit marker.
+            for session in writers {
+                self.applied_writes.signal(session);
             }
             Ok(outcomes)
         })
@@ -310,3 +330,6 @@ pub(crate) fn read_exact(file: &dyn DiskFile, offset: u64, bytes: usize) -> io::
     }
     Ok(buffer)
 }
+
+#[cfg(test)]
+mod tests;

@@ -264,6 +264,7 @@ async fn run_replica(
         Err(error) = election::run(&replica) => ReplicaExit::Failed(error),
         Err(error) = replica.log.overlap.failure() => ReplicaExit::Failed(error),
         Err(error) = maintenance::run(&replica) => ReplicaExit::Failed(error),
+        Err(error) = maintenance::write_back(&replica) => ReplicaExit::Failed(error),
         never = sessions.run() => match never {},
         never = keepalive::run(&replica) => match never {},
         never = scrub::run(&replica, setup.scrub_interval) => match never {},

@@ -7,35 +7,18 @@ use std::{
     collections::HashMap,
     fmt, io,
     path::{Path, PathBuf},
-    sync::{
-        Arc, Mutex, OnceLock,
-        mpsc::{RecvTimeoutError, SyncSender},
-    },
+    sync::{Arc, Mutex, OnceLock},
 };
 
 use hermod_wal::disk::{Disk, DiskCapacity, DiskDirEntry, DiskFile, DiskLockGuard, FileAccessMode};
-use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     files::{QUARANTINE_PREFIX, ReplicaFiles, segment_name, segment_number},
+    proposal::{MAX_ENTRY_BYTES, ProposalQueue, deposed},
     sync::lock,
-    timing::HEARTBEAT_INTERVAL,
     type_config::{PaddedBytes, SegmentOp},
 };
-
-/// Maximum bytes of segment data per entry. A larger write takes several entries; if the leader
-/// fails in between, the next one finds a torn write, as after a power loss.
-///
-/// An entry must fit in a segment of every replica's Raft log, which is 1 MiB on a small disk.
-pub(crate) const MAX_ENTRY_BYTES: usize = 832 << 10;
-
-/// Changes to commit as one entry. The sender is signaled once they have been applied locally, and
-/// dropped if their outcome is unknown.
-pub(crate) struct Proposal {
-    pub(crate) ops: Vec<SegmentOp>,
-    pub(crate) applied: SyncSender<()>,
-}
 
 /// Returns the free space that a quorum has, given the local free space.
 pub(crate) type QuorumSpace = Box<dyn Fn(u64) -> u64 + Send + Sync>;
@@ -46,11 +29,10 @@ pub(crate) struct LeaderDisk(Arc<LeaderDiskState>);
 
 struct LeaderDiskState {
     files: Arc<ReplicaFiles>,
-    proposals: mpsc::Sender<Proposal>,
     ended: CancellationToken,
     quorum_space: QuorumSpace,
     /// Changes since the last sync. Held while they are committed, which keeps them in order.
-    pending: Mutex<Vec<SegmentOp>>,
+    pending: Mutex<ProposalQueue>,
     spares: Mutex<HashMap<PathBuf, Arc<LeaderFileState>>>,
 }
 
@@ -65,16 +47,15 @@ impl fmt::Debug for LeaderDisk {
 impl LeaderDisk {
     pub(crate) fn new(
         files: Arc<ReplicaFiles>,
-        proposals: mpsc::Sender<Proposal>,
+        pending: ProposalQueue,
         ended: CancellationToken,
         quorum_space: QuorumSpace,
     ) -> Self {
         Self(Arc::new(LeaderDiskState {
             files,
-            proposals,
             ended,
             quorum_space,
-            pending: Mutex::default(),
+            pending: Mutex::new(pending),
             spares: Mutex::default(),
         }))
     }
@@ -95,33 +76,7 @@ impl LeaderDisk {
     fn commit(&self) -> io::Result<()> {
         let mut pending = lock(&self.0.pending);
         self.local()?;
-        while !pending.is_empty() {
-            let mut bytes = 0;
-            let fitting = pending.iter().take_while(|op| {
-                bytes += op.encoded_bytes();
-                bytes <= MAX_ENTRY_BYTES
-            });
-            let count = fitting.count().max(1);
-            let (applied, outcome) = std::sync::mpsc::sync_channel(1);
-            let ops = pending.drain(..count).collect();
-            let is_sent = self.0.proposals.try_send(Proposal { ops, applied }).is_ok();
-            if !is_sent || !self.wait_until_applied(&outcome) {
-                // I7: the entry may or may not be committed, so nothing may follow it.
-                self.0.ended.cancel();
-                return Err(deposed());
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns `false` if a proposal has failed, or was left in the queue of an ended session.
-    fn wait_until_applied(&self, outcome: &std::sync::mpsc::Receiver<()>) -> bool {
-        loop {
-            match outcome.recv_timeout(HEARTBEAT_INTERVAL) {
-                Err(RecvTimeoutError::Timeout) if !self.0.ended.is_cancelled() => {}
-                result => return result.is_ok(),
-            }
-        }
+        pending.commit()
     }
 
     fn file(&self, state: Arc<LeaderFileState>) -> Arc<dyn DiskFile> {
@@ -141,10 +96,6 @@ impl LeaderDisk {
             preamble: contents.preamble,
         });
     }
-}
-
-fn deposed() -> io::Error {
-    io::Error::other("this node no longer leads the buffer group")
 }
 
 fn is_spare(path: &Path) -> bool {

@@ -35,6 +35,7 @@ mod liveness;
 mod maintenance;
 mod membership;
 mod network;
+mod proposal;
 mod raft_log;
 mod repair;
 mod replica;

@@ -71,6 +71,15 @@ pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
     }
 }
 
+/// Syncs segment data between checkpoints, until that fails.
+pub(crate) async fn write_back(replica: &Replica) -> io::Result<Infallible> {
+    loop {
+        replica.files.wait_for_portion().await;
+        let files = Arc::clone(&replica.files);
+        blocking(move || files.write_back()).await?;
+    }
+}
+
 /// Returns whether the entries up to `last` must not be purged yet.
 fn is_needed(replica: &Replica, metrics: &GroupMetrics, last: GroupLogId) -> bool {
     // A replica that is copying segments needs the entries that follow them, until it has received

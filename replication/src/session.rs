@@ -10,8 +10,10 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    leader_disk::{LeaderDisk, MAX_ENTRY_BYTES, Proposal},
-    membership, repair,
+    leader_disk::LeaderDisk,
+    membership,
+    proposal::ProposalQueue,
+    repair,
     replica::Replica,
     shared_wal::log_options,
     sync::blocking,
@@ -24,6 +26,10 @@ const REOPEN_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Interval between checks of whether the leader can still write.
 const HEALTH_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Maximum size of a group commit. Its five entries overlap, whereas two group commits cannot. It is
+/// half of what a source keeps in flight, so the source prepares the next one in the meantime.
+const MAX_GROUP_BYTES: usize = 4 << 20;
 
 /// A group's log, open on its leader.
 #[derive(Clone, Debug)]
@@ -152,10 +158,10 @@ impl SessionDriver<'_> {
             published: self.published,
             log: None,
         };
-        let (proposals, queue) = mpsc::channel(1);
+        let (proposals, proposer) = ProposalQueue::open(replica, session, guard.ended.clone());
         let disk = leader_disk(replica, proposals, guard.ended.clone());
         let request = tokio::select! {
-            error = propose_all(replica, session, queue) => return Err(error),
+            error = proposer => return Err(error),
             request = self.publish_log(session, disk, &mut guard) => request,
         };
         let request = match request {
@@ -179,8 +185,9 @@ impl SessionDriver<'_> {
         guard: &mut SessionGuard<'_>,
     ) -> io::Result<ResignRequest> {
         let options = LogOptions {
-            // Leaves room for the entry's own header, so that a group commit is one entry.
-            group_bytes_max: MAX_ENTRY_BYTES - (8 << 10),
+            group_bytes_max: MAX_GROUP_BYTES,
+            // Readers that keep up find the whole last group in memory.
+            tail_bytes_max: MAX_GROUP_BYTES,
             spare_segments: 1,
             ..log_options(&self.replica.files.dir, self.replica.segment_bytes)
         };
@@ -239,37 +246,13 @@ async fn step_aside(replica: &Replica) {
 
 fn leader_disk(
     replica: &Replica,
-    proposals: mpsc::Sender<Proposal>,
+    proposals: ProposalQueue,
     ended: CancellationToken,
 ) -> LeaderDisk {
     let (liveness, metrics) = (Arc::clone(&replica.liveness), replica.raft.metrics());
     let quorum_space = move |local| liveness.quorum_available_bytes(&metrics.borrow(), local);
     let files = Arc::clone(&replica.files);
     LeaderDisk::new(files, proposals, ended, Box::new(quorum_space))
-}
-
-/// Commits the log's writes one at a time, until one fails.
-async fn propose_all(
-    replica: &Replica,
-    session: u64,
-    mut queue: mpsc::Receiver<Proposal>,
-) -> io::Error {
-    while let Some(Proposal { ops, applied }) = queue.recv().await {
-        replica.overlap_syncs();
-        let written = replica
-            .raft
-            .client_write(GroupCommand::Write { session, ops });
-        match written.await {
-            Ok(response) if response.data == CommandOutcome::Applied => {
-                // The writer blocks until it receives this, so it cannot be gone.
-                applied.try_send(()).unwrap_or_default();
-            }
-            Ok(_) => return io::Error::other("a newer session has fenced this one"),
-            Err(error) => return io::Error::other(error),
-        }
-    }
-    // The log could not be opened, which the caller reports.
-    std::future::pending().await
 }
 
 /// Waits until the replica no longer holds the lease that it had under `vote`.

@@ -38,7 +38,7 @@ impl GroupState {
     /// Applies an entry. Returns its result and the changes to make to the segment files.
     pub(crate) fn apply(&mut self, entry: GroupEntry) -> (CommandOutcome, Vec<SegmentOp>) {
         self.applied = Some(entry.log_id);
-        let current_session = self.session.map(|session| session.id);
+        let current_session = self.session_id();
         let outcome = match entry.payload {
             EntryPayload::Blank => CommandOutcome::Applied,
             EntryPayload::Membership(membership) => {
@@ -70,6 +70,11 @@ impl GroupState {
             }
         };
         (outcome, Vec::new())
+    }
+
+    /// Returns the ID of the open session.
+    pub(crate) fn session_id(&self) -> Option<u64> {
+        self.session.map(|session| session.id)
     }
 
     /// Records an operation, and strips the zeros that it would write over zeros.

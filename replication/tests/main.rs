@@ -5,6 +5,7 @@ mod catch_up;
 mod disks;
 mod durability;
 mod healing;
+mod large_writes;
 mod membership;
 mod repair;
 mod restored_disks;

@@ -1,0 +1,158 @@
+//! Commits a session's changes to segments as Raft entries.
+
+use std::{
+    io,
+    sync::mpsc::{Receiver, RecvTimeoutError},
+};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use openraft::raft::ClientWriteResult;
+use tokio::sync::{mpsc, oneshot::error::RecvError};
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    replica::Replica,
+    timing::HEARTBEAT_INTERVAL,
+    type_config::{CommandOutcome, GroupCommand, GroupTypes, SegmentOp},
+};
+
+/// Maximum bytes of segment data per entry. A larger write takes several entries; if the leader
+/// fails in between, the next one finds a torn write, as after a power loss.
+///
+/// An entry must fit in a segment of every replica's Raft log, which is 1 MiB on a small disk.
+pub(crate) const MAX_ENTRY_BYTES: usize = 832 << 10;
+
+/// One entry is replicated while the leader applies the previous one and syncs the next. With more,
+/// the Raft core would wait for several syncs in a row, and send no heartbeats meanwhile.
+const MAX_IN_FLIGHT: usize = 2;
+
+/// The changes that a session has not committed yet.
+pub(crate) struct ProposalQueue {
+    pending: Vec<SegmentOp>,
+    entries: mpsc::Sender<Vec<SegmentOp>>,
+    /// Receives one signal per applied entry.
+    applied: Receiver<()>,
+    in_flight: usize,
+    ended: CancellationToken,
+}
+
+impl ProposalQueue {
+    /// Returns a session's queue, and the future that proposes its entries until one fails.
+    pub(crate) fn open(
+        replica: &Replica,
+        session: u64,
+        ended: CancellationToken,
+    ) -> (Self, impl Future<Output = io::Error> + Send) {
+        let (entries, proposals) = mpsc::channel(MAX_IN_FLIGHT);
+        let (subscription, applied) = replica.files.applied_writes.subscribe(session);
+        let queue = Self {
+            pending: Vec::new(),
+            entries,
+            applied,
+            in_flight: 0,
+            ended,
+        };
+
+        let proposer = async move {
+            let error = propose_all(replica, session, proposals).await;
+            drop(subscription);
+            error
+        };
+        (queue, proposer)
+    }
+
+    /// Adds a change. A write must be committed before the next, unless they are parts of one.
+    pub(crate) fn push(&mut self, op: SegmentOp) {
+        self.pending.push(op);
+    }
+
+    /// Blocks until all changes are durable on a majority and applied locally (I1).
+    ///
+    /// # Errors
+    /// Any error ends the session: an entry may or may not be committed, so none may follow (I7).
+    pub(crate) fn commit(&mut self) -> io::Result<()> {
+        self.commit_pending().inspect_err(|_| self.ended.cancel())
+    }
+
+    fn commit_pending(&mut self) -> io::Result<()> {
+        // An election can drop one entry in flight and keep the next. The log recovers from any
+        // missing part of its last write, but segments must be created and removed in order.
+        let is_one_write = self
+            .pending
+            .iter()
+            .all(|op| matches!(op, SegmentOp::Write { .. }));
+        let window = if is_one_write { MAX_IN_FLIGHT } else { 1 };
+
+        while !self.pending.is_empty() {
+            self.wait_until_in_flight(window - 1)?;
+            let ops = self.take_entry();
+            self.entries.try_send(ops).map_err(|_| deposed())?;
+            self.in_flight += 1;
+        }
+        self.wait_until_in_flight(0)
+    }
+
+    fn take_entry(&mut self) -> Vec<SegmentOp> {
+        let mut bytes = 0;
+        let fitting = self.pending.iter().take_while(|op| {
+            bytes += op.encoded_bytes();
+            bytes <= MAX_ENTRY_BYTES
+        });
+        let count = fitting.count().max(1);
+        self.pending.drain(..count).collect()
+    }
+
+    fn wait_until_in_flight(&mut self, at_most: usize) -> io::Result<()> {
+        while self.in_flight > at_most {
+            match self.applied.recv_timeout(HEARTBEAT_INTERVAL) {
+                Ok(()) => self.in_flight -= 1,
+                Err(RecvTimeoutError::Timeout) if !self.ended.is_cancelled() => {}
+                Err(_) => return Err(deposed()),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the error of an operation whose session has ended.
+pub(crate) fn deposed() -> io::Error {
+    io::Error::other("this node no longer leads the buffer group")
+}
+
+/// Hands entries to Raft in order, until one fails.
+async fn propose_all(
+    replica: &Replica,
+    session: u64,
+    mut proposals: mpsc::Receiver<Vec<SegmentOp>>,
+) -> io::Error {
+    let mut responses = FuturesUnordered::new();
+    loop {
+        tokio::select! {
+            biased;
+            Some(response) = responses.next() => {
+                if let Err(error) = ensure_applied(response) {
+                    return error;
+                }
+            }
+            Some(ops) = proposals.recv() => {
+                replica.overlap_syncs();
+                match replica.raft.client_write_ff(GroupCommand::Write { session, ops }).await {
+                    Ok(response) => responses.push(response),
+                    Err(error) => return io::Error::other(error),
+                }
+            }
+            // The log could not be opened, which the caller reports.
+            else => return std::future::pending().await,
+        }
+    }
+}
+
+fn ensure_applied(response: Result<ClientWriteResult<GroupTypes>, RecvError>) -> io::Result<()> {
+    let response = response
+        .map_err(io::Error::other)?
+        .map_err(io::Error::other)?;
+    if response.data != CommandOutcome::Applied {
+        return Err(io::Error::other("a newer session has fenced this one"));
+    }
+    Ok(())
+}
