@@ -95,8 +95,8 @@ pub use storage::wire::WireError;
 pub use storage::{envelope::ReplayOf, row_records::decode_buffered_message};
 pub use tables::decode_table_statuses;
 pub use tables::status::{
-    DivergenceCause, TableDivergence, TableSchemaChange, TableStatus, TableSummary,
-    TableTimelineEntry, TableTimelineKind, TableVerification, VerificationVerdict,
+    DivergenceCause, DivergenceRemedy, TableDivergence, TableSchemaChange, TableStatus,
+    TableSummary, TableTimelineEntry, TableTimelineKind, TableVerification, VerificationVerdict,
 };
 pub use validation::check;
 pub use validation::{DryRunOutput, DryRunStep, DryRunTrace, trace};

@@ -87,7 +87,7 @@ test("D20: a 500-step graph can be opened, searched and edited", async () => {
   await page.getByRole("option", { name: /^out-13/ }).waitFor();
   await waitForValue(() => page.getByRole("option").count(), 1);
   const draftSaved = page.waitForResponse(
-    (response) => response.request().method() === "PUT" && response.url().endsWith("/draft"),
+    (response) => response.request().method() === "PUT" && response.url().endsWith("/draft?exact=true"),
   );
   await page.keyboard.press("Enter");
   assert.equal((await draftSaved).ok(), true);

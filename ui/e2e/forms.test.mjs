@@ -75,13 +75,13 @@ test("webhook → filter → PostgreSQL with ten typed columns takes at most 18 
 
 test("D12: a filled-in form survives a reload, and its password reaches only the server", async () => {
   await openNewSink(page, "kept", "postgres");
-  await page.route("**/draft", (route) => route.abort());
+  await page.route("**/draft?exact=true", (route) => route.abort());
   await field("host").fill(server.url().replace("@", ":hunter2@"));
   await field("table").fill("kept_rows");
   const backup = () => page.evaluate(() => JSON.stringify(window.localStorage));
   await waitFor("the browser's backup", async () => (await backup()).includes("kept_rows"));
   assert.doesNotMatch(await backup(), /hunter2/);
-  await page.unroute("**/draft");
+  await page.unroute("**/draft?exact=true");
 
   await button("Infer columns from message").click();
   await page.getByLabel("Type: amount").fill("numeric(12,2)");

@@ -43,7 +43,7 @@ pub enum ResendCommand {
 /// The state of resending in a workflow.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ResendStatus {
-    /// The latest job. Absent if the workflow's buffer has had none.
+    /// The latest job. Absent if the workflow has had none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<ResendJob>,
 }

@@ -109,6 +109,17 @@ impl StoredDraft {
         }
     }
 
+    /// Completes the draft's next version with the secrets that it omits.
+    fn keep_omitted(&self, context: &ApiContext, next: &mut Map<String, Value>) {
+        for (list, direction) in LISTS_WITH_SECRETS {
+            let items = next.get_mut(list).and_then(Value::as_array_mut);
+            for connector in items.into_iter().flatten().filter_map(Value::as_object_mut) {
+                self.secrets(context, list, direction)
+                    .keep_omitted(connector);
+            }
+        }
+    }
+
     /// Encrypts the secrets in the draft's next version (I10).
     fn seal(&self, context: &ApiContext, next: &mut Map<String, Value>) -> Result<(), HttpProblem> {
         let mut errors = Vec::new();
@@ -175,6 +186,9 @@ pub(crate) async fn save(
     } = request.body()?;
     let user = &request.caller()?.user;
     let previous = StoredDraft::load(&context, &request, request.id()).await?;
+    if !request.query_flag("exact") {
+        previous.keep_omitted(&context, &mut document);
+    }
     previous.seal(&context, &mut document)?;
 
     let stored = json!({"base_version": base_version, "document": document});

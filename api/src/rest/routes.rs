@@ -298,6 +298,10 @@ const MESSAGE: QueryParameter = text(
     "A description of the change, shown in the version history",
 );
 const REPLACE: QueryParameter = flag("replace", "Whether to replace existing objects");
+const EXACT: QueryParameter = flag(
+    "exact",
+    "Whether to store the draft as it is sent. Otherwise, omitted secrets are kept, and `null` removes one",
+);
 const DISCARD: QueryParameter = flag("discard", "Whether to discard undelivered messages");
 
 #[rustfmt::skip]
@@ -497,7 +501,7 @@ fn drafts() -> Vec<ApiRoute> {
         route(get("/api/drafts"), "listDrafts", EDITOR, "Lists the caller's drafts, most recent first", json::<UnpagedList<DraftSummary>>(), by!(draft::list)),
         route(get("/api/workflows/{id}/draft"), "getDraft", EDITOR, "Returns the caller's draft of a workflow; the workflow does not have to exist yet", json::<DraftView>(), by!(draft::read)),
         route(put("/api/workflows/{id}/draft"), "saveDraft", EDITOR, "Saves the caller's draft of a workflow; drafts are not versioned and never run", json::<DraftView>(), by!(draft::save))
-            .body::<DraftBody>().errors(&[409]),
+            .body::<DraftBody>().query(&[EXACT]).errors(&[409]),
         route(delete("/api/workflows/{id}/draft"), "deleteDraft", EDITOR, "Deletes the caller's draft of a workflow", NO_CONTENT, by!(draft::delete)),
         route(post("/api/workflows/{id}/draft/validate"), "validateDraft", EDITOR, "Validates a draft with its `sources` and `sinks`; masked secrets are taken from the stored draft", json::<ValidationResponse>(), by!(publication::validate))
             .body::<DraftBody>().errors(&[409]),

@@ -46,6 +46,7 @@ use crate::{
         coordinator::ReplayCoordinator,
         crash_guard::{CrashGuard, CrashRegistration},
         sink_sync::DeadLetterSinkSync,
+        tables::DeadLetterCensus,
     },
     delivery::{
         self, FeedConsumer, FlowControl, SinkDelivery, SinkShutdown,
@@ -100,6 +101,8 @@ pub(crate) struct PipelineShared {
     pub(crate) alignment: Arc<SourceAlignment>,
     pub(crate) operator_statuses: Arc<OperatorStatuses>,
     pub(crate) tables: Arc<TableStore>,
+    /// The latest count of dead letters by table.
+    dead_letter_census: std::sync::Mutex<DeadLetterCensus>,
     pub(crate) replay_coordinator: Arc<ReplayCoordinator>,
     /// Flow control state of each sink.
     pub(crate) flows: Vec<Arc<FlowControl>>,
@@ -233,6 +236,7 @@ impl Pipeline {
             alignment: Arc::default(),
             operator_statuses: Arc::default(),
             tables,
+            dead_letter_census: std::sync::Mutex::default(),
             drain: watch::Sender::new(None),
             abort: CancellationToken::new(),
             stopped,

@@ -96,6 +96,9 @@ pub enum ResendJobState {
     Done,
     /// A user cancelled the job, or removed all of its sinks.
     Cancelled,
+    /// The workflow has continued with another buffer, as after a failover with a file buffer. The
+    /// job may have sent more than `sent` messages, and sends no others.
+    Interrupted,
 }
 
 /// Why a resend job cannot be started.

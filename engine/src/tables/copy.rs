@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     basis::CopyBasis,
-    status::{DivergenceCause, TableDivergence},
+    status::{DivergenceCause, DivergenceRemedy, TableDivergence},
 };
 
 /// One table's copy in one sink.
@@ -46,13 +46,19 @@ pub(super) struct CopyDoubt {
     pub(super) reason: String,
     since_ms: u64,
     latest_ms: u64,
+    #[serde(default)]
+    remedy: Option<DivergenceRemedy>,
 }
 
 /// What can happen to a copy.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum CopyEvent<'a> {
     /// Its basis has changed, or it may have missed or merged changes.
-    Doubted { reason: &'a str, at_ms: u64 },
+    Doubted {
+        reason: &'a str,
+        remedy: DivergenceRemedy,
+        at_ms: u64,
+    },
     /// The sink has applied a truncate that was read from the source at this time.
     Emptied { read_ms: u64 },
     /// The snapshot that followed the truncate has been delivered.
@@ -65,10 +71,18 @@ impl CopyState {
     /// Returns the state after an event.
     pub(super) fn after(&self, event: CopyEvent<'_>) -> Self {
         match (self, event) {
-            (_, CopyEvent::Doubted { reason, at_ms }) => Self::Unverified(CopyDoubt {
+            (
+                _,
+                CopyEvent::Doubted {
+                    reason,
+                    remedy,
+                    at_ms,
+                },
+            ) => Self::Unverified(CopyDoubt {
                 reason: reason.to_owned(),
                 since_ms: self.doubt().map_or(at_ms, |doubt| doubt.since_ms),
                 latest_ms: at_ms,
+                remedy: Some(remedy),
             }),
             // I12: a snapshot that was already in the buffer may lack the missed change, and passes
             // the steps under which it was accepted.
@@ -103,6 +117,7 @@ impl CopyState {
             since_ms: doubt.since_ms,
             latest_ms: doubt.latest_ms,
             repairing: matches!(self, Self::Rebuilding(_)),
+            remedy: doubt.remedy,
         })
     }
 }

@@ -6,7 +6,8 @@ use hermod_sdk::TablePhase;
 
 use super::{
     status::{
-        DivergenceCause, TableDivergence, TableStatus, TableVerification, VerificationVerdict,
+        DivergenceCause, DivergenceRemedy, TableDivergence, TableStatus, TableVerification,
+        VerificationVerdict,
     },
     stored::TableRecord,
 };
@@ -77,13 +78,25 @@ impl TableEntry {
                 since_ms: now_ms,
                 latest_ms: now_ms,
                 repairing: false,
+                remedy: None,
             });
             return true;
         };
         let is_new = known.repairing || known.reason != reason;
         reason.clone_into(&mut known.reason);
-        (known.latest_ms, known.repairing) = (now_ms, false);
+        known.latest_ms = now_ms;
+        known.repairing = false;
+        known.remedy = None;
         is_new
+    }
+
+    /// Records that a divergence needs no snapshot.
+    pub(super) fn allow_repair(&mut self, cause: DivergenceCause, sink: Option<&str>) {
+        for divergence in &mut self.record.divergences {
+            if divergence.cause == cause && divergence.sink.as_deref() == sink {
+                divergence.remedy = Some(DivergenceRemedy::Repair);
+            }
+        }
     }
 
     /// Notes that a snapshot is repairing what a sink, or else the source, has missed. Returns
@@ -153,8 +166,15 @@ impl TableEntry {
                 since_ms: record.dead_letters_since_ms,
                 latest_ms: record.dead_letters_since_ms,
                 repairing: false,
+                remedy: None,
             });
         }
+        for divergence in &mut divergences {
+            divergence
+                .remedy
+                .get_or_insert(divergence.cause.usual_remedy());
+        }
+
         let verifications = record.verifications.iter();
         let last_verification = verifications.max_by_key(|verification| {
             let is_different = verification.outcome == VerificationVerdict::Different;

@@ -225,6 +225,10 @@ impl TrackerState {
             // This is no sign that the table is still part of the workflow.
             if let Some(entry) = self.tables.get_mut(&table) {
                 entry.is_unseen = is_unseen;
+                // A sink that has lost transactions still has its tables, and most of their rows.
+                if cause == DivergenceCause::Sink {
+                    entry.allow_repair(cause, sink);
+                }
             }
         }
     }

@@ -124,6 +124,23 @@ pub struct TableDivergence {
     pub latest_ms: u64,
     /// Whether a snapshot is under way that will repair it.
     pub repairing: bool,
+    /// What removes it, once the advice in `reason` has been followed. Absent if a node of version
+    /// 0.2.0 runs the workflow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<DivergenceRemedy>,
+}
+
+/// What removes a divergence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum DivergenceRemedy {
+    /// A verification that repairs the rows that differ.
+    Repair,
+    /// A new snapshot of the table.
+    Snapshot,
+    /// Replaying the table's dead letters.
+    Replay,
 }
 
 /// What detected a divergence.
@@ -147,6 +164,20 @@ pub enum DivergenceCause {
     Verification,
     /// What the copy was built from has changed, or it may have missed or merged changes.
     Unverified,
+}
+
+impl DivergenceCause {
+    /// Returns the remedy of a divergence that names none. A repair leaves the copy readable, so it
+    /// is preferred wherever it suffices.
+    pub(super) fn usual_remedy(self) -> DivergenceRemedy {
+        match self {
+            Self::Source | Self::Sink | Self::Step => DivergenceRemedy::Snapshot,
+            Self::DeadLetters => DivergenceRemedy::Replay,
+            Self::Skipped | Self::Replay | Self::Verification | Self::Unverified => {
+                DivergenceRemedy::Repair
+            }
+        }
+    }
 }
 
 /// How many tables a workflow has, and how many of them have diverged.

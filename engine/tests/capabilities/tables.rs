@@ -1,6 +1,6 @@
 //! Tests that whatever keeps a change from a sink is visible on its table.
 
-use hermod_engine::{DivergenceCause, OnOutage, Workflow};
+use hermod_engine::{DivergenceCause, DivergenceRemedy, OnOutage, Workflow};
 use hermod_sdk::{ColumnChange, DeliveryGuarantee, Operation, TableNotice, TableNoticeKind};
 
 use super::*;
@@ -40,6 +40,15 @@ pub(super) fn causes(workflow: &Workflow) -> Vec<DivergenceCause> {
     let tables = workflow.tables().into_iter();
     let divergences = tables.flat_map(|table| table.divergences);
     divergences.map(|divergence| divergence.cause).collect()
+}
+
+fn remedies(workflow: &Workflow) -> Vec<Option<DivergenceRemedy>> {
+    workflow
+        .tables()
+        .into_iter()
+        .flat_map(|table| table.divergences)
+        .map(|divergence| divergence.remedy)
+        .collect()
 }
 
 async fn wait_for_acknowledgment(source: &ScriptedSource) {
@@ -153,9 +162,23 @@ async fn i12_skipped_change_marks_its_table() {
     workflow.skip_sink("out", u64::MAX);
     wait_for_acknowledgment(&source).await;
     assert_eq!(causes(&workflow), [DivergenceCause::Skipped]);
+    assert_eq!(remedies(&workflow), [Some(DivergenceRemedy::Repair)]);
     assert!(workflow.mark_table_repaired("orders"));
     assert_eq!(causes(&workflow), []);
     crash(workflow).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_run_that_ends_at_once_counts_its_tables_dead_letters() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let source = MemorySource::new([row("1"), row("2")]).finite();
+    let sink = table_sink(&[]).with_responder(reject("2"));
+    let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
+    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+    workflow.ended().await;
+    assert_eq!(workflow.tables()[0].dead_letters, 1);
+    assert_eq!(remedies(&workflow), [Some(DivergenceRemedy::Replay)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -15,6 +15,7 @@ pub(crate) mod resend_job;
 pub(crate) mod rotation;
 pub(crate) mod source_resources;
 pub(crate) mod status;
+pub(crate) mod stored_resend_job;
 pub(crate) mod stored_tables;
 pub(crate) mod unassigned;
 pub(crate) mod worker;

@@ -68,7 +68,8 @@ export async function saveDraft(
   const body = draftBody(base, document);
   await data(
     api.PUT("/api/workflows/{id}/draft", {
-      params: { ...csrfHeader, ...pathParams(id) },
+      // A secret that the user has cleared must not come back.
+      params: { ...csrfHeader, ...pathParams(id), query: { exact: true } },
       ...rawBody(body),
       keepalive: isLeaving && new Blob([body]).size <= KEEPALIVE_BYTES_MAX,
     }),

@@ -3306,7 +3306,7 @@ export interface components {
         DeliveryOutcome: "delivered" | "filtered" | "dead_lettered" | "replayed" | "skipped" | "pending" | "unknown";
         /** @description The state of resending in a workflow. */
         ResendStatus: {
-            /** @description The latest job. Absent if the workflow's buffer has had none. */
+            /** @description The latest job. Absent if the workflow has had none. */
             job?: components["schemas"]["ResendJob"] | null;
         };
         /** @description A background job that resends retained messages. */
@@ -3368,7 +3368,7 @@ export interface components {
             sinks?: string[];
         };
         /** @description The state of a resend job. */
-        ResendJobState: "running" | "done" | "cancelled";
+        ResendJobState: "running" | "done" | "cancelled" | "interrupted";
         /**
          * @description A page of a workflow's tables: first the diverged ones, then those that are not captured or
          *     paused, each ordered by name.
@@ -3508,9 +3508,16 @@ export interface components {
             latest_ms: number;
             /** @description Whether a snapshot is under way that will repair it. */
             repairing: boolean;
+            /**
+             * @description What removes it, once the advice in `reason` has been followed. Absent if a node of version
+             *     0.2.0 runs the workflow.
+             */
+            remedy?: components["schemas"]["DivergenceRemedy"] | null;
         };
         /** @description What detected a divergence. */
         DivergenceCause: "source" | "sink" | "step" | "skipped" | "replay" | "dead_letters" | "verification" | "unverified";
+        /** @description What removes a divergence. */
+        DivergenceRemedy: "repair" | "snapshot" | "replay";
         /** @description How far the copy of all of a workflow's tables has come. */
         CopyProgress: {
             /**
@@ -18486,7 +18493,10 @@ export interface operations {
     };
     saveDraft: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description Whether to store the draft as it is sent. Otherwise, omitted secrets are kept, and `null` removes one */
+                exact?: boolean;
+            };
             header?: {
                 /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;

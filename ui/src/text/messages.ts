@@ -30,7 +30,14 @@ export const messagesText = {
     retryHint: "It is safe to try again: this request starts at most one job.",
     backgroundHint:
       "You can close this page. The job waits while the workflow is stopped or a sink is behind.",
-    states: { running: "Resending.", done: "Resend finished.", cancelled: "Resend canceled." },
+    states: {
+      running: "Resending.",
+      done: "Resend finished.",
+      cancelled: "Resend canceled.",
+      interrupted: "Resend interrupted.",
+    },
+    interruptedHint:
+      "The workflow continued with another buffer, as it does after a failover with a file buffer. More messages may have been queued, and the rest will not be resent.",
     started: "Started",
     cancel: "Cancel resend",
     sent: (messages: number) => `${plural(messages, "message")} queued for delivery.`,

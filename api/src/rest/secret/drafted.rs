@@ -8,8 +8,9 @@ use hermod_storage::ObjectKey;
 use serde_json::{Map, Value};
 
 use super::{
-    PLACEHOLDER, PrepareSecretsError, SEALED, SecretDestination, contains_sealed, decrypt_all,
-    expand_pairs, is_reference, is_same_item, masked, schema, single_field, string_field,
+    PLACEHOLDER, PrepareSecretsError, SEALED, SecretDestination, carry_over_all, contains_sealed,
+    decrypt_all, expand_pairs, is_reference, is_same_item, mask_sealed, masked,
+    remove_null_secrets, schema, single_field, string_field,
 };
 use crate::{
     diagnostic::DocumentDiagnostic,
@@ -27,6 +28,22 @@ pub(crate) struct DraftSecrets<'a> {
 }
 
 impl DraftSecrets<'_> {
+    /// Completes a connector with the secrets that it omits, and removes those that are `null`.
+    pub(crate) fn keep_omitted(&self, connector: &mut Map<String, Value>) {
+        let kind = string_field(connector, "type").to_owned();
+        let mut stored = self.stored_config(connector).clone();
+        let Some(config) = connector.get_mut("config") else {
+            return;
+        };
+
+        // I10: as placeholders, they are kept only for the same destination.
+        mask_sealed(&mut stored);
+        expand_pairs(&*self.platform.connectors, self.direction, &kind, config);
+        carry_over_all(config, &stored, &self.pointers(&kind, &stored));
+        let pointers = self.pointers(&kind, config);
+        remove_null_secrets(config, &pointers);
+    }
+
     /// Encrypts a connector's secrets for the next version of the draft.
     ///
     /// A draft is saved whatever it lacks, so a placeholder without a secret is not an error here.

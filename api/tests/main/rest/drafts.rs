@@ -152,6 +152,42 @@ async fn i10_connector_secrets_in_drafts_are_encrypted_and_redacted() {
 }
 
 #[tokio::test]
+async fn omitted_secret_is_kept_unless_the_draft_is_exact() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    let save = async |query: &str, config: &Value| {
+        let sink = json!({"id": "new", "type": "http", "config": config});
+        let saved = api
+            .put(&ann, &format!("{PATH}{query}"), &draft_with(&sink))
+            .await;
+        saved.json()["document"]["sinks"][0].take()
+    };
+    let typed = json!({"url": "http://a", "token": "hunter2"});
+    let omitted = json!({"url": "http://a"});
+    let removed = json!({"url": "http://a", "token": null});
+
+    save("", &typed).await;
+    let kept = save("", &omitted).await;
+    assert_eq!(kept["config"]["token"], json!({"$secret": "set"}));
+    api.post(&ann, "/api/sinks/test?draft=w", &kept).await;
+    let tested = api.platform.tested.lock().unwrap().pop().unwrap();
+    assert_eq!(tested["config"]["token"], "hunter2");
+
+    // I10: it does not follow a new address.
+    let moved = save("", &json!({"url": "http://b"})).await;
+    let refused = api.post(&ann, "/api/sinks/test?draft=w", &moved).await;
+    assert_eq!(refused.status, 422);
+
+    for (query, config, expected) in [
+        ("", &removed, &omitted),
+        ("?exact=true", &omitted, &omitted),
+        ("?exact=true", &removed, &removed),
+    ] {
+        save("", &typed).await;
+        assert_eq!(save(query, config).await["config"], *expected, "{query}");
+    }
+}
+
+#[tokio::test]
 async fn deleting_user_deletes_their_drafts() {
     let (api, ann) = TestApi::start_with_admin().await;
     let bob = api.add_and_log_in("bob", AccessRole::Editor).await;

@@ -1,7 +1,8 @@
 //! Keeps the status of a workflow's tables current and stored, and serves it (I12).
 
 use std::{
-    sync::{Arc, LazyLock},
+    mem,
+    sync::{Arc, LazyLock, PoisonError},
     time::Duration,
 };
 
@@ -11,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Pipeline, PipelineShared, Workflow};
 use crate::{
     buffer::table_store::{TableStorage, TableStore},
-    dead_letter::{DeadLetterQueue, tables::DeadLetterCensus},
+    dead_letter::DeadLetterQueue,
     plan::{AcknowledgmentLevel, ExecutionPlan},
     primitives::stop::StopReason,
     runtime::takeover::WorkflowTakeover,
@@ -39,7 +40,7 @@ const CENSUS_PAUSE_FACTOR: u32 = 20;
 const PROGRESS_PAUSE_FACTOR: u32 = 50;
 const PROGRESS_PAUSE_MIN: Duration = Duration::from_millis(200);
 
-/// How long a workflow that ends waits for the last save.
+/// How long a workflow that ends waits for the last count of dead letters, and for the last save.
 const LAST_SAVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Opens the table status of a run.
@@ -86,20 +87,16 @@ async fn save_progress(shared: &PipelineShared) -> Result<(), StopReason> {
 
 async fn update(shared: &PipelineShared) -> Result<(), StopReason> {
     let tables = &shared.tables;
-    let mut census = DeadLetterCensus::default();
-    let (mut census_at, mut save_at) = (Instant::now(), Instant::now());
+    let mut census_at = Instant::now();
+    let mut save_at = Instant::now();
     loop {
         if let Some(queue) = &shared.dead_letters {
             let started = Instant::now();
-            let is_due = started >= census_at && !tables.tracker.is_empty();
-            if is_due {
-                census.update(queue).await;
+            if started >= census_at && !tables.tracker.is_empty() {
+                count_dead_letters(shared, queue).await?;
                 census_at = Instant::now() + started.elapsed() * CENSUS_PAUSE_FACTOR;
-            }
-            // Before the counts fall, so that such a table never appears to be repaired.
-            apply_discards(tables, queue).await?;
-            if is_due {
-                tables.tracker.set_dead_letters(&census.counts);
+            } else {
+                apply_discards(tables, queue).await?;
             }
         }
         advance(shared);
@@ -111,6 +108,30 @@ async fn update(shared: &PipelineShared) -> Result<(), StopReason> {
         tables.save(SaveUrgency::Now).await?;
         sleep(time_to_next_update()).await;
     }
+}
+
+/// Updates each table's number of open dead letters.
+///
+/// # Cancel safety
+/// If the future is dropped, the next count starts over.
+async fn count_dead_letters(
+    shared: &PipelineShared,
+    queue: &DeadLetterQueue,
+) -> Result<(), StopReason> {
+    let latest = || {
+        shared
+            .dead_letter_census
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    };
+    let mut census = mem::take(&mut *latest());
+    census.update(queue).await;
+
+    // Before the counts fall, so that such a table never appears to be repaired.
+    apply_discards(&shared.tables, queue).await?;
+    shared.tables.tracker.set_dead_letters(&census.counts);
+    *latest() = census;
+    Ok(())
 }
 
 /// All workflows update at the same moments, so that a thousand idle ones share one wake-up.
@@ -152,12 +173,24 @@ impl Pipeline {
         if self.shared.abort.is_cancelled() || self.log_revoked.is_cancelled() {
             return;
         }
+
+        let workflow = &self.shared.plan.id;
+        // I12: a short run ends before the periodic count has seen its dead letters.
+        if let Some(queue) = &self.shared.dead_letters
+            && !self.is_draining_orphan()
+            && !self.shared.tables.tracker.is_empty()
+        {
+            let counted = count_dead_letters(&self.shared, queue);
+            if !matches!(timeout(LAST_SAVE_TIMEOUT, counted).await, Ok(Ok(()))) {
+                tracing::warn!(%workflow, "cannot count the dead letters of the tables");
+            }
+        }
+
         advance(&self.shared);
         self.shared.tables.tracker.stop();
         self.shared.tables.tracker.include_offsets();
         let saved = self.shared.tables.save(SaveUrgency::Eventually);
         if !matches!(timeout(LAST_SAVE_TIMEOUT, saved).await, Ok(Ok(()))) {
-            let workflow = &self.shared.plan.id;
             tracing::warn!(%workflow, "cannot store the latest status of the tables");
         }
     }

@@ -9,6 +9,7 @@ use crate::tables::{
     copy::{CopyEvent, CopyState},
     entry::RepairProgress,
     snapshot::SnapshotStage,
+    status::DivergenceRemedy,
 };
 
 const REMEDY: &str = "run `hermod verify --repair`, or request a snapshot";
@@ -165,14 +166,15 @@ impl TrackerState {
     }
 
     pub(super) fn doubt(&mut self, table: &str, sink: Option<&str>, reason: &str) {
-        let remedy = if reason == STEPS_REASON {
-            STEPS_REMEDY
+        let (remedy, advice) = if reason == STEPS_REASON {
+            (DivergenceRemedy::Snapshot, STEPS_REMEDY)
         } else {
-            REMEDY
+            (DivergenceRemedy::Repair, REMEDY)
         };
-        let reason = format!("{}; {remedy}", shorten(reason));
+        let reason = format!("{}; {advice}", shorten(reason));
         let event = CopyEvent::Doubted {
             reason: &reason,
+            remedy,
             at_ms: now_ms(),
         };
         self.apply_to_copies(table, sink, event, &reason);

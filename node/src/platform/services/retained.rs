@@ -1,5 +1,7 @@
 //! Lists and resends the messages retained in this node's buffers, and tells their outcomes.
 
+use std::sync::Arc;
+
 use hermod_api::{
     internal::{OutcomePage, OutcomeQuery, ResendCommand, ResendStatus},
     platform::{
@@ -169,7 +171,7 @@ pub(crate) fn outcomes(
 
 /// Applies a command to the resend job of a workflow's buffer on this node.
 pub(crate) async fn command_job(
-    context: &PlatformContext,
+    context: &Arc<PlatformContext>,
     workflow: &str,
     command: ResendCommand,
 ) -> Result<ResendStatus, PlatformError> {
@@ -187,7 +189,7 @@ pub(crate) async fn command_job(
 }
 
 async fn start_job(
-    context: &PlatformContext,
+    context: &Arc<PlatformContext>,
     workflow: &str,
     request: ResendJobRequest,
 ) -> Result<(), PlatformError> {

@@ -11,6 +11,7 @@ use hermod_api::{
     },
 };
 use hermod_sdk::{Message, SourceCommand};
+use hermod_storage::ReadConsistency;
 use serde_json::Value;
 
 use super::ApiBackend;
@@ -24,7 +25,7 @@ use crate::platform::{
     documents::{catalog, trace},
     scheduler::{
         cluster_status::{self, WorkflowOwner},
-        grpc_sources, handover, ordering, remote_buffers,
+        grpc_sources, handover, ordering, remote_buffers, stored_resend_job,
     },
     services::{
         handler::{list_retained, send_source_command},
@@ -258,6 +259,7 @@ impl WorkflowService for ApiBackend {
     ) -> Result<ResendStatus, PlatformError> {
         // Any node may have the buffer of a workflow that is not running.
         let owner = self.owner_name(workflow).await;
+        let is_cancel = command == ResendCommand::Cancel;
         let request = NodeRuntimeRequest::ResendJob {
             workflow: workflow.to_owned(),
             command,
@@ -270,7 +272,18 @@ impl WorkflowService for ApiBackend {
             .into_iter()
             .filter_map(|(_, status)| status.job)
             .max_by_key(|job| job.started_ms);
-        Ok(ResendStatus { job })
+
+        if is_cancel && owner.is_none() && job.is_some() {
+            stored_resend_job::remove(&self.context, workflow)
+                .await
+                .map_err(|error| from_registry_error(&error))?;
+        }
+        let copy = stored_resend_job::load(&self.context, workflow, ReadConsistency::Local)
+            .await
+            .map_err(|error| from_registry_error(&error))?;
+        Ok(ResendStatus {
+            job: stored_resend_job::latest(job, copy),
+        })
     }
 
     async fn push(&self, request: ForwardedRequest) -> Result<ForwardedResponse, PlatformError> {

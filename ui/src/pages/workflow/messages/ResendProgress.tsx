@@ -47,6 +47,7 @@ export function ResendProgress({ id, job }: { id: string; job: ResendJob }) {
             </Text>
           </>
         )}
+        {job.state === "interrupted" && <Text size="sm">{text.interruptedHint}</Text>}
         {cancel.error && <ErrorAlert error={cancel.error} />}
       </Stack>
     </Paper>

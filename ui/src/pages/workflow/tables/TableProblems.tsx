@@ -56,7 +56,7 @@ export function TableProblems(props: Props) {
 
 function RemedyButton({ workflow, source, isLive, table, remedy, onAction }: Props & { remedy: Remedy }) {
   const navigate = useNavigate();
-  if (remedy === "deadLetters") {
+  if (remedy === "replay") {
     return (
       <Button size="xs" onClick={() => void navigate({ to: "/dead-letters", search: { workflow } })}>
         {text.deadLetters(table.dead_letters)}

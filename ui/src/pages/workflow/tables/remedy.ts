@@ -6,7 +6,7 @@ const text = tablesText.reasons;
 
 type Divergence = TableStatus["divergences"][number];
 
-export type Remedy = "repair" | "snapshot" | "deadLetters" | "editSource";
+export type Remedy = NonNullable<Divergence["remedy"]> | "editSource";
 
 /** Why a table needs attention. */
 export interface TableProblem {
@@ -22,13 +22,10 @@ export interface TableProblem {
 const REPAIR_COMMAND = /run `hermod verify[^`]*--repair`/;
 const BUTTON_ADVICE = /^(run `hermod |request a snapshot)/;
 
-function remedyOf({ cause, reason, repairing }: Divergence): Remedy | undefined {
+function remedyOf({ cause, remedy, repairing }: Divergence): Remedy | undefined {
   if (repairing) return undefined;
-  if (cause === "dead_letters") return "deadLetters";
-  if (cause === "source" || cause === "step") return "snapshot";
-  if (cause === "verification" || cause === "replay" || cause === "skipped") return "repair";
-  // A repair leaves the copy readable, but only the node knows whether it is enough.
-  return REPAIR_COMMAND.test(reason) ? "repair" : "snapshot";
+  // Version 0.2.0 names no remedy.
+  return remedy ?? (cause === "dead_letters" ? "replay" : "snapshot");
 }
 
 function explain(message: string) {
@@ -42,7 +39,7 @@ function explain(message: string) {
 export function problemsOf({ not_captured: notCaptured, paused, divergences }: TableStatus): TableProblem[] {
   if (notCaptured != null) return [{ ...explain(notCaptured), remedy: "editSource" }];
 
-  const problems: TableProblem[] = paused == null ? [] : [{ ...explain(paused), remedy: "deadLetters" }];
+  const problems: TableProblem[] = paused == null ? [] : [{ ...explain(paused), remedy: "replay" }];
   for (const divergence of divergences) {
     // The pause already explains the dead letters.
     if (paused != null && divergence.cause === "dead_letters") continue;
