@@ -81,6 +81,23 @@ test("a CSV file becomes a typed table in at most 8 interactions", async (t) => 
   assert.deepEqual(await auditPage(page), []);
 });
 
+test("so does a file with 30 columns, whose types are all in view", async () => {
+  const names = Array.from({ length: 30 }, (_, index) => `a_rather_long_column_name_${index}`);
+  const values = names.map(
+    (_, index) => [index + 2, `text ${index}`, "2026-01-31 10:00:00+01:00"][index % 3],
+  );
+  const user = await openWizard(file("wide.csv", `${names.join()}\n${`${values.join()}\n`.repeat(20)}`));
+  for (const name of names) await user.see(page.getByLabel(`Type of ${name}`, { exact: true }));
+  await user.see(cell("text 1"));
+  await user.fill(host(), server.url());
+  await user.fill(page.getByRole("textbox", { name: "Table" }), "readings");
+  await user.click(button("Load 20 rows"));
+  await user.see(copyState("Copied"));
+
+  assert.ok(user.count() <= 8, user.steps().join("\n"));
+  assert.equal(typesOf("readings"), Array(10).fill("bigint, text, timestamp with time zone").join(", "));
+});
+
 test("another dialect gives the same rows, and an existing table is announced", async () => {
   const lines = [
     "Orders of January",

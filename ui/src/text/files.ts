@@ -53,6 +53,7 @@ export const fileText = {
   } as Readonly<Record<string, string>>,
   typeOf: (column: string) => `Type of ${column}`,
   nameOf: (index: number) => `Name of column ${index + 1}`,
+  columns: "Columns",
   preview: "Preview of the table",
   null: "null",
   sampled: (shown: number) => `Showing ${plural(shown, "row")}. Types are checked against every row.`,

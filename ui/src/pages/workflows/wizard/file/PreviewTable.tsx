@@ -6,9 +6,12 @@ import type { PreviewProps } from "./source";
 /** A select is otherwise as wide as its longest option, which would push columns out of view. */
 const TYPE_WIDTHS: Readonly<Record<string, number>> = { date_time: 114, instant: 154 };
 
+/** With more columns, some of the table is out of view. */
+const VISIBLE_COLUMNS_MAX = 6;
+
 const NUMBERS = ["integer", "decimal", "float"];
 
-/** The first rows as they will be written, below each column's name and type. */
+/** The first rows as they will be written. A wide file's types are above them, so that all are in view. */
 export function PreviewTable(props: PreviewProps) {
   const { columns, sample, dialect } = props.preview;
   const { null_values: nullValues } = props.settings;
@@ -17,14 +20,39 @@ export function PreviewTable(props: PreviewProps) {
     dialect?.skipped_lines ? text.skipped(dialect.skipped_lines) : "",
     nullValues ? text.nullValues(nullValues) : "",
   ];
+  const isWide = columns.length > VISIBLE_COLUMNS_MAX;
   return (
     <>
-      <Paper withBorder className={classes["preview"]}>
+      {isWide && (
+        <div role="group" aria-label={text.columns} className={classes["types"]}>
+          {columns.map((column, index) => (
+            <div key={index} title={column.name}>
+              <ColumnSettings {...props} {...column} index={index} width="100%" />
+            </div>
+          ))}
+        </div>
+      )}
+      <Paper
+        withBorder
+        className={classes["preview"]}
+        {...(isWide ? { tabIndex: 0, role: "region", "aria-label": text.preview } : {})}
+      >
         <Table stickyHeader withColumnBorders tabularNums verticalSpacing={5} aria-label={text.preview}>
           <Table.Thead>
             <Table.Tr>
               {columns.map((column, index) => (
-                <ColumnHeader key={index} {...props} {...column} index={index} />
+                <Table.Th key={index} scope="col">
+                  {isWide ? (
+                    column.name
+                  ) : (
+                    <ColumnSettings
+                      {...props}
+                      {...column}
+                      index={index}
+                      width={TYPE_WIDTHS[column.kind] ?? 94}
+                    />
+                  )}
+                </Table.Th>
               ))}
             </Table.Tr>
           </Table.Thead>
@@ -52,14 +80,16 @@ export function PreviewTable(props: PreviewProps) {
   );
 }
 
-function ColumnHeader({
+/** A column's name and type. */
+function ColumnSettings({
   preview,
   settings,
   onChange,
   index,
   kind,
   name: readName,
-}: PreviewProps & { index: number; name: string; kind: string }) {
+  width,
+}: PreviewProps & { index: number; name: string; kind: string; width: number | string }) {
   // The preview lags behind the settings while the file is read again.
   const names = settings.columns ?? preview.columns.map((column) => column.name);
   const name = names[index] ?? readName;
@@ -77,7 +107,7 @@ function ColumnHeader({
   };
 
   return (
-    <Table.Th scope="col">
+    <>
       {settings.has_header === false ? (
         <TextInput
           key={name}
@@ -98,7 +128,7 @@ function ColumnHeader({
         size="xs"
         mt={4}
         fw={400}
-        w={TYPE_WIDTHS[kind] ?? 94}
+        w={width}
         aria-label={text.typeOf(name)}
         value={types.get(name) ?? kind}
         data={[...kinds].map((value) => ({ value, label: text.types[value] ?? value }))}
@@ -106,6 +136,6 @@ function ColumnHeader({
           onChange({ column_types: { ...settings.column_types, [name]: event.currentTarget.value } })
         }
       />
-    </Table.Th>
+    </>
   );
 }
