@@ -1,4 +1,5 @@
 import type { HistoryEvent } from "../api/history";
+import { withNames } from "../format/names";
 import { plural } from "../format/numbers";
 import { formatDuration } from "../format/time";
 
@@ -97,7 +98,7 @@ export function describeEvent(
     const ms = (event.until_ms ?? nowMs ?? event.at_ms) - event.at_ms;
     return `for ${ms < 1_000 ? "less than 1 s" : formatDuration(ms)}${isOngoing ? " (ongoing)" : ""}`;
   };
-  const reasonSuffix = text === "" ? "" : `: ${text}`;
+  const reasonSuffix = text === "" ? "" : `: ${withNames(text, nameOf)}`;
   const peakBacklog = event.waiting ? ` Peak backlog: ${plural(event.waiting, "message")}.` : "";
   const outage = () => `${durationText()}.${text === "" ? "" : ` ${asSentence(text)}`}${peakBacklog}`;
   const workflowSuffix = workflow === "" ? "" : ` in ${workflow}`;

@@ -2,12 +2,15 @@ import { Badge, Button, Group, Menu, Text } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { alertsQuery, silence, unsilence, type Alert } from "../../api/alerts";
 import { useNow } from "../../app/clock";
+import { useNameOf } from "../../app/names";
 import { useCan } from "../../app/session";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { ServerMessage } from "../../components/ServerMessage";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago, Timestamp } from "../../components/Time";
+import { capitalized } from "../../format/clauses";
+import { withNames } from "../../format/names";
 import { alertsText as strings } from "../../text/alerts";
 
 /** Alert kinds that refer to a node or the cluster. All others refer to a workflow. */
@@ -69,16 +72,17 @@ export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {
 }
 
 function AlertLink({ alert }: { alert: Alert }) {
+  const message = capitalized(withNames(alert.text, useNameOf()));
   const color = alert.solved_ms == null ? "var(--mantine-color-red-text)" : "dimmed";
   if (NODE_ALERT_KINDS.includes(alert.kind))
     return (
       <LinkAnchor to="/cluster" size="sm" c={color}>
-        <ServerMessage>{alert.text}</ServerMessage>
+        <ServerMessage>{message}</ServerMessage>
       </LinkAnchor>
     );
   return (
     <LinkAnchor to="/workflows/$id" params={{ id: alert.subject }} size="sm" c={color}>
-      <ServerMessage>{alert.text}</ServerMessage>
+      <ServerMessage>{message}</ServerMessage>
     </LinkAnchor>
   );
 }

@@ -1,10 +1,12 @@
 import { Badge, Group, Stack, Text, Title, Tooltip } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { noticesQuery, type Notice } from "../../api/alerts";
+import { useNameOf } from "../../app/names";
 import { Loaded } from "../../components/Loaded";
 import { ServerMessage } from "../../components/ServerMessage";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
+import { withNames } from "../../format/names";
 import { alertsText } from "../../text/alerts";
 
 const strings = alertsText.history;
@@ -41,13 +43,14 @@ const COLUMNS: Column<Notice>[] = [
 ];
 
 function NotificationText({ notice }: { notice: Notice }) {
+  const nameOf = useNameOf();
   const [first, ...others] = notice.lines;
   const more = others.length + notice.left_out;
   if (!first) return null;
   return (
     <Text size="sm">
       {strings.prefixes[first.what]}
-      <ServerMessage>{first.text}</ServerMessage>
+      <ServerMessage>{withNames(first.text, nameOf)}</ServerMessage>
       {more > 0 && strings.more(more)}
     </Text>
   );

@@ -4,6 +4,7 @@ import { useVirtualizer } from "@tanstack/react-virtual";
 import { memo, useEffect, useRef } from "react";
 import type { LogLevel, LogLine } from "../../api/logs";
 import { useZone } from "../../app/clock";
+import { useNameOf, type NameOf } from "../../app/names";
 import { absolute } from "../../format/time";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { logs as strings } from "../../text/logs";
@@ -29,6 +30,7 @@ interface Props {
 
 /** A scrollable log view. It follows new lines while at the bottom, and pauses when scrolled up. */
 export function LogLines({ lines, isFollowing, pause, resume }: Props) {
+  const nameOf = useNameOf();
   const containerRef = useRef<HTMLDivElement>(null);
   // eslint-disable-next-line react-hooks/incompatible-library -- The compiler is not used.
   const rows = useVirtualizer({
@@ -76,7 +78,7 @@ export function LogLines({ lines, isFollowing, pause, resume }: Props) {
                 className="log-row"
                 style={{ transform: `translateY(${item.start}px)` }}
               >
-                <Line line={line} />
+                <Line line={line} nameOf={nameOf} />
               </div>
             )
           );
@@ -86,12 +88,15 @@ export function LogLines({ lines, isFollowing, pause, resume }: Props) {
   );
 }
 
-/** The message without its workflow field, which is shown separately. */
-function messageText({ message, workflow }: LogLine): string {
-  return workflow == null ? message : message.replace(` workflow=${workflow}`, "");
+/** The message with names for IDs, and without its workflow field, which is shown separately. */
+function messageText({ message, workflow }: LogLine, nameOf: NameOf): string {
+  const rest = workflow == null ? message : message.replace(` workflow=${workflow}`, "");
+  return rest.replaceAll(/ (source|sink)=([\w.@-]+)/g, (field, kind: string, id: string) =>
+    nameOf(kind, id) === id ? field : ` ${kind}=“${nameOf(kind, id)}”`,
+  );
 }
 
-const Line = memo(function Line({ line }: { line: LogLine }) {
+const Line = memo(function Line({ line, nameOf }: { line: LogLine; nameOf: NameOf }) {
   const zone = useZone((state) => state.zone);
   const style = STYLES[line.level];
   const time = absolute(line.at_ms, zone);
@@ -117,15 +122,15 @@ const Line = memo(function Line({ line }: { line: LogLine }) {
             className="log-workflow"
             to="/logs"
             search={(before) => ({ ...before, workflow: line.workflow ?? "" })}
-            aria-label={strings.filterByWorkflow(line.workflow)}
+            aria-label={strings.filterByWorkflow(nameOf("workflow", line.workflow))}
           >
-            {line.workflow}
+            {nameOf("workflow", line.workflow)}
           </LinkAnchor>
         )}
         <Text span size="xs" c="dimmed">
           {line.target}
         </Text>{" "}
-        {messageText(line)}
+        {messageText(line, nameOf)}
       </span>
       <CopyButton value={JSON.stringify(line)}>
         {({ copied, copy }) => (

@@ -6,6 +6,7 @@ import { useNavigate, useSearch } from "@tanstack/react-router";
 import { useState } from "react";
 import { LEVELS } from "../../api/logs";
 import { workflowsQuery } from "../../api/queries";
+import { useNameOf } from "../../app/names";
 import { without } from "../../app/searchParams";
 import { useNow } from "../../app/clock";
 import { grouped } from "../../format/numbers";
@@ -55,7 +56,11 @@ function Filter({ search, updateSearch }: { search: LogSearch; updateSearch: Upd
   const { data: list } = useQuery(workflowsQuery({ limit: 200 }));
   const ids = new Set(list?.data.map((workflow) => workflow.id));
   if (search.workflow !== undefined) ids.add(search.workflow);
-  if (searchText !== "") ids.add(searchText);
+  const nameOf = useNameOf();
+  const workflows = [...ids].map((id) => ({ value: id, label: nameOf("workflow", id) }));
+  // A workflow that was deleted, or is not among the listed ones, is found by its ID.
+  if (searchText !== "" && !ids.has(searchText) && workflows.every(({ label }) => label !== searchText))
+    workflows.push({ value: searchText, label: searchText });
   const [inputText, setInputText] = useState(search.text ?? "");
   const find = useDebouncedCallback((value: string) => {
     updateSearch((before) => {
@@ -84,7 +89,7 @@ function Filter({ search, updateSearch }: { search: LogSearch; updateSearch: Upd
         label={strings.workflow}
         placeholder={strings.any}
         w={{ base: "calc(50% - 6px)", xs: 220 }}
-        data={[...ids].sort()}
+        data={workflows.sort((a, b) => a.label.localeCompare(b.label))}
         value={search.workflow ?? null}
         searchable
         clearable
