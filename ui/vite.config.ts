@@ -80,7 +80,10 @@ const stepSummaries = described.nodes.map(({ type, title, summary }) => ({ type,
 
 export default defineConfig({
   plugins: [react(), packed()],
-  define: { STEP_SUMMARIES: JSON.stringify(stepSummaries) },
+  define: {
+    STEP_SUMMARIES: JSON.stringify(stepSummaries),
+    VRL_FUNCTIONS: JSON.stringify(described.functions),
+  },
   server: {
     proxy: { "/api": node, "/readyz": node },
     // Error code pages come from the documentation.

@@ -2,13 +2,39 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { axeViolations, completeSetup, launchBrowser, newPage, openPage } from "./fixtures/browser.mjs";
+import {
+  apiRequest,
+  axeViolations,
+  completeSetup,
+  launchBrowser,
+  newPage,
+  openPage,
+} from "./fixtures/browser.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { seed, WORKFLOWS } from "./fixtures/seed-data.mjs";
 import { TIMEOUT_MS, waitFor, waitForValue } from "./fixtures/wait.mjs";
-import { listPages, matchesRoute, PUBLIC_PAGES, routes } from "./pages.mjs";
+import { listPages, PUBLIC_PAGES } from "./pages.mjs";
 
 const FIRST_LOAD_BYTES_MAX = 400_000;
+
+/** A list's filters and dialogs load the same code as the list. */
+const LIST_VARIANT = /^\/(workflows|sinks|people|settings)\?/;
+
+const DATABASE = { host: "127.0.0.1", user: "shop", password: "secret", dbname: "shop" };
+const DATABASE_COPY = {
+  workflow: {
+    id: "copy",
+    nodes: [
+      { id: "in", type: "source", ref_id: "shop" },
+      { id: "out", type: "sink", ref_id: "replica" },
+    ],
+    edges: [{ id: "in-out", source_id: "in", target_id: "out" }],
+  },
+  sources: [
+    { id: "shop", type: "postgres_cdc", config: { ...DATABASE, port: 9, tables: ["public.orders"] } },
+  ],
+  sinks: [{ id: "replica", type: "postgres", config: { ...DATABASE, port: 9, table: "{table}" } }],
+};
 
 let node, browser, page;
 before(async () => {
@@ -54,10 +80,15 @@ async function firstLoadBytes(path) {
   return total;
 }
 
-test("the first load of every page is under 400 kB with gzip", async (context) => {
-  const all = [...PUBLIC_PAGES, ...listPages({ deadLetter: "" }).map(({ path }) => path)];
-  const paths = routes().map((route) => all.find((path) => matchesRoute(route, path)));
-  paths.push("/workflows/payments?tab=metrics");
+test("the first load of every page, tab and panel is under 400 kB with gzip", async (context) => {
+  const { name } = await apiRequest(page, "GET", "/api/version");
+  const listed = listPages({ deadLetter: `${name}/0` })
+    .map(({ path }) => path)
+    .filter((path) => !LIST_VARIANT.test(path));
+  // Of all connectors, these have the largest forms.
+  const databases = ["in", "out"].map((step) => `/workflows/copy/edit?node=${step}`);
+  await apiRequest(page, "POST", "/api/workflows/import", DATABASE_COPY);
+  const paths = new Set([...PUBLIC_PAGES, ...listed, ...databases]);
   await page.goto("about:blank");
   const tooLarge = [];
   for (const path of paths) {
@@ -117,6 +148,12 @@ test("a workflow is shown by name, with its epoch and lease under Details", asyn
   assert.doesNotMatch(await status.innerText(), /Epoch|Lease/);
   await status.getByText("Details").click();
   await status.getByText("Epoch").waitFor();
+});
+
+test("logs show workflows by name", async () => {
+  await openPage(page, "/logs?workflow=orders");
+  await page.getByRole("log").getByText("Orders to a file").first().waitFor();
+  assert.equal(await page.getByRole("combobox", { name: "Workflow" }).inputValue(), "Orders to a file");
 });
 
 test("the palette finds steps by synonym, and has an icon for every type", async () => {

@@ -64,7 +64,11 @@ test("previews a step's output next to its settings and marks the changes (D5, D
   await page.getByRole("textbox", { name: "Name", exact: true }).fill("item");
   await page.getByLabel("Value").fill("pen");
   await page.locator('tr[data-kind="changed"]', { hasText: /"book".*"pen"/ }).waitFor();
+
+  const hasDraft = async () => (await page.request.get("/api/workflows/workflow/draft")).ok();
+  await waitFor("the draft to be saved", hasDraft);
   await page.getByRole("button", { name: "Undo" }).click();
+  await waitFor("the draft to be deleted", async () => !(await hasDraft()));
 });
 
 test("an invalid edge shows its reason while being drawn", async () => {

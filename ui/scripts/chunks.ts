@@ -6,27 +6,26 @@ import type { Rolldown } from "vite";
 
 type ModuleGraph = Rolldown.ChunkingContext;
 
-/** The entry modules of each audience. `pages` stands for all other pages. */
-const AUDIENCES = {
-  workflow: /\/WorkflowPage\.tsx$/,
-  graph: /\/LiveGraph\.tsx$/,
-  editor: /\/EditorPage\.tsx$/,
-  pages: /\/(sides|lists|(?!WorkflowPage|EditorPage)\w+Page)\.tsx$/,
-};
-
-/** The chunks, named after their audiences. A chunk depends only on chunks that are listed before it. */
-const CHUNKS = [
-  "workflow-editor-pages",
-  "workflow-editor",
-  "workflow-pages",
-  "graph-editor-pages",
-  "graph-editor",
-  "editor-pages",
-  "graph-pages",
-  "workflow",
-  "graph",
-  "editor",
+/**
+ * The entry modules of each audience. `pages` stands for all other pages. An audience that is part of a page
+ * already has that page's code.
+ */
+const AUDIENCES: readonly { name: string; entry: RegExp; partOf?: string }[] = [
+  { name: "workflow", entry: /\/WorkflowPage\.tsx$/ },
+  { name: "graph", entry: /\/LiveGraph\.tsx$/, partOf: "workflow" },
+  { name: "detail", entry: /\/DetailPanel\.tsx$/, partOf: "graph" },
+  { name: "editor", entry: /\/EditorPage\.tsx$/ },
+  { name: "canvas", entry: /\/EditorCanvas\.tsx$/, partOf: "editor" },
+  { name: "panel", entry: /\/(SidePanel\.tsx|forms\/Field\.tsx)$/, partOf: "editor" },
+  { name: "connector", entry: /\/ConnectionPanel\.tsx$/, partOf: "panel" },
+  { name: "endpoint", entry: /\/SourceEndpoints\.tsx$/, partOf: "connector" },
+  { name: "text", entry: /\/TextView\.tsx$/, partOf: "editor" },
+  { name: "letters", entry: /\/DeadLettersPage\.tsx$/ },
+  { name: "pages", entry: /\/(sides|lists|(?!WorkflowPage|EditorPage|DeadLettersPage)\w+Page)\.tsx$/ },
 ];
+
+/** What only these audiences need is left to the default splitting. */
+const SPLIT_BY_PAGE = ["letters", "pages"];
 
 /** Index modules that re-export a whole library, with one file per export. */
 const LIBRARY_INDEX = /(@mantine\/\w+\/esm\/index|tabler-icons-react)\.mjs$/;
@@ -53,8 +52,8 @@ function reachable(roots: readonly string[], next: (id: string) => readonly stri
   return found;
 }
 
-/** The audiences of each module, as a chunk name. */
-function chunkNames(graph: ModuleGraph, entry: string): Map<string, string> {
+/** The audiences of each module. */
+function audiencesByModule(graph: ModuleGraph, entry: string): Map<string, string[]> {
   const imports = new Map<string, string[]>();
   const all = reachable([entry], (id) => {
     const imported = importsOf(graph, id);
@@ -62,30 +61,31 @@ function chunkNames(graph: ModuleGraph, entry: string): Map<string, string> {
     return [...imported, ...(graph.getModuleInfo(id)?.dynamicallyImportedIds ?? [])];
   });
 
-  const names = new Map<string, string>();
-  for (const [audience, pattern] of Object.entries(AUDIENCES)) {
-    const roots = [...all].filter((id) => pattern.test(id));
-    for (const id of reachable(roots, (id) => imports.get(id) ?? [])) {
-      const others = names.get(id);
-      // The graph is part of the workflow page, so it already has that page's code.
-      if (audience === "graph" && others) continue;
-      names.set(id, others ? `${others}-${audience}` : audience);
-    }
+  const audiences = new Map<string, string[]>();
+  const modules = new Map<string | undefined, Set<string>>();
+  for (const { name, entry: pattern, partOf } of AUDIENCES) {
+    const inherited = modules.get(partOf) ?? new Set();
+    const roots = [...inherited, ...[...all].filter((id) => pattern.test(id))];
+    const needed = reachable(roots, (id) => imports.get(id) ?? []);
+    modules.set(name, needed);
+    for (const id of needed) if (!inherited.has(id)) audiences.set(id, [...(audiences.get(id) ?? []), name]);
   }
-  return names;
+  return audiences;
 }
 
 /** The code splitting groups for the application that starts at `entry`. */
 export function chunkGroups(entry: string): Rolldown.CodeSplittingGroup[] {
-  let names: Map<string, string> | undefined;
+  let audiences: Map<string, string[]> | undefined;
   return [
     { name: "frame", tags: ["$initial"] },
-    ...CHUNKS.map((chunk) => ({
-      debugName: chunk,
+    {
+      debugName: "audiences",
+      includeDependenciesRecursively: false,
       name(id: string, graph: ModuleGraph) {
-        names ??= chunkNames(graph, entry);
-        return names.get(id) === chunk ? chunk : null;
+        audiences ??= audiencesByModule(graph, entry);
+        const names = audiences.get(id) ?? [];
+        return names.every((name) => SPLIT_BY_PAGE.includes(name)) ? null : names.join("-");
       },
-    })),
+    },
   ];
 }

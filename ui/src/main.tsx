@@ -1,9 +1,7 @@
 import "@mantine/core/styles.css";
-import "@mantine/notifications/styles.css";
 import "./app/app.css";
 
 import { MantineProvider } from "@mantine/core";
-import { Notifications } from "@mantine/notifications";
 import { MutationCache, noop, QueryCache, QueryClient, QueryClientProvider } from "@tanstack/react-query";
 import { RouterProvider } from "@tanstack/react-router";
 import { StrictMode } from "react";
@@ -12,6 +10,7 @@ import { asProblem } from "./api/problem";
 import { createAppRouter } from "./app/router";
 import { meQuery } from "./app/session";
 import { theme } from "./app/theme";
+import { Toasts } from "./app/Toasts";
 
 /** On any request that finds the session expired, redirects to the login page and back. */
 function onFailure(error: unknown): void {
@@ -46,7 +45,7 @@ if (!rootElement) throw new Error("the page has no root element");
 createRoot(rootElement).render(
   <StrictMode>
     <MantineProvider theme={theme} defaultColorScheme="auto">
-      <Notifications position="bottom-right" />
+      <Toasts />
       <QueryClientProvider client={client}>
         <RouterProvider router={router} />
       </QueryClientProvider>

@@ -1,31 +1,18 @@
-import {
-  Alert,
-  Anchor,
-  AppShell,
-  Burger,
-  Divider,
-  Group,
-  NavLink,
-  Popover,
-  SegmentedControl,
-  Text,
-  UnstyledButton,
-  VisuallyHidden,
-  useMantineColorScheme,
-} from "@mantine/core";
+import { Alert, Anchor, Burger, Group, NavLink } from "@mantine/core";
 import { useDisclosure } from "@mantine/hooks";
-import { IconLogout, IconPlugConnectedX, IconUser } from "@tabler/icons-react";
+import { IconPlugConnectedX } from "@tabler/icons-react";
 import { useQueryClient } from "@tanstack/react-query";
-import { Link, Outlet, useNavigate, useRouterState } from "@tanstack/react-router";
-import { useEffect, useRef, useState } from "react";
+import { Link, Outlet, useRouterState } from "@tanstack/react-router";
+import { useEffect, useRef } from "react";
 import { formatDuration } from "../format/time";
 import { text } from "../text/en";
 import { Brand } from "./Brand";
-import { useNow, useZone } from "./clock";
+import { useNow } from "./clock";
 import { GlobalShortcuts } from "./GlobalShortcuts";
 import { openStream, useLive } from "./live";
 import { navigationSections } from "./pages";
-import { useLogOut, useCan, useMe } from "./session";
+import { useCan } from "./session";
+import { UserMenu } from "./UserMenu";
 
 /** The layout around every page: navigation, user menu and connection status. */
 export function Shell() {
@@ -36,15 +23,11 @@ export function Shell() {
   // The editor needs the space, so the navigation collapses behind its button.
   const isEditor = /^\/workflows\/[^/]+\/edit$/.test(path);
   return (
-    <AppShell
-      header={{ height: 52 }}
-      navbar={{ width: 208, breakpoint: "sm", collapsed: { mobile: !open, desktop: isEditor && !open } }}
-      padding={{ base: "sm", sm: "lg" }}
-    >
+    <div className="shell" data-navigation={open ? "open" : isEditor ? "closed" : "auto"}>
       <Anchor href="#content" className="skip">
         {text.skipToContent}
       </Anchor>
-      <AppShell.Header>
+      <header>
         <Group h="100%" px="md" justify="space-between" wrap="nowrap">
           <Group gap="xs" wrap="nowrap">
             <Burger
@@ -61,8 +44,8 @@ export function Shell() {
             <UserMenu />
           </Group>
         </Group>
-      </AppShell.Header>
-      <AppShell.Navbar p="xs" aria-label={text.nav.menu} style={{ overflowY: "auto" }}>
+      </header>
+      <nav aria-label={text.nav.menu}>
         {navigationSections(can).map(({ heading, pages }) => (
           <div key={heading}>
             {heading !== "" && <div className="nav-section">{heading}</div>}
@@ -79,12 +62,12 @@ export function Shell() {
             ))}
           </div>
         ))}
-      </AppShell.Navbar>
-      <AppShell.Main id="content" tabIndex={-1}>
+      </nav>
+      <main id="content" tabIndex={-1}>
         <DisconnectedBanner />
         <Outlet />
-      </AppShell.Main>
-    </AppShell>
+      </main>
+    </div>
   );
 }
 
@@ -108,80 +91,5 @@ function DisconnectedBanner() {
         </Alert>
       )}
     </div>
-  );
-}
-
-function UserMenu() {
-  const me = useMe();
-  const logOut = useLogOut();
-  const navigate = useNavigate();
-  const { colorScheme, setColorScheme } = useMantineColorScheme();
-  const { zone, setZone } = useZone();
-  const [isOpen, setOpen] = useState(false);
-  return (
-    <Popover opened={isOpen} onChange={setOpen} position="bottom-end" width={260} trapFocus returnFocus>
-      <Popover.Target>
-        <UnstyledButton onClick={() => setOpen(!isOpen)}>
-          <Group gap={8} wrap="nowrap">
-            <IconUser size={18} aria-hidden />
-            <VisuallyHidden hiddenFrom="xs">
-              {me.username} {me.role}
-            </VisuallyHidden>
-            <Text size="sm" visibleFrom="xs">
-              {me.username}
-            </Text>
-            <Text size="xs" c="dimmed" visibleFrom="xs">
-              {me.role}
-            </Text>
-          </Group>
-        </UnstyledButton>
-      </Popover.Target>
-      <Popover.Dropdown p="xs">
-        <Text size="xs" c="dimmed">
-          {text.theme.label}
-        </Text>
-        <SegmentedControl
-          fullWidth
-          size="xs"
-          aria-label={text.theme.label}
-          value={colorScheme}
-          onChange={(value) => setColorScheme(value)}
-          data={[
-            { value: "auto", label: text.theme.auto },
-            { value: "light", label: text.theme.light },
-            { value: "dark", label: text.theme.dark },
-          ]}
-        />
-        <Text size="xs" c="dimmed" mt="xs">
-          {text.zone.label}
-        </Text>
-        <SegmentedControl
-          fullWidth
-          size="xs"
-          aria-label={text.zone.label}
-          value={zone}
-          onChange={(value) => setZone(value)}
-          data={[
-            { value: "local", label: text.zone.local },
-            { value: "UTC", label: text.zone.UTC },
-          ]}
-        />
-        <Divider my="xs" />
-        <NavLink
-          component={Link}
-          to="/profile"
-          label={text.nav.profile}
-          leftSection={<IconUser size={16} aria-hidden />}
-          onClick={() => setOpen(false)}
-        />
-        <NavLink
-          component="button"
-          type="button"
-          label={text.nav.logOut}
-          leftSection={<IconLogout size={16} aria-hidden />}
-          onClick={() => void logOut().then(() => navigate({ to: "/login" }))}
-        />
-      </Popover.Dropdown>
-    </Popover>
   );
 }

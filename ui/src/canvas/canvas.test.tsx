@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { Graph } from "../editor/graph";
-import { toFlowNodes, reuseNodes, EMPTY_SELECTION, toFlowEdges } from "./flow";
+import { toFlowNodes, reuseNodes, toFlowEdges } from "./flow";
+import { EMPTY_SELECTION } from "./selection";
 import { outline } from "./outline";
 import { visibleElements } from "./culling";
 import { zoomLevelOf } from "./sizes";

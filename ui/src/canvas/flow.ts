@@ -22,14 +22,6 @@ export type FlowNode = Node<
 >;
 export type FlowEdge = Edge<{ readonly edge: GraphEdge }, "wire">;
 
-/** The IDs of the selected nodes and edges. */
-export interface Selection {
-  readonly nodes: ReadonlySet<string>;
-  readonly edges: ReadonlySet<string>;
-}
-
-export const EMPTY_SELECTION: Selection = { nodes: new Set(), edges: new Set() };
-
 /** Handle size in pixels. A handle is centered on the node's border. */
 const HANDLE_SIZE = 10;
 

@@ -2,7 +2,8 @@ import { useCallbackRef } from "@mantine/hooks";
 import type { EdgeChange, NodeChange } from "@xyflow/react";
 import { useEffect, useRef, useState } from "react";
 import type { CanvasPosition } from "../editor/layout";
-import type { FlowNode, Selection, FlowEdge } from "./flow";
+import type { FlowNode, FlowEdge } from "./flow";
+import type { Selection } from "./selection";
 
 const NONE: ReadonlyMap<string, CanvasPosition> = new Map();
 

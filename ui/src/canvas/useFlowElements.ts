@@ -7,10 +7,10 @@ import {
   reuseEdges,
   toFlowEdges,
   type FlowNode,
-  type Selection,
   type Highlight,
   type FlowEdge,
 } from "./flow";
+import type { Selection } from "./selection";
 import { useConnections } from "./useConnections";
 
 interface FlowOptions {

@@ -11,7 +11,7 @@ import {
 import { flushSync } from "react-dom";
 import type { Graph } from "../editor/graph";
 import { NODE_HEIGHT, NODE_WIDTH, positionOf, type CanvasPosition } from "../editor/layout";
-import type { Selection } from "./flow";
+import { selectOnly, type Selection } from "./selection";
 import { FIT_READABLE } from "./sizes";
 import { isNavigationKey, outgoingEdges, navigationTarget, type GraphElement } from "./navigation";
 
@@ -43,12 +43,6 @@ export function elementAt(target: EventTarget): GraphElement | undefined {
   if (target.classList.contains("react-flow__node")) return { node: id };
   return target.classList.contains("react-flow__edge") ? { edge: id } : undefined;
 }
-
-/** A selection of a single element. */
-export const selectOnly = (element: GraphElement): Selection =>
-  "node" in element
-    ? { nodes: new Set([element.node]), edges: new Set() }
-    : { nodes: new Set(), edges: new Set([element.edge]) };
 
 /** Keyboard navigation. Only one node is in the tab order, however many there are. */
 export function useKeyboardNavigation({

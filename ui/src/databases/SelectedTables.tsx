@@ -1,13 +1,15 @@
 import { ActionIcon, Badge, Button, Code, Group, Stack, Text } from "@mantine/core";
 import { IconX } from "@tabler/icons-react";
-import { useContext, useMemo, useState } from "react";
+import { lazy, Suspense, useContext, useMemo, useState } from "react";
 import type { Dataset } from "../api/discovery";
 import { FormContext } from "../forms/Field";
 import { childPointer } from "../format/jsonLocation";
+import { Loading } from "../components/Loaded";
 import { ServerMessage } from "../components/ServerMessage";
 import { databaseText } from "../text/databases";
 import { Catalog, type TableSelection, type NamingRules } from "./tableSelection";
-import { SampleRows } from "./SampleRows";
+
+const SampleRows = lazy(async () => ({ default: (await import("./SampleRows")).SampleRows }));
 
 const text = databaseText.selected;
 
@@ -104,7 +106,9 @@ export function SelectedTables({
                   </Text>
                 )}
                 {name !== undefined && open === name && listedConfig !== undefined && (
-                  <SampleRows config={listedConfig} name={name} />
+                  <Suspense fallback={<Loading />}>
+                    <SampleRows config={listedConfig} name={name} />
+                  </Suspense>
                 )}
               </li>
             );

@@ -10,7 +10,7 @@ import { namingRulesOf } from "./discoveryConfig";
 import { TableSelection } from "./tableSelection";
 import { IncomingMessageContext } from "./message";
 import { formatTableName } from "./names";
-import { TableList } from "./TableList";
+import { LazyTableList } from "./LazyTableList";
 import { useListing } from "./useListing";
 
 const text = databaseText.picker;
@@ -45,7 +45,7 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
         <>
           <ListTablesButton listing={listing} />
           {datasets !== undefined && datasets.length > 0 && (
-            <TableList
+            <LazyTableList
               datasets={datasets}
               selectedBy={(row) => (row.table ? selection.selectedBy(row.table) : undefined)}
               onToggle={({ table }) => {

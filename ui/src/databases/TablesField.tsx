@@ -11,7 +11,7 @@ import { TableSelection } from "./tableSelection";
 import { AddByName } from "./AddByName";
 import { SelectedTables } from "./SelectedTables";
 import type { Row } from "./rows";
-import { TableList } from "./TableList";
+import { LazyTableList } from "./LazyTableList";
 import { useListing } from "./useListing";
 
 const text = databaseText.list;
@@ -57,7 +57,7 @@ export function TablesField({ side, document, ...props }: FieldProps & { side: S
         />
         {!readOnly && <ListTablesButton listing={listing} />}
         {datasets !== undefined && datasets.length > 0 && (
-          <TableList
+          <LazyTableList
             datasets={datasets}
             selectedBy={selectedBy}
             onToggle={toggle}

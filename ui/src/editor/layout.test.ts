@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { add, insert, type Graph } from "./graph";
-import { positionInserted, autoLayout, withPositions, positionOf } from "./layout";
+import { positionInserted, autoLayout, withPositions, positionOf, NODE_HEIGHT } from "./layout";
 
 const graph: Graph = {
   nodes: [
@@ -58,4 +58,24 @@ test("a condition's true branch is placed above its false branch", () => {
   const { nodes } = autoLayout(split);
   const y = (id: string) => positionOf(nodes.find((node) => node.id === id) ?? { id, type: "" })?.y ?? NaN;
   expect(y("yes")).toBeLessThan(y("no"));
+});
+
+test("steps never overlap, and a long edge passes beside the steps that it skips", () => {
+  const pairs = ["in a", "a b", "b out", "in out", "a c", "a d", "late b", "d a"].map((pair) =>
+    pair.split(" "),
+  );
+  const { nodes } = autoLayout({
+    nodes: [...new Set(pairs.flat()), "unconnected"].map((id) => ({ id, type: "mapping" })),
+    edges: pairs.map(([from = "", to = ""]) => ({ id: from + to, source_id: from, target_id: to })),
+  });
+  const at = Object.fromEntries(nodes.map((node) => [node.id, positionOf(node)]));
+  for (const [from = "", to = ""] of pairs.slice(0, -1)) expect(at[from]?.x).toBeLessThan(at[to]?.x ?? NaN);
+  expect(at["late"]?.x).toBe(at["a"]?.x);
+  expect(at["a"]?.y).not.toBe(at["in"]?.y);
+  for (const one of Object.values(at)) {
+    const near = Object.values(at).filter(
+      (other) => one && other?.x === one.x && Math.abs(other.y - one.y) <= NODE_HEIGHT,
+    );
+    expect(near).toEqual([one]);
+  }
 });

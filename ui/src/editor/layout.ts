@@ -1,5 +1,5 @@
-import dagre from "@dagrejs/dagre";
-import { downstreamOf, branches, branchOf, type Graph, type GraphNode } from "./graph";
+import { downstreamOf, type Graph, type GraphNode } from "./graph";
+import { layOut } from "./layers";
 
 /** Node size in pixels. */
 export const NODE_WIDTH = 216;
@@ -38,36 +38,15 @@ export function move(graph: Graph, positions: ReadonlyMap<string, CanvasPosition
   };
 }
 
-/** Orders the targets of a node's branches from top to bottom, so that their edges do not cross. */
-function branchesInOrder(graph: Graph): { left: string; right: string }[] {
-  return graph.nodes.flatMap((node) => {
-    const outputs = branches(node);
-    if (outputs.length < 2) return [];
-    const edgesByBranch = outputs.map((branch) =>
-      graph.edges.filter((edge) => edge.source_id === node.id && branchOf(edge) === branch),
-    );
-    const [first, second] = edgesByBranch.map((edges) => edges.map((edge) => edge.target_id));
-    return (first ?? []).flatMap((left) =>
-      (second ?? []).filter((right) => right !== left).map((right) => ({ left, right })),
-    );
-  });
-}
-
 /** Lays the graph out from left to right. */
 export function autoLayout(graph: Graph): Graph {
-  const layout = new dagre.graphlib.Graph();
-  layout.setGraph({ rankdir: "LR", nodesep: GAP_Y, ranksep: GAP_X });
-  layout.setDefaultEdgeLabel(() => ({}));
-  for (const node of graph.nodes) layout.setNode(node.id, { width: NODE_WIDTH, height: NODE_HEIGHT });
-  for (const edge of graph.edges) layout.setEdge(edge.source_id, edge.target_id);
-  dagre.layout(layout, { constraints: branchesInOrder(graph) });
-  const positions = new Map(
-    graph.nodes.map((node) => {
-      const { x, y } = layout.node(node.id) as CanvasPosition;
-      return [node.id, { x: snapped(x - NODE_WIDTH / 2), y: snapped(y - NODE_HEIGHT / 2) }] as const;
-    }),
-  );
-  return move(graph, positions);
+  const cells = [...layOut(graph)];
+  const top = Math.min(...cells.map(([, { row }]) => row));
+  const positions = cells.map(([id, { column, row }]) => {
+    const position = { x: column * (NODE_WIDTH + GAP_X), y: snapped((row - top) * (NODE_HEIGHT + GAP_Y)) };
+    return [id, position] as const;
+  });
+  return move(graph, new Map(positions));
 }
 
 /** The first free position at or below the preferred one. */

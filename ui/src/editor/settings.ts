@@ -1,7 +1,7 @@
 import { optionText as text } from "../text/editor";
 import { withMember, type Schema } from "../forms/schema";
 import { member, type JsonObject } from "../format/exact";
-import described from "./described.json";
+import { nodes as describedSteps } from "./described.json";
 import { isStateful, type GraphNode } from "./graph";
 
 const OPERATORS = {
@@ -106,7 +106,7 @@ interface StepDescriptor {
 }
 
 /** Step types whose form schemas come from the engine. */
-const STEP_DESCRIPTORS = described.nodes as unknown as readonly StepDescriptor[];
+const STEP_DESCRIPTORS = describedSteps as unknown as readonly StepDescriptor[];
 
 function withOnError(type: string, schema: Schema): Schema {
   // Stateful operators always dead-letter messages that they cannot process.

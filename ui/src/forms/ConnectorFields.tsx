@@ -1,4 +1,4 @@
-import { Box, SimpleGrid, Text } from "@mantine/core";
+import { Box, Text } from "@mantine/core";
 import { useContext, useState, type ReactNode } from "react";
 import type { Connector } from "../api/connections";
 import { scalar, without, type JsonObject } from "../format/exact";
@@ -96,11 +96,7 @@ export function ConnectorFields({
   };
   return (
     <>
-      {essential.length > 0 && (
-        <SimpleGrid cols={2} spacing="sm" verticalSpacing="xs">
-          {essential.map(field)}
-        </SimpleGrid>
-      )}
+      {essential.length > 0 && <div className="field-pairs">{essential.map(field)}</div>}
       {(advanced.length > 0 || more) && (
         <Fold label={text.advanced(changed.length)} reveal={hasAdvancedError} pointers={advancedPointers}>
           {advanced.map(field)}

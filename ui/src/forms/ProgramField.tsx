@@ -1,11 +1,20 @@
 import { Textarea } from "@mantine/core";
-import { useRef, useState, type KeyboardEvent } from "react";
+import { useEffect, useRef, useState, type KeyboardEvent } from "react";
 import { scalar } from "../format/exact";
 import { optionText } from "../text/editor";
 import { useInput, type FieldProps } from "./Field";
-import { suggest, type Suggestion } from "./suggest";
+import type { suggest, Suggestion } from "./suggest";
 
 const text = optionText.program;
+
+/** Loads the autocompletion, whose list of functions most forms do not need. */
+function useSuggest() {
+  const [loaded, setLoaded] = useState<{ suggest: typeof suggest }>();
+  useEffect(() => {
+    void import("./suggest").then(setLoaded);
+  }, []);
+  return loaded?.suggest;
+}
 
 /** A VRL input with autocomplete: arrow keys select, Enter accepts and Escape closes. */
 export function ProgramField(props: FieldProps) {
@@ -13,9 +22,12 @@ export function ProgramField(props: FieldProps) {
   const field = useRef<HTMLTextAreaElement>(null);
   const [cursor, setCursor] = useState<number>();
   const [activeIndex, setActiveIndex] = useState(-1);
+  const suggestAt = useSuggest();
   const value = scalar(props.value);
   const { from, items } =
-    cursor === undefined || readOnly ? { from: 0, items: [] } : suggest(value, cursor, suggestions);
+    cursor === undefined || readOnly || !suggestAt
+      ? { from: 0, items: [] }
+      : suggestAt(value, cursor, suggestions);
   const list = `${input.id} offered`;
   const option = (index: number) => `${list} ${index}`;
   const close = () => {

@@ -1,4 +1,5 @@
-import described from "../editor/described.json";
+/** Defined by the build, from `described.json`. */
+declare const VRL_FUNCTIONS: readonly string[];
 
 /** An autocomplete suggestion. */
 export interface Suggestion {
@@ -42,7 +43,7 @@ export function vrlPathOf(field: string): string {
   return path.startsWith("[") ? `.${path}` : path;
 }
 
-const FUNCTIONS: readonly Suggestion[] = described.functions.map((signature) => ({
+const FUNCTIONS: readonly Suggestion[] = VRL_FUNCTIONS.map((signature) => ({
   insertText: signature.slice(0, signature.indexOf("(") + 1),
   label: signature,
 }));

@@ -13,7 +13,7 @@ export interface CodeTextProps {
   readonly onChange?: (text: string) => void;
 }
 
-// The editor is larger than all pages combined, so it is loaded on first use.
+// The editor is larger than any page, so it is loaded on first use.
 const Editor = lazy(() => import("./Editor").then((module) => ({ default: module.Editor })));
 
 /** A text editor that preserves line breaks, tabs and digits exactly. */

@@ -1,10 +1,10 @@
-import { json } from "@codemirror/lang-json";
-import { syntaxHighlighting } from "@codemirror/language";
+import { history, historyKeymap, standardKeymap } from "@codemirror/commands";
+import { search, searchKeymap } from "@codemirror/search";
 import { EditorState, type Extension } from "@codemirror/state";
-import { classHighlighter } from "@lezer/highlight";
-import { basicSetup, EditorView } from "codemirror";
+import { EditorView, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
 import { useEffect, useRef } from "react";
 import type { CodeTextProps } from "./CodeText";
+import { jsonHighlighting } from "./highlight";
 import "./code.css";
 
 /** An editor state that round-trips every character. */
@@ -37,9 +37,12 @@ export function Editor({
     const view = new EditorView({
       parent: containerRef.current,
       state: exactState(initialRef.current, [
-        basicSetup,
-        json(),
-        syntaxHighlighting(classHighlighter),
+        lineNumbers(),
+        highlightSpecialChars(),
+        history(),
+        search(),
+        keymap.of([...standardKeymap, ...historyKeymap, ...searchKeymap]),
+        jsonHighlighting,
         EditorView.lineWrapping,
         EditorView.contentAttributes.of({
           tabindex: "0",

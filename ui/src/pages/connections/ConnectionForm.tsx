@@ -1,6 +1,6 @@
 import { Alert, Button, Stack, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { useMemo, useState } from "react";
+import { lazy, Suspense, useMemo, useState } from "react";
 import type { Connector, Side } from "../../api/connections";
 import type { ProblemAt } from "../../api/problem";
 import { savedConnectionsQuery } from "../../api/savedConnections";
@@ -19,10 +19,13 @@ import { newIdOf } from "../../format/connection";
 import { isObject, scalar, without, type Json, type JsonObject } from "../../format/exact";
 import { connectionText as text } from "../../text/connections";
 import { savedConnectionText } from "../../text/savedConnections";
-import { SavedConnectionDialog } from "../saved-connections/SavedConnectionDialog";
 import { deliverySchema } from "./delivery";
 import { DetectedSettings, probedField } from "./DetectedSettings";
 import { useReferences } from "./references";
+
+const SavedConnectionDialog = lazy(async () => ({
+  default: (await import("../saved-connections/SavedConnectionDialog")).SavedConnectionDialog,
+}));
 
 interface Props {
   readonly side: Side;
@@ -145,12 +148,14 @@ function SaveAsConnection({ value, onSaved }: { value: JsonObject; onSaved: (id:
         {savedConnectionText.saveAs}
       </Button>
       {isOpen && (
-        <SavedConnectionDialog
-          types={types.includes(driver) ? [driver] : types}
-          initialConfig={config}
-          onSaved={onSaved}
-          onClose={() => setOpen(false)}
-        />
+        <Suspense>
+          <SavedConnectionDialog
+            types={types.includes(driver) ? [driver] : types}
+            initialConfig={config}
+            onSaved={onSaved}
+            onClose={() => setOpen(false)}
+          />
+        </Suspense>
       )}
     </div>
   );

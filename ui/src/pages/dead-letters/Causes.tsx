@@ -10,7 +10,7 @@ import { ServerMessage } from "../../components/ServerMessage";
 import { Ago } from "../../components/Time";
 import { deadLetterText as strings } from "../../text/deadLetters";
 import classes from "./Causes.module.css";
-import { BulkActionDialog } from "./BulkActionDialog";
+import { LazyBulkActionDialog } from "./LazyBulkActionDialog";
 import { byCount, filterOfCause } from "./letters";
 import { NONE } from "../../components/selection/selectedIds";
 
@@ -39,7 +39,7 @@ export function Causes({ causes, showWorkflow = false, isSelected = false }: Pro
         />
       ))}
       {pendingAction && (
-        <BulkActionDialog
+        <LazyBulkActionDialog
           action={pendingAction.action}
           workflow={pendingAction.cause.workflow}
           filter={filterOfCause(pendingAction.cause)}

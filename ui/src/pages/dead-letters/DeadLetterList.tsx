@@ -14,7 +14,7 @@ import { Ago } from "../../components/Time";
 import { deadLetterText as strings } from "../../text/deadLetters";
 import { text } from "../../text/en";
 import { ActionBar } from "./ActionBar";
-import { BulkActionDialog } from "./BulkActionDialog";
+import { LazyBulkActionDialog } from "./LazyBulkActionDialog";
 import type { UpdateSearch } from "./DeadLettersPage";
 import { PAGE } from "./WorkflowDeadLetters";
 import { attemptsOf, failingSinceMs, deadLetterId, mergePage, unresponsiveNodes } from "./letters";
@@ -108,7 +108,7 @@ export function DeadLetterList({
         )}
       </Group>
       {pendingAction && (
-        <BulkActionDialog
+        <LazyBulkActionDialog
           action={pendingAction}
           workflow={workflow}
           filter={filter}

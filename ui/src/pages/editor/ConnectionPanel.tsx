@@ -1,10 +1,11 @@
 import { Alert, Button, Group, Select, Stack } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { lazy, Suspense, useState } from "react";
 import {
+  briefConnectorsQuery,
   connectionQuery,
   connectionsQuery,
-  connectorsQuery,
+  connectorQuery,
   documentOf,
   testConnection,
   usedByQuery,
@@ -13,7 +14,7 @@ import {
 } from "../../api/connections";
 import { asProblem, type ProblemAt } from "../../api/problem";
 import { ErrorAlert } from "../../components/ErrorAlert";
-import { Loaded } from "../../components/Loaded";
+import { Loaded, Loading } from "../../components/Loaded";
 import { ServerMessage } from "../../components/ServerMessage";
 import { withDrafted, type DraftedConnector } from "../../editor/drafted";
 import type { GraphNode } from "../../editor/graph";
@@ -24,9 +25,12 @@ import { mapStoredSecrets, SAVED_SECRET } from "../../forms/schema";
 import { connectionText } from "../../text/connections";
 import { editorText } from "../../text/editor";
 import { ConnectionForm } from "../connections/ConnectionForm";
-import { ConnectionTestResult } from "../connections/ConnectionTestResult";
 import type { EditSession } from "./session";
 import type { Actions } from "./useActions";
+
+const ConnectionTestResult = lazy(async () => ({
+  default: (await import("../connections/ConnectionTestResult")).ConnectionTestResult,
+}));
 
 const text = editorText.connection;
 
@@ -60,9 +64,14 @@ export function ConnectionSettings(props: Props) {
   const { node, drafted, problems, readOnly, actions } = props;
   const side = `${node.type}s` as const;
   const savedId = drafted?.isNew ? "" : (node.ref_id ?? "");
-  const { data: connectors } = useQuery(connectorsQuery);
+  const { data: connectors } = useQuery(briefConnectorsQuery);
   const { data: all } = useQuery(connectionsQuery(side, { page: 1, limit: 200 }));
   const loaded = useQuery({ ...connectionQuery(side, savedId), enabled: savedId !== "" });
+  const saved = loaded.data && toDrafted(loaded.data);
+  const value = drafted?.value ?? saved;
+  const type = scalar(value?.["type"]);
+  const isKnown = connectors?.some((item) => item.direction === node.type && item.type === type) ?? false;
+  const described = useQuery({ ...connectorQuery(node.type, type), enabled: isKnown });
   if (!connectors) return null;
 
   const available = connectors.filter((connector) => connector.direction === node.type);
@@ -71,8 +80,6 @@ export function ConnectionSettings(props: Props) {
     existing.unshift({ value: savedId, label: savedId });
   }
 
-  const saved = loaded.data && toDrafted(loaded.data);
-  const value = drafted?.value ?? saved;
   const error = problems.find(
     ({ pointer, warning }) => !warning && ["/ref_id", "/connector", "/connector/config"].includes(pointer),
   );
@@ -99,11 +106,13 @@ export function ConnectionSettings(props: Props) {
           else if (selected !== null) actions.setReference(node.id, selected);
         }}
       />
-      {value ? (
+      {isKnown && !described.data ? (
+        <Loaded query={described}>{() => null}</Loaded>
+      ) : value ? (
         <DraftedForm
           {...props}
           key={`${node.ref_id ?? ""} ${scalar(value["etag"])}`}
-          connector={available.find((item) => item.type === value["type"])}
+          connector={described.data}
           value={value}
           saved={saved}
         />
@@ -180,7 +189,11 @@ function DraftedForm({
         </Group>
       )}
       {test.error && <ErrorAlert error={test.error} />}
-      {test.data && <ConnectionTestResult probe={test.data} />}
+      {test.data && (
+        <Suspense fallback={<Loading />}>
+          <ConnectionTestResult probe={test.data} />
+        </Suspense>
+      )}
     </>
   );
 }

@@ -1,18 +1,20 @@
-import { Alert, Stack, TextInput } from "@mantine/core";
-import { useState } from "react";
+import { Alert, Stack } from "@mantine/core";
 import type { ProblemAt } from "../../api/problem";
 import { configOf, schemaOf } from "../../editor/settings";
-import type { Graph, GraphNode } from "../../editor/graph";
+import type { GraphNode } from "../../editor/graph";
 import { ObjectField } from "../../forms/containers";
 import { FormContext } from "../../forms/Field";
 import { JsonField } from "../../forms/scalars";
 import { isObject, type Json } from "../../format/exact";
 import { childPointer } from "../../format/jsonLocation";
 import { editorText } from "../../text/editor";
+import { SampleFields } from "./fields/SampleFields";
 import type { Actions } from "./useActions";
 import { fieldOf } from "./useFindings";
 
 const text = editorText.node;
+
+const NO_FIELDS: ReadonlyMap<string, string> = new Map();
 
 /** The settings form of a processing step. */
 export function NodeSettings({
@@ -27,7 +29,8 @@ export function NodeSettings({
   /** The step's JSON pointer in the document. */
   pointer: string;
   problems: readonly ProblemAt[];
-  fields: readonly string[];
+  /** The fields of the sample message, with their values. */
+  fields: ReadonlyMap<string, string>;
   readOnly: boolean;
   actions: Actions;
 }) {
@@ -36,7 +39,7 @@ export function NodeSettings({
     ...problem,
     pointer: fieldOf(problem.pointer),
   }));
-  const form = { root: schema ?? {}, problems: fieldErrors, readOnly, fields };
+  const form = { root: schema ?? {}, problems: fieldErrors, readOnly, fields: [...fields.keys()] };
   const configPointer = childPointer(pointer, "config");
   const config = {
     label: node.id,
@@ -46,53 +49,17 @@ export function NodeSettings({
       actions.configure(node.id, isObject(next) ? next : {}, configPointer),
   };
   return (
-    <FormContext value={form}>
-      {schema ? (
-        <ObjectField {...config} schema={schema} />
-      ) : (
-        <Stack gap="sm">
-          <Alert color="yellow">{text.unknown(node.type)}</Alert>
-          <JsonField {...config} schema={{}} />
-        </Stack>
-      )}
-    </FormContext>
-  );
-}
-
-/** A step's name. Applied on blur if it is unique. */
-export function NodeName({
-  id,
-  graph,
-  readOnly,
-  onRename,
-}: {
-  id: string;
-  graph: Graph;
-  readOnly: boolean;
-  onRename: (to: string) => void;
-}) {
-  const [inputText, setInputText] = useState(id);
-  const newId = inputText.trim();
-  const isTaken = newId !== id && graph.nodes.some((node) => node.id === newId);
-  const commit = () => {
-    if (newId === "" || newId === id || isTaken) setInputText(id);
-    else onRename(newId);
-  };
-  return (
-    <TextInput
-      aria-label={text.name}
-      variant="unstyled"
-      autoComplete="off"
-      readOnly={readOnly}
-      value={inputText}
-      error={isTaken && text.taken}
-      onChange={(event) => setInputText(event.currentTarget.value)}
-      onBlur={commit}
-      onKeyDown={(event) => {
-        if (event.key === "Enter") event.currentTarget.blur();
-      }}
-      styles={{ input: { fontWeight: 600, fontSize: "1rem" } }}
-      style={{ flex: 1, minWidth: 0 }}
-    />
+    <SampleFields fields={readOnly ? NO_FIELDS : fields}>
+      <FormContext value={form}>
+        {schema ? (
+          <ObjectField {...config} schema={schema} />
+        ) : (
+          <Stack gap="sm">
+            <Alert color="yellow">{text.unknown(node.type)}</Alert>
+            <JsonField {...config} schema={{}} />
+          </Stack>
+        )}
+      </FormContext>
+    </SampleFields>
   );
 }

@@ -1,7 +1,7 @@
 import { Alert, Button, Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { useEffect, useMemo, useRef, useState } from "react";
-import { connectionsQuery, connectorsQuery } from "../../api/connections";
+import { lazy, useMemo, useState } from "react";
+import { connectorQuery } from "../../api/connections";
 import type { ProblemAt } from "../../api/problem";
 import type { LoadedWorkflow } from "../../api/workflows";
 import { IncomingMessageContext } from "../../databases/message";
@@ -15,30 +15,31 @@ import {
   type GraphEdge,
   type GraphNode,
 } from "../../editor/graph";
-import { withGovernance } from "../../editor/governance";
-import { settingsOf, withSettings, workflowSchema } from "../../editor/settings";
 import { stepResultAt } from "../../editor/trace";
-import { ObjectField } from "../../forms/containers";
-import { FormContext } from "../../forms/Field";
 import { problemsAt } from "../../forms/fieldErrors";
-import { focusField } from "../../forms/focus";
-import { isObject } from "../../format/exact";
+import { scalar } from "../../format/exact";
 import { connectionText } from "../../text/connections";
 import { editorText as text } from "../../text/editor";
-import { ConnectionSettings } from "./ConnectionPanel";
-import { SampleFields } from "./fields/SampleFields";
-import { GovernanceFields } from "./GovernanceFields";
 import { Inspector, InspectorPlaceholder } from "./Inspector";
 import { liveSample } from "./liveSample";
-import { NodeName, NodeSettings } from "./NodePanel";
+import { NodeName } from "./NodeName";
 import { Preview, SampleMessage } from "./Preview";
 import { rememberSample, useSample } from "./sample";
 import { TestMessagePanel } from "./TestMessagePanel";
 import type { EditSession } from "./session";
-import { fieldOf } from "./useFindings";
+import { useRequestedFocus } from "./useRequestedFocus";
 import { useTrace } from "./useTrace";
 import { FOCUS_SEND_BUTTON, type WorkbenchState } from "./useWorkbench";
 import type { DraftView } from "./useGraph";
+
+// These suspend the whole panel, so that a form has its fields when the first one takes the focus.
+const ConnectionSettings = lazy(async () => ({
+  default: (await import("./ConnectionPanel")).ConnectionSettings,
+}));
+const NodeSettings = lazy(async () => ({ default: (await import("./NodePanel")).NodeSettings }));
+const WorkflowInspector = lazy(async () => ({
+  default: (await import("./WorkflowInspector")).WorkflowInspector,
+}));
 
 const NO_FIELDS: ReadonlyMap<string, string> = new Map();
 
@@ -68,12 +69,14 @@ export function SidePanel(props: Props) {
   const index = graph.nodes.findIndex((node) => node.id === search.node);
   const node = graph.nodes[index];
   const edge = graph.edges.find((edge) => edge.id === search.edge);
-  // A form must have its fields when it mounts, so that the first one can take the focus.
+  const type = scalar(node && draftedFor(view.document, node)?.value["type"]);
+  const awaitsFocus = workbench.focusPointer !== undefined;
   const { isLoading } = useQuery({
-    ...connectorsQuery,
-    enabled: node !== undefined && isConnectionNode(node),
+    ...connectorQuery(node?.type === "source" ? "source" : "sink", type),
+    enabled: type !== "" && awaitsFocus,
   });
-  if (isLoading) return <InspectorPlaceholder />;
+  // A form must have its fields when it mounts, so that the first one can take the focus.
+  if (isLoading && awaitsFocus) return <InspectorPlaceholder />;
   if (node)
     return <NodeInspector key={`${node.id} ${workbench.resetKey}`} {...props} node={node} index={index} />;
   if (edge) return <EdgeInspector key={edge.id} {...props} edge={edge} />;
@@ -87,24 +90,6 @@ function liveCaptureOf(loaded: LoadedWorkflow | undefined) {
   const source = nodes.find((node) => node.type === "source");
   const edge = edges.find((edge) => edge.source_id === source?.id);
   return edge && (() => liveSample(loaded.view.id, edge.id));
-}
-
-/** Focuses the requested field, or the first one. */
-function useRequestedFocus({ focusPointer, setFocusPointer }: WorkbenchState, id: string) {
-  const containerRef = useRef<HTMLDivElement>(null);
-  useEffect(() => {
-    if (focusPointer === undefined) return;
-    if (focusPointer === id) {
-      // For a new source or sink, focus its configuration instead of the selector.
-      const first = ['[id^="/config/"]', "input, select, textarea"].map((item) =>
-        containerRef.current?.querySelector<HTMLElement>(item),
-      );
-      first.find((item) => item)?.focus();
-    } else if (focusPointer.startsWith("/")) focusField(fieldOf(focusPointer));
-    else return;
-    setFocusPointer(undefined);
-  }, [focusPointer, setFocusPointer, id]);
-  return containerRef;
 }
 
 function NodeInspector({
@@ -171,16 +156,14 @@ function NodeInspector({
             />
           </IncomingMessageContext>
         ) : (
-          <SampleFields fields={readOnly ? NO_FIELDS : fields}>
-            <NodeSettings
-              node={node}
-              pointer={pointer}
-              problems={shown}
-              fields={[...fields.keys()]}
-              readOnly={readOnly}
-              actions={actions}
-            />
-          </SampleFields>
+          <NodeSettings
+            node={node}
+            pointer={pointer}
+            problems={shown}
+            fields={fields}
+            readOnly={readOnly}
+            actions={actions}
+          />
         )}
         {!readOnly &&
           unconnectedOutputs(graph, node).map((branch) => (
@@ -234,51 +217,6 @@ function EdgeInspector({ workbench, view, readOnly, edge }: Props & { edge: Grap
           </Button>
         )}
       </Stack>
-    </Inspector>
-  );
-}
-
-/** Maximum sinks offered as the dead-letter sink. */
-const SINKS = { page: 1, limit: 200 } as const;
-
-function WorkflowInspector({ session, workbench, view, problems, readOnly }: Props) {
-  const containerRef = useRequestedFocus(workbench, "");
-  const { data: sinks } = useQuery(connectionsQuery("sinks", SINKS));
-  const { nodes } = view.graph;
-  const schema = useMemo(() => {
-    const isUsed = (id: string) => nodes.some((node) => node.type === "sink" && node.ref_id === id);
-    return workflowSchema(sinks?.data.map(({ id }) => id).filter((id) => !isUsed(id)) ?? []);
-  }, [sinks, nodes]);
-  const { edit } = session.draft.getState();
-  return (
-    <Inspector
-      title={
-        <Title order={2} fz="md" style={{ flex: 1 }}>
-          {text.tool.settings}
-        </Title>
-      }
-      onRemove={undefined}
-      onClose={workbench.close}
-    >
-      <div ref={containerRef}>
-        <FormContext value={{ root: schema, problems, readOnly }}>
-          <ObjectField
-            schema={schema}
-            label={text.tool.settings}
-            pointer=""
-            value={settingsOf(view.document)}
-            onChange={(next) =>
-              edit((document) => withSettings(document, isObject(next) ? next : {}), "settings")
-            }
-          />
-        </FormContext>
-        <GovernanceFields
-          document={view.document}
-          problems={problems}
-          readOnly={readOnly}
-          onChange={(next) => edit((document) => withGovernance(document, next), "settings")}
-        />
-      </div>
     </Inspector>
   );
 }

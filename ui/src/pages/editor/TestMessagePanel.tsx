@@ -1,13 +1,18 @@
 import { useQuery } from "@tanstack/react-query";
+import { lazy, Suspense } from "react";
 import { connectionQuery } from "../../api/connections";
 import type { LoadedWorkflow } from "../../api/workflows";
+import { Loading } from "../../components/Loaded";
 import { graphOf } from "../../editor/graph";
 import type { JsonObject } from "../../format/exact";
 import { editorText } from "../../text/editor";
 import { Text } from "@mantine/core";
 import { entryPoint } from "../workflow/entry-point";
-import { SendTestMessage } from "../workflow/SourceEndpoints";
 import type { Sample } from "./sample";
+
+const SendTestMessage = lazy(async () => ({
+  default: (await import("../workflow/SourceEndpoints")).SendTestMessage,
+}));
 
 /** The endpoint of a push source. It accepts messages only once the workflow is live. */
 export function TestMessagePanel({
@@ -35,12 +40,14 @@ export function TestMessagePanel({
   if (!isLive) return <Text size="sm">{editorText.connection.notLive}</Text>;
   const initialProps = sample.origin === "mock" ? {} : { initialBody: sample.payload };
   return (
-    <SendTestMessage
-      workflow={loaded.view}
-      entry={entry}
-      autoFocus={autoFocus}
-      {...initialProps}
-      onSent={onSent}
-    />
+    <Suspense fallback={<Loading />}>
+      <SendTestMessage
+        workflow={loaded.view}
+        entry={entry}
+        autoFocus={autoFocus}
+        {...initialProps}
+        onSent={onSent}
+      />
+    </Suspense>
   );
 }

@@ -2,12 +2,10 @@ import "./editor.css";
 
 import { Alert, Button, Group } from "@mantine/core";
 import { useCallbackRef, useDebouncedValue, useLocalStorage, useMediaQuery } from "@mantine/hooks";
-import { lazy, Suspense, useCallback, useEffect, useMemo, useState, type DragEvent } from "react";
+import { lazy, Suspense, useEffect, useMemo, useState, type DragEvent } from "react";
 import type { LoadedWorkflow } from "../../api/workflows";
 import { useCan } from "../../app/session";
-import { Canvas } from "../../canvas/Canvas";
 import { NoteList } from "../../canvas/NoteList";
-import { StickyNotes } from "../../canvas/StickyNotes";
 import { DraftedContext } from "../../canvas/useConnections";
 import { Loading } from "../../components/Loaded";
 import { NoWorkerNotice } from "../../components/NoWorkerNotice";
@@ -22,19 +20,19 @@ import { AddStep } from "./AddStep";
 import { EditorHeader, NewerVersionNotice } from "./EditorHeader";
 import { InspectorPlaceholder } from "./Inspector";
 import { MoreMenu } from "./MoreMenu";
-import { Minimap } from "./Minimap";
 import { DRAG_TYPE, Palette } from "./Palette";
-import { EditableNoteList, Notes } from "./notes/Notes";
+import { EditableNoteList } from "./notes/EditableNoteList";
 import { ProblemList } from "./ProblemList";
-import { EDITOR_OVERLAYS, OverlayContext, useOverlayStore } from "./overlays";
+import { OverlayContext, useOverlayStore } from "./overlays";
 import { endSession, autosave, flushDraft, type EditSession } from "./session";
-import { TextView } from "./TextView";
-import { EditTools, MinimapToggle } from "./Tools";
+import { EditTools } from "./Tools";
 import { useWorkbench, type WorkbenchState } from "./useWorkbench";
 import { useEditorKeys } from "./useEditorKeys";
 import { problemsByNode, useFindings } from "./useFindings";
 import { useGraph } from "./useGraph";
 
+const EditorCanvas = lazy(async () => ({ default: (await import("./EditorCanvas")).EditorCanvas }));
+const TextView = lazy(async () => ({ default: (await import("./TextView")).TextView }));
 const GraphList = lazy(async () => ({ default: (await import("./GraphList")).GraphList }));
 const SidePanel = lazy(async () => ({ default: (await import("./SidePanel")).SidePanel }));
 const PublishDialog = lazy(async () => ({ default: (await import("./PublishDialog")).PublishDialog }));
@@ -96,21 +94,10 @@ export function Workbench({
 
   const counts = useMemo(() => problemsByNode(graph, problems), [graph, problems]);
   const overlay = useOverlayStore(useMemo(() => ({ problems: counts, guarantees }), [counts, guarantees]));
-  const edgeHighlight = useCallback(
-    (edge: string) => (guarantees.get(edge)?.error === undefined ? undefined : "error"),
-    [guarantees],
-  );
-
   const { actions, search } = workbench;
   const addKind = useCallbackRef((item: PaletteItem) => actions.add(item, workbench.insertionPointFor(item)));
   const isText = search.view === "text";
   const notes = document["notes"];
-  const buttons = (
-    <>
-      {canEdit && <EditTools workbench={workbench} hasCanvas />}
-      <MinimapToggle isOn={showMinimap} onToggle={toggleMinimap} />
-    </>
-  );
   return (
     <OverlayContext value={overlay}>
       <div className="workbench">
@@ -143,32 +130,25 @@ export function Workbench({
           <DraftedContext value={view.drafted}>
             <main className="workbench-middle" {...dropHandlers(items, workbench)}>
               {isText ? (
-                <TextView
-                  key={workbench.resetKey}
-                  draft={session.draft}
-                  readOnly={!canEdit}
-                  problems={problems}
-                />
+                <Suspense fallback={<Loading />}>
+                  <TextView
+                    key={workbench.resetKey}
+                    draft={session.draft}
+                    readOnly={!canEdit}
+                    problems={problems}
+                  />
+                </Suspense>
               ) : isWide ? (
-                <Canvas
-                  graph={graph}
-                  label={session.id}
-                  selection={workbench.selection}
-                  onSelect={workbench.select}
-                  onOpen={workbench.open}
-                  overlays={EDITOR_OVERLAYS}
-                  edgeHighlight={edgeHighlight}
-                  {...(canEdit ? { edit: workbench.editing } : {})}
-                  buttons={buttons}
-                  handle={workbench.canvas}
-                >
-                  {showMinimap && <Minimap graph={graph} />}
-                  {canEdit ? (
-                    <Notes value={notes} notes={workbench.notes} />
-                  ) : (
-                    notes !== undefined && <StickyNotes notes={notes} />
-                  )}
-                </Canvas>
+                <Suspense fallback={<Loading />}>
+                  <EditorCanvas
+                    label={session.id}
+                    workbench={workbench}
+                    view={view}
+                    canEdit={canEdit}
+                    showMinimap={showMinimap}
+                    onToggleMinimap={toggleMinimap}
+                  />
+                </Suspense>
               ) : (
                 <>
                   {canEdit && (

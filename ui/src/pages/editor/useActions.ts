@@ -1,7 +1,7 @@
 import { useRef } from "react";
 import type { Connector } from "../../api/connections";
 import type { InsertionPoint } from "../../canvas/context";
-import type { Selection } from "../../canvas/flow";
+import type { Selection } from "../../canvas/selection";
 import type { GraphElement } from "../../canvas/navigation";
 import { workingConfig } from "../../editor/defaults";
 import { onGraph, type DraftStore } from "../../editor/draft";

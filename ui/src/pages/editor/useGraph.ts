@@ -1,9 +1,10 @@
-import { useQuery } from "@tanstack/react-query";
+import { useQueries, useQuery, type UseQueryResult } from "@tanstack/react-query";
 import { useMemo } from "react";
 import { useStore } from "zustand";
-import { briefConnectorsQuery, connectorsQuery, type Connector } from "../../api/connections";
+import { briefConnectorsQuery, connectorQuery, type Connector } from "../../api/connections";
 import { useConnections } from "../../canvas/useConnections";
 import { positionedGraphOf, type DraftStore } from "../../editor/draft";
+import { listOf, SIDES } from "../../editor/drafted";
 import type { Graph } from "../../editor/graph";
 import { guarantees, type Guarantee } from "../../editor/guarantee";
 import { isObject, member, scalar, type Json, type JsonObject } from "../../format/exact";
@@ -24,10 +25,7 @@ export function useGraph(draft: DraftStore, liveBuffer: string | undefined): Dra
   const document = useStore(draft, (state) => state.document);
   const graph = positionedGraphOf(document);
   const { sources = null, sinks = null } = document;
-  // The schemas are large, so they are used only once a form has loaded them.
-  const brief = useQuery(briefConnectorsQuery);
-  const full = useQuery({ ...connectorsQuery, enabled: false });
-  const connectors = full.data ?? brief.data ?? NONE;
+  const connectors = useConnectors(document);
   const drafted = useMemo(() => ({ sources, sinks }), [sources, sinks]);
   const connections = useConnections(graph, drafted);
   const edgeGuarantees = useMemo(() => {
@@ -54,4 +52,28 @@ export function useGraph(draft: DraftStore, liveBuffer: string | undefined): Dra
   return { document, graph, drafted, connectors, guarantees: edgeGuarantees };
 }
 
-const NONE: readonly Connector[] = [];
+const loadedOnly = (results: UseQueryResult<Connector>[]) => results.flatMap(({ data }) => data ?? []);
+
+/** All connectors. Schemas are large, so only those that the draft's forms have loaded are complete. */
+function useConnectors(document: JsonObject): readonly Connector[] {
+  const { data: brief } = useQuery(briefConnectorsQuery);
+  const complete = useQueries({
+    queries: SIDES.flatMap((side) =>
+      [...new Set(listOf(document, side).map((item) => scalar(item["type"])))].map((type) => ({
+        ...connectorQuery(side === "sources" ? "source" : "sink", type),
+        enabled: false,
+      })),
+    ),
+    combine: loadedOnly,
+  });
+  return useMemo(
+    () =>
+      (brief ?? []).map(
+        (connector) =>
+          complete.find(
+            ({ direction, type }) => direction === connector.direction && type === connector.type,
+          ) ?? connector,
+      ),
+    [brief, complete],
+  );
+}

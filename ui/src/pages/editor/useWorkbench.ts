@@ -2,8 +2,8 @@ import { notifications } from "@mantine/notifications";
 import { useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useRef, useState } from "react";
 import type { EditHandlers, EdgeStart, InsertionPoint } from "../../canvas/context";
-import { EMPTY_SELECTION, type Selection } from "../../canvas/flow";
-import { selectOnly, type CanvasHandle } from "../../canvas/useKeyboardNavigation";
+import { EMPTY_SELECTION, selectOnly, type Selection } from "../../canvas/selection";
+import type { CanvasHandle } from "../../canvas/useKeyboardNavigation";
 import type { GraphElement } from "../../canvas/navigation";
 import { onGraph, positionedGraphOf } from "../../editor/draft";
 import {

@@ -1,6 +1,5 @@
 import {
   ActionIcon,
-  Alert,
   Button,
   Code,
   CopyButton,
@@ -14,13 +13,14 @@ import {
 } from "@mantine/core";
 import { IconCheck, IconCopy } from "@tabler/icons-react";
 import { useMutation, useQueries, useQuery, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { lazy, Suspense, useState } from "react";
 import { addressQuery, connectionQuery } from "../../api/connections";
 import { readStatus, type Workflow } from "../../api/workflows";
 import { useCan } from "../../app/session";
 import { graphOf } from "../../editor/graph";
 import type { JsonObject } from "../../format/exact";
 import { ErrorAlert } from "../../components/ErrorAlert";
+import { Loading } from "../../components/Loaded";
 import type { Status } from "../../status/states";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
@@ -35,8 +35,11 @@ import {
   sendTest,
   type EntryPoint,
 } from "./entry-point";
-import { Deliveries } from "./trace/Deliveries";
-import { useMessageTrace, type TracedMessage } from "./trace/useMessageTrace";
+import type { TracedMessage } from "./trace/useMessageTrace";
+
+const AcceptedMessage = lazy(async () => ({
+  default: (await import("./trace/AcceptedMessage")).AcceptedMessage,
+}));
 
 const text = workflowText.endpoint;
 
@@ -170,7 +173,11 @@ export function SendTestMessage({
         )}
       </Group>
       {send.data && "rejected" in send.data && <ErrorAlert error={send.data.rejected} />}
-      {send.data && "accepted" in send.data && <Accepted id={id} sent={send.data.accepted} />}
+      {send.data && "accepted" in send.data && (
+        <Suspense fallback={<Loading />}>
+          <AcceptedMessage id={id} sent={send.data.accepted} />
+        </Suspense>
+      )}
     </Stack>
   );
 }
@@ -201,15 +208,5 @@ function CopyableCode({ label, value }: { label: string; value: string }) {
         </CopyButton>
       </Group>
     </div>
-  );
-}
-
-/** Shows that a message was accepted and, separately, its delivery status at each sink. */
-function Accepted({ id, sent }: { id: string; sent: TracedMessage }) {
-  const { deliveries } = useMessageTrace(id, sent);
-  return (
-    <Alert variant="default" role="status" title={text.accepted(sent.message.id)} data-testid="accepted">
-      <Deliveries id={id} deliveries={deliveries} />
-    </Alert>
   );
 }

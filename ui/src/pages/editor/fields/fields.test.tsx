@@ -7,7 +7,6 @@ import type { GraphNode } from "../../../editor/graph";
 import type { JsonObject } from "../../../format/exact";
 import { NodeSettings } from "../NodePanel";
 import type { Actions } from "../useActions";
-import { SampleFields } from "./SampleFields";
 
 afterEach(cleanup);
 
@@ -27,16 +26,14 @@ function form(type: string) {
       setNode({ ...node, config });
     };
     return (
-      <SampleFields fields={FIELDS}>
-        <NodeSettings
-          node={node}
-          pointer="/nodes/0"
-          problems={[]}
-          fields={[...FIELDS.keys()]}
-          readOnly={false}
-          actions={{ configure } as unknown as Actions}
-        />
-      </SampleFields>
+      <NodeSettings
+        node={node}
+        pointer="/nodes/0"
+        problems={[]}
+        fields={FIELDS}
+        readOnly={false}
+        actions={{ configure } as unknown as Actions}
+      />
     );
   }
   render(

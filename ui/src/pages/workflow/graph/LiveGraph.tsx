@@ -1,7 +1,8 @@
 import { lazy, Suspense, useMemo } from "react";
 import { useStore, type StoreApi } from "zustand";
 import { Canvas } from "../../../canvas/Canvas";
-import type { Selection, Highlight } from "../../../canvas/flow";
+import type { Highlight } from "../../../canvas/flow";
+import type { Selection } from "../../../canvas/selection";
 import type { GraphElement } from "../../../canvas/navigation";
 import type { Graph } from "../../../editor/graph";
 import type { Json } from "../../../format/exact";

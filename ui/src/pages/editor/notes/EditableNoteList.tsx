@@ -1,22 +1,9 @@
 import { Paper, Stack, Title } from "@mantine/core";
-import { ViewportPortal } from "@xyflow/react";
 import { parseNotes, noteStyle } from "../../../editor/note";
 import type { Json } from "../../../format/exact";
 import { noteText } from "../../../text/canvasTools";
-import { NoteCard } from "./NoteCard";
 import { NoteFields } from "./NoteFields";
 import type { NoteActions } from "./useNotes";
-
-/** Editable notes on the canvas. */
-export function Notes({ value, notes }: { value: Json | undefined; notes: NoteActions }) {
-  return (
-    <ViewportPortal>
-      {parseNotes(value).map((note) => (
-        <NoteCard key={note.id} note={note} notes={notes} />
-      ))}
-    </ViewportPortal>
-  );
-}
 
 /** Editable notes as a list, for views without a canvas. */
 export function EditableNoteList({ value, notes }: { value: Json | undefined; notes: NoteActions }) {
