@@ -78,6 +78,7 @@ pub mod internal {
         raft::{
             clock_skews, conflicting_members, dismiss_kept_copy, kept_copies, rebuilding_members,
         },
+        registry::audit::UNCHANGED,
         registry::named_connection::{
             attach_connections, connection_key, connection_of, connection_users, list_connections,
             object_name,

@@ -13,7 +13,7 @@
 //! the store.
 
 mod account;
-mod audit;
+pub(crate) mod audit;
 mod connection;
 mod credentials;
 mod draft;
@@ -192,6 +192,22 @@ impl MetadataRegistry {
     pub async fn get(&self, kind: ObjectKind, id: &str) -> Result<RegistryEntity, RegistryError> {
         let entity = self.find(kind, id).await?;
         entity.ok_or_else(|| RegistryError::Missing(ObjectKey::new(kind, id)))
+    }
+
+    /// Returns whether a write with this precondition would store the document that is already there.
+    async fn is_stored(
+        &self,
+        key: &ObjectKey,
+        precondition: ObjectPrecondition,
+        document: &Map<String, Value>,
+    ) -> Result<bool, RegistryError> {
+        if precondition == ObjectPrecondition::Absent {
+            return Ok(false);
+        }
+        // A damaged document differs, and must remain replaceable.
+        let stored = self.store.get(key, ReadConsistency::Latest).await?;
+        let stored = stored.and_then(|object| decode::<Map<String, Value>>(&object).ok());
+        Ok(stored.as_ref() == Some(document))
     }
 
     /// Returns an entity with a linearizable read, for use in a read-modify-write.

@@ -9,6 +9,7 @@ use hermod_history::{
 };
 use hermod_storage::{
     AuditEntry, AuditQuery, ObjectKind, ReadConsistency,
+    internal::UNCHANGED,
     registry::{ConnectorReferences, RegistryError},
 };
 use serde_json::{Map, Value};
@@ -169,13 +170,19 @@ fn details_of(entry: &AuditEntry) -> Map<String, Value> {
     serde_json::from_slice(&entry.draft.document).unwrap_or_default()
 }
 
-/// Returns whether an audit entry records a change. The audit log also has tests and lookups.
+/// Returns whether an audit entry records a change. The audit log also has tests, lookups, and saves
+/// that changed nothing.
 fn is_change(entry: &AuditEntry) -> bool {
+    let details = details_of(entry);
+    if details.contains_key(UNCHANGED) {
+        return false;
+    }
+
     let (subject, verb) = entry.draft.action.split_once('.').unwrap_or_default();
     match verb {
         // `publish` sends a test message. A job is listed at its end, once its effect is known.
         "test" | "discover" | "publish" | "try" | "job_begin" => false,
-        "job_end" => details_of(entry).get("changed").and_then(Value::as_u64) > Some(0),
+        "job_end" => details.get("changed").and_then(Value::as_u64) > Some(0),
         // Deleting a workflow also deletes its internal settings.
         _ => subject != "workflow" || &*entry.draft.entity_kind != "setting",
     }

@@ -141,7 +141,8 @@ pub(crate) fn prepare(
             }
         } else if single_field(value, SEALED).is_none() && !value.is_null() && !is_reference(value)
         {
-            *value = platform.secrets.encrypt(owner, value)?;
+            let stored = previous_config.and_then(|previous| previous.pointer(pointer));
+            *value = encrypt_if_changed(&*platform.secrets, owner, stored, value)?;
         }
     }
     remove_null_secrets(&mut config, &secret_pointers);
@@ -158,6 +159,22 @@ pub(crate) fn prepare(
     } else {
         Err(PrepareSecretsError::Invalid(errors))
     }
+}
+
+/// Encrypts a secret, unless it is the stored one: a new ciphertext would look like a change.
+fn encrypt_if_changed(
+    secrets: &dyn SecretService,
+    owner: &ObjectKey,
+    stored: Option<&Value>,
+    plain: &Value,
+) -> Result<Value, PlatformError> {
+    if let Some(stored) = stored
+        && single_field(stored, SEALED).is_some()
+        && secrets.decrypt(owner, stored).ok().as_ref() == Some(plain)
+    {
+        return Ok(stored.clone());
+    }
+    secrets.encrypt(owner, plain)
 }
 
 /// Fills in the omitted secrets from the previous configuration.

@@ -90,6 +90,44 @@ fn history_records_outage_and_kill_times_and_counts_every_message() {
 }
 
 #[test]
+fn timeline_omits_saves_that_change_nothing() {
+    let directory = tempfile::tempdir().unwrap();
+    let platform = TestPlatform::start(directory.path(), &[]);
+    let mut bundle = webhook_to_file();
+    bundle["sources"][0]["config"]["secret"] = json!("the first secret");
+    let import = |bundle: &Value| {
+        let response = platform.call("POST", "/api/workflows/import?replace=true", bundle);
+        assert_eq!(response.status, 201, "{}", text(&response.body));
+    };
+    let changes =
+        || ["workflow_published", "connection_changed"].map(|kind| events(&platform, kind).len());
+
+    import(&bundle);
+    assert_eq!(changes(), [1, 0]);
+    // A connector that is saved right after a version counts as a part of it.
+    let now_ms = || UNIX_EPOCH.elapsed().unwrap().as_millis();
+    let published_ms = now_ms();
+    wait_for("a later moment", || now_ms() > published_ms + 200);
+
+    import(&bundle);
+    for path in ["/api/workflows/orders", "/api/sinks/file"] {
+        let saved = get(&platform, path);
+        let etag = format!("if-match: {}\r\n", saved["etag"].as_str().unwrap());
+        let response = platform.call_with("PUT", path, &etag, &saved);
+        assert_eq!(response.status, 200, "{}", text(&response.body));
+    }
+    assert_eq!(changes(), [1, 0]);
+
+    bundle["sources"][0]["config"]["secret"] = json!("the second secret");
+    import(&bundle);
+    assert_eq!(changes(), [1, 1]);
+    bundle["workflow"]["name"] = json!("Renamed");
+    import(&bundle);
+    assert_eq!(changes(), [2, 1]);
+    platform.node.stop();
+}
+
+#[test]
 fn sink_stays_paused_across_restart_and_can_skip_backlog() {
     let directory = tempfile::tempdir().unwrap();
     let mut platform = TestPlatform::start(directory.path(), &[]);

@@ -14,6 +14,9 @@ use crate::{
 /// Name of the setting that selects the sink the audit log is exported to.
 pub const AUDIT_SINK: &str = "audit_sink";
 
+/// The detail that marks a save which left its object as it was.
+pub const UNCHANGED: &str = "unchanged";
+
 /// Maximum size of an entry's details, in bytes. Larger details are omitted, and the entry records
 /// that.
 const DETAILS_BYTES_MAX: usize = 64 << 10;
@@ -47,6 +50,15 @@ impl AuditAction {
         self
     }
 
+    /// Returns the audit log entry for saving an object, which says so if nothing has changed.
+    pub(super) fn draft_of_save(&self, key: &ObjectKey, is_unchanged: bool) -> AuditEntryDraft {
+        if is_unchanged {
+            self.clone().with(UNCHANGED, true).draft(key)
+        } else {
+            self.draft(key)
+        }
+    }
+
     /// Returns the audit log entry for this action on an object.
     pub fn draft(&self, key: &ObjectKey) -> AuditEntryDraft {
         let (kind, id) = super::named_connection::object_name(key);
@@ -62,7 +74,7 @@ impl AuditAction {
         }
         let mut document = encode(&details);
         if document.len() > DETAILS_BYTES_MAX {
-            details.retain(|name, _| name == "address");
+            details.retain(|name, _| name == "address" || name == UNCHANGED);
             details.insert("left_out_bytes".to_owned(), document.len().into());
             document = encode(&details);
         }

@@ -34,9 +34,10 @@ impl MetadataRegistry {
     ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(kind, id);
         document.insert("id".to_owned(), object_name(&key).1.into());
+        let is_unchanged = self.is_stored(&key, precondition, &document).await?;
         let transaction = StoreTransaction::new()
             .put(key.clone(), precondition, encode(&document))
-            .record(audit.draft(&key));
+            .record(audit.draft_of_save(&key, is_unchanged));
         let mut referenced = group::members_of(&document);
         referenced.extend(connection_of(&document));
         let transaction = group::with_members(transaction, referenced);

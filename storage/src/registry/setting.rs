@@ -1,6 +1,6 @@
 //! Platform settings.
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value};
 
 use super::{AuditAction, MetadataRegistry, RegistryEntity, RegistryError, encode};
 use crate::{ObjectKey, ObjectKind, ObjectPrecondition, Revision, StoreObject, StoreTransaction};
@@ -29,13 +29,11 @@ impl MetadataRegistry {
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(ObjectKind::Setting, name);
+        let document = Map::from_iter([("value".to_owned(), value.clone())]);
+        let is_unchanged = self.is_stored(&key, precondition, &document).await?;
         let transaction = StoreTransaction::new()
-            .put(
-                key.clone(),
-                precondition,
-                encode(&json!({ "value": value })),
-            )
-            .record(audit.draft(&key));
+            .put(key.clone(), precondition, encode(&document))
+            .record(audit.draft_of_save(&key, is_unchanged));
         self.commit(transaction).await
     }
 

@@ -217,6 +217,7 @@ impl MetadataRegistry {
         for name in MANAGED_FIELDS {
             document.remove(name);
         }
+        let is_unchanged = has_definition(&previous, &document);
         let record = WorkflowVersionRecord {
             version,
             author: write.audit.user.to_string(),
@@ -237,7 +238,7 @@ impl MetadataRegistry {
                 ObjectPrecondition::Absent,
                 encode(&record),
             )
-            .record(audit.draft(&key));
+            .record(audit.draft_of_save(&key, is_unchanged));
         if write.ends_draft {
             transaction = transaction.delete(draft_key(&audit.user, id), ObjectPrecondition::Any);
         }
@@ -247,11 +248,20 @@ impl MetadataRegistry {
         {
             transaction = transaction.delete(version_key(id, expired), ObjectPrecondition::Any);
         }
-        let transaction = with_connectors(transaction, &connectors);
+        let transaction = self.with_connectors(transaction, &connectors).await?;
         let transaction = transaction.and(provisioning.unwrap_or_default());
         let transaction = with_references(transaction, &document, &previous, &connectors)?;
+        let revision = self.commit_bundle(transaction, &connectors).await?;
+        Ok(SavedWorkflow { revision, version })
+    }
+
+    /// Commits a bundle. A conflict on an object that it only references means that the object is gone.
+    async fn commit_bundle(
+        &self,
+        transaction: StoreTransaction,
+        connectors: &[ConnectorWrite],
+    ) -> Result<Revision, RegistryError> {
         match self.commit(transaction).await {
-            Ok(revision) => Ok(SavedWorkflow { revision, version }),
             Err(RegistryError::Conflict {
                 key: conflicting, ..
             }) if matches!(
@@ -263,8 +273,25 @@ impl MetadataRegistry {
             {
                 Err(RegistryError::Dangling(conflicting))
             }
-            Err(error) => Err(error),
+            result => result,
         }
+    }
+
+    async fn with_connectors(
+        &self,
+        mut transaction: StoreTransaction,
+        connectors: &[ConnectorWrite],
+    ) -> Result<StoreTransaction, RegistryError> {
+        for connector in connectors {
+            let key = &connector.key;
+            let mut document = connector.document.clone();
+            document.insert("id".to_owned(), object_name(key).1.into());
+            let is_unchanged = self.is_stored(key, connector.expect, &document).await?;
+            transaction = transaction
+                .put(key.clone(), connector.expect, encode(&document))
+                .record(connector.audit.draft_of_save(key, is_unchanged));
+        }
+        Ok(transaction)
     }
 
     /// Sets whether a workflow should run. Does not create a new version.
@@ -471,18 +498,12 @@ fn exact_precondition(
     }
 }
 
-fn with_connectors(
-    mut transaction: StoreTransaction,
-    connectors: &[ConnectorWrite],
-) -> StoreTransaction {
-    for connector in connectors {
-        let mut document = connector.document.clone();
-        document.insert("id".to_owned(), object_name(&connector.key).1.into());
-        transaction = transaction
-            .put(connector.key.clone(), connector.expect, encode(&document))
-            .record(connector.audit.draft(&connector.key));
-    }
-    transaction
+/// Returns whether a stored workflow equals `definition`, apart from the fields that the registry
+/// manages.
+fn has_definition(stored: &Map<String, Value>, definition: &Map<String, Value>) -> bool {
+    let mut stored = stored.clone();
+    stored.retain(|name, _| !MANAGED_FIELDS.contains(&name.as_str()));
+    stored == *definition
 }
 
 /// Adds checks that every referenced object exists and is not deleted concurrently.
