@@ -97,7 +97,7 @@ impl SinkConnector for NatsJetStreamSink {
         kind: "nats",
         title: "NATS JetStream",
         summary: "Publishes messages to NATS JetStream, with acknowledgments and deduplication by message ID.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Accepted,
         repeats: DeliveryGuarantee::Idempotent,

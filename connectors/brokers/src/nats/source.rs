@@ -77,7 +77,7 @@ impl SourceConnector for NatsJetStreamSource {
         kind: "nats",
         title: "NATS JetStream",
         summary: "Reads a NATS JetStream stream and resumes where it stopped, without gaps.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,

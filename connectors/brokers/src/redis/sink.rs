@@ -234,7 +234,7 @@ impl SinkConnector for RedisStreamSink {
         kind: "redis",
         title: "Redis Streams",
         summary: "Appends messages to Redis streams, with deduplication.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Accepted,
         repeats: DeliveryGuarantee::Idempotent,

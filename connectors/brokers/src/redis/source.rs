@@ -303,7 +303,7 @@ impl SourceConnector for RedisStreamSource {
         kind: "redis",
         title: "Redis Streams",
         summary: "Reads Redis streams, either directly or as a member of a consumer group.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,

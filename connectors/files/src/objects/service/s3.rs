@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hermod_connectors_kit::connection::identity::{AwsIdentity, IdentitySettings};
-use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorError, ConnectorStability, Secret};
 use object_store::{
     ObjectStore,
     aws::{AmazonS3Builder, AwsCredential},
@@ -113,6 +113,7 @@ impl ObjectService for S3 {
         "Writes messages as objects to S3, MinIO, R2 and others: NDJSON, CSV or Parquet.";
     const SOURCE: &'static str = "Reads CSV, JSON, spreadsheets, text lines or Parquet from objects in S3, MinIO, R2 and others.";
     const VERIFIED: &'static str = "MinIO (not tested against Amazon S3)";
+    const STABILITY: ConnectorStability = ConnectorStability::Stable;
 
     fn check(&self, problems: &mut ConfigProblems) {
         check_endpoint("/endpoint", self.endpoint.as_ref(), problems);
