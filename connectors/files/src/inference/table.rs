@@ -56,8 +56,7 @@ enum RowError {
 }
 
 impl InferredTable {
-    /// Gives a message the table's types. One that does not fit them keeps its payload, and becomes a
-    /// dead letter (I12).
+    /// Gives a message the table's types. One that does not fit them becomes a dead letter (I12).
     pub(crate) fn convert(&self, message: &mut Message) {
         if message.unreadable().is_some() || message.row().is_some() {
             return;
@@ -68,10 +67,37 @@ impl InferredTable {
                 message.payload = Payload::from(Value::Object(row).to_string().into_bytes());
                 message.set_row(Some(RowMetadata::new(self.schema.clone())));
             }
-            Err(error) => message
-                .metadata
-                .set(MessageMetadata::UNREADABLE, error.to_string()),
+            Err(error) => {
+                self.convert_fitting_values(message);
+                message
+                    .metadata
+                    .set(MessageMetadata::UNREADABLE, error.to_string());
+            }
         }
+    }
+
+    /// I12: a replay does not pass through the source again, and a sink would read `01.02.2026` or
+    /// `1.500` by its own conventions.
+    fn convert_fitting_values(&self, message: &mut Message) {
+        let Ok(Value::Object(mut fields)) = parse_json(&message.payload.bytes()) else {
+            return;
+        };
+
+        for (column, notation) in self.schema.columns().iter().zip(&self.notations) {
+            if let Some(value) = fields.get_mut(&*column.name)
+                && let Some(typed) = self.typed(value.clone(), column, *notation)
+            {
+                *value = typed;
+            }
+        }
+        message.payload = Payload::from(Value::Object(fields).to_string().into_bytes());
+    }
+
+    fn typed(&self, value: Value, column: &Column, notation: Notation) -> Option<Value> {
+        if is_null_marker(&value, &self.null_values) {
+            return Some(Value::Null);
+        }
+        typed_value(value, column, notation)
     }
 
     /// Returns the column whose value keeps a record from being a row.
@@ -105,13 +131,10 @@ impl InferredTable {
 
         let mut row = Map::with_capacity(self.notations.len());
         for (column, notation) in self.schema.columns().iter().zip(&self.notations) {
-            let (name, mut value) = fields
+            let (name, value) = fields
                 .swap_remove_entry(&*column.name)
                 .unwrap_or_else(|| (column.name.to_string(), Value::Null));
-            if is_null_marker(&value, &self.null_values) {
-                value = Value::Null;
-            }
-            let Some(value) = typed_value(value, column, *notation) else {
+            let Some(value) = self.typed(value, column, *notation) else {
                 return Err(if notation.is_assigned {
                     RowError::NotAssignedType(name)
                 } else {

@@ -160,6 +160,25 @@ fn i12_later_record_that_does_not_fit_is_rejected_unchanged() {
     }
 }
 
+#[test]
+fn i12_rejected_record_has_its_other_values_converted_for_a_replay() {
+    let table = infer(
+        Some(b';'),
+        &[json!({"day": "13.02.2024", "count": "1", "price": "1.234,56", "note": "a"})],
+        &InferenceOptions::default(),
+    );
+    let mut message =
+        record(&json!({"day": "01.02.2024", "count": "x", "price": "1.500", "note": "NULL"}));
+
+    table.convert(&mut message);
+
+    assert!(message.unreadable().is_some());
+    assert_eq!(
+        message.payload.value().unwrap(),
+        &json!({"day": "2024-02-01", "count": "x", "price": 1500, "note": null})
+    );
+}
+
 proptest! {
     #[test]
     fn every_inspected_value_fits_its_column(cells in "[0-9]{0,4}([-.,:/ eT|’][0-9]{0,4}){0,5}") {

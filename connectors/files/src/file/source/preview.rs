@@ -162,6 +162,7 @@ impl ConversionScan {
     fn add(&mut self, mut message: Message) {
         let preview = &mut self.preview;
         let is_well_formed = message.unreadable().is_none();
+        let record = message.payload.bytes();
         self.table.convert(&mut message);
         preview.records += 1;
 
@@ -170,7 +171,7 @@ impl ConversionScan {
             if preview.rejections.len() < SAMPLE_ROWS_MAX {
                 let column = self
                     .table
-                    .rejecting_column(&message.payload.bytes())
+                    .rejecting_column(&record)
                     .filter(|_| is_well_formed);
                 preview.rejections.push(RejectedRecord {
                     record: preview.records,
