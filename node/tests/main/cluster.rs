@@ -18,6 +18,7 @@ mod recovery;
 mod replacement;
 mod resend_job;
 mod restored_disks;
+mod snapshot_blocks;
 mod streams;
 mod test_message;
 mod versions;

@@ -137,7 +137,7 @@ impl NodeProcess {
     }
 
     pub(crate) fn kill(&mut self) {
-        self.signal(Signal::KILL);
+        self.child.kill().unwrap();
         self.child.wait().unwrap();
     }
 
