@@ -34,6 +34,9 @@ pub(super) const STREAMS_MAX: u32 = 1024;
 pub(super) const CONNECTION_WINDOW: u32 = 16 << 20;
 pub(super) const STREAM_WINDOW: u32 = 4 << 20;
 
+/// The largest HTTP/2 frame that a caller may send. Each frame costs it a write to the socket.
+const FRAME_BYTES_MAX: u32 = 256 << 10;
+
 /// Idle time before a peer is pinged, and the time it has to respond.
 const KEEPALIVE: Duration = Duration::from_secs(10);
 
@@ -244,6 +247,7 @@ pub(super) async fn serve_connection(
         .max_concurrent_streams(STREAMS_MAX)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .initial_stream_window_size(STREAM_WINDOW)
+        .max_frame_size(FRAME_BYTES_MAX)
         .keep_alive_interval(KEEPALIVE)
         .keep_alive_timeout(KEEPALIVE)
         // A member may legitimately cancel many calls at once.
