@@ -5,6 +5,7 @@
 
 use std::{borrow::Cow, fmt};
 
+use hermod_sdk::internal::scan_flat_object;
 use serde::de::{Deserializer as _, Error as _, MapAccess, Visitor};
 use serde_json::{Map, Value as Json, value::RawValue};
 use vrl::value::KeyString;
@@ -28,10 +29,32 @@ pub struct ShallowObject<'a> {
 impl<'a> ShallowObject<'a> {
     /// Splits an object into its fields. Returns `None` if it has to be parsed.
     pub fn split(json: &'a [u8]) -> Option<Self> {
-        if json.len() > BYTES_MAX || has_optional_escape(json) {
+        if json.len() > BYTES_MAX {
             return None;
         }
-        let mut parser = serde_json::Deserializer::from_str(str::from_utf8(json).ok()?);
+        let json = str::from_utf8(json).ok()?;
+        Self::split_flat(json).or_else(|| Self::split_any(json))
+    }
+
+    fn split_flat(json: &'a str) -> Option<Self> {
+        let mut fields: Vec<(&str, Cow<'_, str>)> = Vec::with_capacity(16);
+        let mut are_new = true;
+        scan_flat_object(json, |name, value| {
+            are_new &= is_new_key(name, fields.iter().map(|(name, _)| *name));
+            if are_new {
+                fields.push((name, value.into()));
+            }
+        })?;
+
+        let bytes = json.len();
+        are_new.then_some(Self { fields, bytes })
+    }
+
+    fn split_any(json: &'a str) -> Option<Self> {
+        if has_optional_escape(json.as_bytes()) {
+            return None;
+        }
+        let mut parser = serde_json::Deserializer::from_str(json);
         let fields = parser.deserialize_map(FieldSplitter).ok()?;
         parser.end().ok()?;
         let bytes = json.len();

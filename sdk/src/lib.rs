@@ -30,6 +30,7 @@ mod duration;
 mod entry;
 mod error;
 mod exponents;
+mod flat_object;
 mod footprint;
 mod format;
 mod group;
@@ -68,6 +69,12 @@ mod validator;
 
 #[cfg(feature = "testkit")]
 pub mod testkit;
+
+/// Items for Hermod's own crates, which no release promises.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::flat_object::scan_flat_object;
+}
 
 pub use block::{BlockColumn, BlockEncoding, BlockWriteResult, RowBlock};
 pub use broadcast::{

@@ -1,4 +1,5 @@
-//! Fast path for the most common graph, which sends messages unchanged to one sink.
+//! Fast path for the most common graph, which sends messages unchanged to one sink or stateful
+//! operator.
 
 use hermod_sdk::{Message, TransformOutputs};
 
@@ -24,24 +25,28 @@ impl PassthroughRoute {
         let [edge] = &topology[source].edges[..] else {
             return None;
         };
-        match (&steps[source].action, &steps[edge.to].action) {
-            (StepAction::Source(None), StepAction::Sink(Some(sink), None))
-                if edge.is_on_branch(TransformOutputs::DEFAULT) =>
+        let sink = match (&steps[source].action, &steps[edge.to].action) {
+            (StepAction::Source(None), StepAction::Sink(sink, None)) => (*sink)?,
+            (StepAction::Source(None), StepAction::Stateful(stateful))
+                if !stateful.distinguishes_inputs =>
             {
-                Some(Self {
-                    edge: edge.index,
-                    to: edge.to,
-                    sink: *sink,
-                })
+                stateful.sink?
             }
-            _ => None,
-        }
+            _ => return None,
+        };
+
+        edge.is_on_branch(TransformOutputs::DEFAULT)
+            .then_some(Self {
+                edge: edge.index,
+                to: edge.to,
+                sink,
+            })
     }
 }
 
 impl CompiledGraph {
     /// Returns the sink that receives this message unchanged, if the graph does nothing else with
-    /// it.
+    /// it. That sink need not be in `only`.
     pub(crate) fn passthrough_sink(
         &self,
         message: &Message,
@@ -52,16 +57,15 @@ impl CompiledGraph {
             .passthrough
             .as_ref()
             .filter(|_| self.schema_gate.is_none())?;
-        if !only.contains(passthrough.sink)
-            || message.resume_point().is_some()
-            || message.unreadable().is_some()
-        {
+        if message.resume_point().is_some() || message.unreadable().is_some() {
             return None;
         }
         observer.on_input(self.sources[0], message);
         observer.on_output(TransformOutputs::DEFAULT, message);
-        observer.on_edge(passthrough.edge, passthrough.to, message);
-        observer.on_input(passthrough.to, message);
+        if only.contains(passthrough.sink) {
+            observer.on_edge(passthrough.edge, passthrough.to, message);
+            observer.on_input(passthrough.to, message);
+        }
         Some(passthrough.sink)
     }
 }
@@ -101,7 +105,7 @@ mod tests {
         let source = json!({"id": "in", "type": "source", "ref_id": "in"});
         let nodes: Vec<&Value> = sinks.iter().chain([&source]).collect();
         let document = serde_json::from_value(json!({"nodes": nodes, "edges": edges})).unwrap();
-        let names = ["a", "b"].map(Text::from);
+        let names = ["a", "b", "total"].map(Text::from);
         let compiled = CompiledGraph::compile(&document, GraphTarget::Sinks(&names));
         compiled.unwrap_or_else(|problems| panic!("{problems}"))
     }
@@ -116,22 +120,36 @@ mod tests {
 
     #[test]
     fn fast_path_matches_general_path_and_its_events() {
-        let graph = graph(&[sink("a"), sink("b")], &[edge("b")]);
-        let (message, all) = (Message::new("m", "{}"), SinkSet::all(2));
-        let (mut fast, mut general) = (RecordedEvents::default(), RecordedEvents::default());
-        assert_eq!(graph.passthrough_sink(&message, all, &mut fast), Some(1));
-        let mut out = EvaluationOutput::default();
-        graph.enter(
-            GraphInput::raw(message.clone()),
-            all,
-            &mut out,
-            &mut general,
-        );
-        assert_eq!(
-            (&out.by_sink[0], &out.by_sink[1]),
-            (&vec![], &vec![message])
-        );
-        assert_eq!(fast, general);
+        let operator = json!({"id": "total", "type": "count", "config": {"to": "n"}});
+        let onward = json!({"source_id": "total", "target_id": "a"});
+        let message = Message::new("m", "{}");
+
+        for (graph, target) in [
+            (graph(&[sink("a"), sink("b")], &[edge("b")]), 1),
+            (graph(&[sink("a"), operator], &[edge("total"), onward]), 2),
+        ] {
+            for only in [SinkSet::all(3), SinkSet::all(1)] {
+                let mut fast = RecordedEvents::default();
+                assert_eq!(
+                    graph.passthrough_sink(&message, only, &mut fast),
+                    Some(target)
+                );
+
+                let mut general = RecordedEvents::default();
+                let mut out = EvaluationOutput::default();
+                graph.enter(
+                    GraphInput::raw(message.clone()),
+                    only,
+                    &mut out,
+                    &mut general,
+                );
+                assert_eq!(fast, general);
+                assert_eq!(out.filtered, 0);
+                for (sink, messages) in out.by_sink.iter().enumerate() {
+                    assert!(messages.iter().eq((sink == target).then_some(&message)));
+                }
+            }
+        }
     }
 
     #[test]
@@ -165,9 +183,7 @@ mod tests {
             SinkSet::all(2)
         ));
         assert!(!passes(&graph(&[encoding], &[edge("a")]), SinkSet::all(2)));
-        // A request for a different sink does not take the fast path.
         let linear = graph(&[sink("a")], &[edge("a")]);
-        assert!(!passes(&linear, SinkSet::default()));
         assert!(passes(&linear, SinkSet::all(1)));
         assert_eq!(events.0.len(), 4);
     }

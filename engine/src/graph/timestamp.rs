@@ -173,6 +173,16 @@ pub(crate) fn read_timestamp(value: &Value, zone: &TimeZone) -> Option<Timestamp
     }
 }
 
+/// A faster [`read_timestamp`] for the JSON of a Unix time between 2001 and 2286, in whole seconds or
+/// milliseconds. No other spelling has as many digits. Returns milliseconds.
+pub(super) fn read_plain_unix_ms(json: &str) -> Option<i64> {
+    match json.parse::<i64>().ok()? {
+        seconds @ 1_000_000_000..10_000_000_000 => Some(seconds * 1000),
+        ms @ 1_000_000_000_000..10_000_000_000_000 => Some(ms),
+        _ => None,
+    }
+}
+
 fn parse_text(text: &str, zone: &TimeZone) -> Option<Timestamp> {
     parse_24_hour(text, zone).or_else(|| parse_24_hour(&to_24_hour(text)?, zone))
 }
@@ -341,6 +351,19 @@ mod tests {
         }
         assert_eq!(read(&json!(20_260_105)).unwrap(), "2026-01-04T23:00:00Z");
         assert_eq!(read(&json!(-0.25)).unwrap(), "1969-12-31T23:59:59.75Z");
+    }
+
+    #[test]
+    fn i12_plain_unix_times_are_read_as_by_the_general_rule() {
+        for seconds in [1_000_000_000_i64, 2_026_010_511, 9_999_999_999] {
+            for value in [json!(seconds), json!(seconds * 1000 + 999)] {
+                let time = read_timestamp(&value, &TimeZone::UTC).unwrap();
+                assert_eq!(
+                    read_plain_unix_ms(&value.to_string()),
+                    Some(time.as_millisecond())
+                );
+            }
+        }
     }
 
     #[test]

@@ -99,7 +99,7 @@ impl CombinedDecimalMark {
 }
 
 /// Which values of a message are SQL's `NULL`.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct NullRule {
     /// As in PostgreSQL's `COPY`, an unquoted empty CSV field is null. In JSON, `""` is a value.
     includes_empty_text: bool,

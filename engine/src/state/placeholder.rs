@@ -37,7 +37,8 @@ impl OperatorPlaceholder {
             factory: Arc::new(Self(kind)),
             delivery: DeliveryPlan {
                 batch: BatchPlan {
-                    messages: 4096,
+                    // Each batch waits for a sync, so it takes all that its queue can hold.
+                    messages: 16_384,
                     bytes: 4 << 20,
                     wait_ms: 0,
                 },

@@ -462,7 +462,10 @@ impl GraphEvaluator {
         // A tap that was opened after a block was read starts with the next one.
         if (self.tap_sessions.is_empty() || message.block().is_some()) && !version.has_lookups {
             if let Some(sink) = graph.passthrough_sink(&message, enabled_sinks, counters) {
-                if let Some(output) = output.records.get_mut(sink) {
+                self.gaps.insert_for_others(sink, seq);
+                if enabled_sinks.contains(sink)
+                    && let Some(output) = output.records.get_mut(sink)
+                {
                     output.push(SinkRecord { seq, message });
                 }
                 return true;

@@ -3,15 +3,14 @@
 mod accumulator;
 mod combiner;
 mod config;
+mod fields;
 mod grid;
 mod sessions;
 #[cfg(test)]
 mod tests;
 mod window;
 
-use std::borrow::Cow;
-
-use hermod_sdk::{Message, Operation, Payload, SinkRecord, TransformError, get_path};
+use hermod_sdk::{Message, Operation, Payload, SinkRecord, TransformError};
 use jiff::{Timestamp, tz::TimeZone};
 use serde_json::{Map, Value, json};
 
@@ -27,6 +26,7 @@ use crate::graph::{
     },
 };
 use config::AggregateConfig;
+use fields::MessageFields;
 use grid::WindowGrid;
 use sessions::SessionWindows;
 use window::{Aggregations, GroupWindow, WINDOW, WindowContents};
@@ -89,7 +89,7 @@ impl TypedOperator for AggregateOperator {
             .filter_map(|spec| spec.field.as_ref())
             .chain(&config.by)
             .chain(&config.time)
-            .all(|path| combiner::is_field_name(path));
+            .all(|path| fields::is_field_name(path));
 
         Self {
             reads_only_top_level,
@@ -249,8 +249,10 @@ impl StatefulOperator for AggregateOperator {
             .payload
             .value()
             .map_err(|error| TransformError::new(error.to_string()))?;
-        let field = |path: &str| get_path(root, path).map(Cow::Borrowed);
-        let contents = self.aggregations.accumulate(field, &input, &group)?;
+        let mut accumulators = Vec::new();
+        self.aggregations
+            .accumulate(MessageFields::Parsed(root), &input, &mut accumulators)?;
+        let contents = WindowContents::new(&group, input.mark, accumulators);
         let watermark = EventTimeClock::observe(&message, time_ms, cx);
 
         let is_on_time = match &self.windowing {

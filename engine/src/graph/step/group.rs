@@ -57,6 +57,10 @@ impl GroupByFields {
         self.0.is_empty()
     }
 
+    pub(super) fn paths(&self) -> &[String] {
+        &self.0
+    }
+
     /// Returns a key made of the values alone, so that different fields can produce the same key.
     pub(super) fn value_key(&self, message: &mut Message) -> Result<MessageGroup, TransformError> {
         self.group(message, KeyLayout::Values)

@@ -28,6 +28,13 @@ impl RouteGaps {
         insert_seq(&mut self.by_sink[sink], seq);
     }
 
+    /// Notes a message that reaches no sink but `receiver`.
+    pub(super) fn insert_for_others(&mut self, receiver: usize, seq: u64) {
+        for sink in (0..self.by_sink.len()).filter(|sink| *sink != receiver) {
+            self.insert(sink, seq);
+        }
+    }
+
     /// Records the routes of a chunk in the ledger, and starts the next chunk.
     pub(super) fn record(
         &mut self,

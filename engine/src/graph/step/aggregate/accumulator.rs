@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::super::group::digest;
+use super::{super::group::digest, fields::MessageFields};
 use crate::graph::{
     numeral::DecimalMark,
     operator::{ExactDecimal, StateDecoder, StateEncoder},
@@ -181,10 +181,10 @@ impl AggregationSpec {
         name
     }
 
-    /// Returns an accumulator for a single message, given the value of its `field`.
+    /// Returns an accumulator for a single message.
     pub(super) fn accumulate(
         &self,
-        value: Option<&Value>,
+        fields: MessageFields<'_>,
         input: &AggregationInput,
     ) -> Result<AggregateAccumulator, TransformError> {
         let mut accumulator = AggregateAccumulator::default();
@@ -192,7 +192,18 @@ impl AggregationSpec {
             accumulator.count = 1;
             return Ok(accumulator);
         };
-        let Some(value) = value.filter(|value| !input.nulls.is_null(value)) else {
+        if matches!(
+            self.function,
+            AggregateFunction::Sum | AggregateFunction::Average
+        ) && let Some(summand) = fields.number(field).and_then(ExactDecimal::parse)
+        {
+            accumulator.count = 1;
+            accumulator.sum = summand;
+            return Ok(accumulator);
+        }
+
+        let value = fields.value(field);
+        let Some(value) = value.as_deref().filter(|value| !input.nulls.is_null(value)) else {
             return Ok(accumulator);
         };
 

@@ -3,24 +3,24 @@
 //! The state ends up as if the messages had been processed one by one. Those that are late or
 //! invalid are left to that path.
 
-use std::{
-    borrow::Cow,
-    collections::{BTreeMap, btree_map::Entry},
-};
+use std::collections::{BTreeMap, HashMap};
 
 use hermod_language::internal::ShallowObject;
-use hermod_sdk::{Message, SinkRecord, get_path, parse_json};
-use serde_json::Value;
+use hermod_sdk::{Message, SinkRecord};
 
 use super::{
     AggregateOperator,
+    accumulator::{AggregateAccumulator, AggregationInput},
+    fields::MessageFields,
     grid::WindowGrid,
     window::{GroupWindow, WindowContents},
 };
 use crate::graph::{
+    numeral::DecimalMark,
     operator::{ChannelClock, OperatorContext},
     read_timestamp,
-    step::group::MessageGroup,
+    timestamp::read_plain_unix_ms,
+    value::NullRule,
 };
 
 /// A run ends once it has this many windows (I9).
@@ -28,18 +28,6 @@ const WINDOWS_MAX: usize = 512;
 
 /// The start, end and group of a window.
 type WindowId = (i64, i64, Vec<u8>);
-
-/// What one message adds to its windows.
-struct Contribution {
-    time_ms: i64,
-    group: MessageGroup,
-    contents: WindowContents,
-}
-
-/// Returns whether a path can only mean a top-level field.
-pub(super) fn is_field_name(path: &str) -> bool {
-    !path.is_empty() && path.chars().all(|c| c.is_alphanumeric() || c == '_')
-}
 
 impl AggregateOperator {
     /// Adds the leading records of one channel to their windows, and returns their number.
@@ -50,95 +38,174 @@ impl AggregateOperator {
         cx: &mut OperatorContext<'_>,
     ) -> usize {
         let first = records.first().map(|record| &record.message);
-        let Some(mut channel) = first.and_then(|message| ChannelClock::load(message, cx)) else {
+        let Some(channel) = first.and_then(|message| ChannelClock::load(message, cx)) else {
             return 0;
         };
 
-        let mut partials = BTreeMap::<WindowId, WindowContents>::new();
-        let mut count = 0;
-        for SinkRecord { message, .. } in records {
-            if partials.len() >= WINDOWS_MAX || !channel.carries(message, cx) {
-                break;
-            }
-            let Some(added) = self.contribution(message, cx) else {
-                break;
-            };
-            let windows = grid.windows_at(added.time_ms);
-            let is_closed = |(_, end): &(i64, i64)| self.is_due(*end, channel.watermark());
-            if windows.iter().any(is_closed) {
-                break;
-            }
-
-            channel.record(added.time_ms, cx);
-            for (start, end) in windows {
-                self.adopt_spelling(start, end, &added.group, cx);
-                match partials.entry((start, end, added.group.key.0.clone())) {
-                    Entry::Occupied(entry) => {
-                        self.aggregations.merge(entry.into_mut(), &added.contents);
-                    }
-                    Entry::Vacant(entry) => {
-                        entry.insert(added.contents.clone());
-                    }
-                }
-            }
-            count += 1;
-        }
-
-        channel.store(cx);
-        for ((start, end, ref group), contents) in partials {
-            let window = GroupWindow { start, end, group };
-            self.aggregations.add(window, &contents, cx);
-        }
-        count
-    }
-
-    /// Reads an ordinary message, if possible without parsing the fields that are not needed.
-    fn contribution(&self, message: &Message, cx: &OperatorContext<'_>) -> Option<Contribution> {
-        if message.table_event().is_some() {
-            return None;
-        }
-
-        if self.reads_only_top_level
-            && let Some(json) = message.payload.unparsed()
-            && let Some(object) = ShallowObject::split(json)
-        {
-            let field = |name: &str| object.get(name).map(parse_field).map(Cow::Owned);
-            return self.read_fields(message, field, cx);
-        }
-
-        let mut payload = message.payload.clone();
-        let root = payload.value().ok()?;
-        self.read_fields(message, |path| get_path(root, path).map(Cow::Borrowed), cx)
-    }
-
-    fn read_fields<'a>(
-        &self,
-        message: &Message,
-        field: impl Fn(&str) -> Option<Cow<'a, Value>>,
-        cx: &OperatorContext<'_>,
-    ) -> Option<Contribution> {
-        let time_ms = match &self.clock.time_path {
-            Some(path) => read_timestamp(&*field(path)?, &self.clock.zone)?.as_millisecond(),
-            None => message.event_time_ms.unwrap_or(message.ingest_time_ms),
+        let mut run = MessageRun {
+            operator: self,
+            grid,
+            channel,
+            partials: Vec::new(),
+            indexes: BTreeMap::new(),
+            placements: HashMap::new(),
+            group_json: Vec::new(),
+            accumulators: Vec::new(),
         };
-        let input = self.aggregations.input(message, time_ms, cx);
-        let group = self.grouping.key_from(&field, input.nulls);
-        let contents = self.aggregations.accumulate(&field, &input, &group).ok()?;
-
-        Some(Contribution {
-            time_ms,
-            group,
-            contents,
-        })
+        let count = records
+            .iter()
+            .map_while(|record| run.add(&record.message, cx))
+            .count();
+        run.store(cx);
+        count
     }
 }
 
-fn parse_field(json: &str) -> Value {
-    let value = if json.starts_with(|c: char| c.is_ascii_digit()) {
-        // This takes a third of the time.
-        json.parse().map(Value::Number)
-    } else {
-        parse_json(json.as_bytes())
-    };
-    value.expect("the fields of a split object are valid JSON")
+/// Consecutive messages of one channel.
+struct MessageRun<'a> {
+    operator: &'a AggregateOperator,
+    grid: &'a WindowGrid,
+    channel: ChannelClock<'a>,
+    /// What the messages add to each window.
+    partials: Vec<WindowContents>,
+    /// The index of each window in `partials`.
+    indexes: BTreeMap<WindowId, usize>,
+    /// By the JSON of the grouping fields, which is much cheaper to get than the group's key.
+    placements: HashMap<Vec<u8>, GroupPlacement>,
+    // These belong to the current message, and are kept to reuse their allocations.
+    group_json: Vec<u8>,
+    accumulators: Vec<AggregateAccumulator>,
+}
+
+/// The partial results that a group's latest message went into, and what else determined them.
+struct GroupPlacement {
+    indexes: Vec<usize>,
+    windows: Vec<(i64, i64)>,
+    mark: Option<DecimalMark>,
+    nulls: NullRule,
+}
+
+impl MessageRun<'_> {
+    /// Adds a message. Returns `None`, without any effect, if the run must end before it.
+    fn add(&mut self, message: &Message, cx: &mut OperatorContext<'_>) -> Option<()> {
+        if self.partials.len() >= WINDOWS_MAX
+            || message.table_event().is_some()
+            || !self.channel.carries(message, cx)
+        {
+            return None;
+        }
+
+        if self.operator.reads_only_top_level
+            && let Some(json) = message.payload.unparsed()
+            && let Some(object) = ShallowObject::split(json)
+        {
+            return self.add_fields(message, MessageFields::Split(&object), cx);
+        }
+
+        let mut payload = message.payload.clone();
+        self.add_fields(message, MessageFields::Parsed(payload.value().ok()?), cx)
+    }
+
+    fn add_fields(
+        &mut self,
+        message: &Message,
+        fields: MessageFields<'_>,
+        cx: &mut OperatorContext<'_>,
+    ) -> Option<()> {
+        let operator = self.operator;
+        let time_ms = self.event_time(message, fields)?;
+        let windows = self.grid.windows_at(time_ms);
+        let watermark = self.channel.watermark();
+        if windows
+            .iter()
+            .any(|(_, end)| operator.is_due(*end, watermark))
+        {
+            return None;
+        }
+
+        let aggregations = &operator.aggregations;
+        let input = aggregations.input(message, time_ms, cx);
+        aggregations
+            .accumulate(fields, &input, &mut self.accumulators)
+            .ok()?;
+        self.channel.record(time_ms, cx);
+
+        self.group_json.clear();
+        for path in operator.grouping.paths() {
+            fields.write_json(path, &mut self.group_json);
+            self.group_json.push(b',');
+        }
+
+        if let Some(placement) = self.placements.get(&self.group_json)
+            && placement.windows == windows
+            && placement.mark == input.mark
+            && placement.nulls == input.nulls
+        {
+            for index in &placement.indexes {
+                aggregations.merge_accumulators(&mut self.partials[*index], &self.accumulators);
+            }
+        } else {
+            self.place(fields, &input, windows, cx);
+        }
+        Some(())
+    }
+
+    fn event_time(&self, message: &Message, fields: MessageFields<'_>) -> Option<i64> {
+        let clock = &self.operator.clock;
+        let Some(path) = &clock.time_path else {
+            return Some(message.event_time_ms.unwrap_or(message.ingest_time_ms));
+        };
+
+        fields
+            .number(path)
+            .and_then(read_plain_unix_ms)
+            .or_else(|| Some(read_timestamp(&*fields.value(path)?, &clock.zone)?.as_millisecond()))
+    }
+
+    /// Adds the current message to its windows, and remembers them for the group's next one.
+    fn place(
+        &mut self,
+        fields: MessageFields<'_>,
+        input: &AggregationInput,
+        windows: Vec<(i64, i64)>,
+        cx: &mut OperatorContext<'_>,
+    ) {
+        let operator = self.operator;
+        let group = operator
+            .grouping
+            .key_from(|path| fields.value(path), input.nulls);
+        let added = WindowContents::new(&group, input.mark, std::mem::take(&mut self.accumulators));
+
+        let mut indexes = Vec::with_capacity(windows.len());
+        for &(start, end) in &windows {
+            operator.adopt_spelling(start, end, &group, cx);
+            let index = *self
+                .indexes
+                .entry((start, end, group.key.0.clone()))
+                .or_insert(self.partials.len());
+            match self.partials.get_mut(index) {
+                Some(contents) => operator.aggregations.merge(contents, &added),
+                None => self.partials.push(added.clone()),
+            }
+            indexes.push(index);
+        }
+
+        let placement = GroupPlacement {
+            indexes,
+            windows,
+            mark: input.mark,
+            nulls: input.nulls,
+        };
+        self.placements.insert(self.group_json.clone(), placement);
+    }
+
+    fn store(self, cx: &mut OperatorContext<'_>) {
+        self.channel.store(cx);
+        for ((start, end, ref group), index) in self.indexes {
+            let window = GroupWindow { start, end, group };
+            self.operator
+                .aggregations
+                .add(window, &self.partials[index], cx);
+        }
+    }
 }

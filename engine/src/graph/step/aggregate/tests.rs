@@ -336,6 +336,7 @@ fn runs_leave_the_same_state_as_single_messages() {
         "7.0",
         "null",
         r#""\u00e9""#,
+        r#""""#,
         "{ }",
     ];
     let totals = [
@@ -348,9 +349,20 @@ fn runs_leave_the_same_state_as_single_messages() {
             let country = countries[n % countries.len()];
             let total = totals[n % totals.len()];
             let payload = format!(r#"{{"at":{at}, "country":{country}, "total":{total}}}"#);
+            let mut message = message(&n.to_string(), &payload);
+            if n % 3 == 0 {
+                message
+                    .metadata
+                    .set(hermod_sdk::MessageMetadata::CSV_EMPTY_FIELDS, "true");
+            }
+            if n % 13 == 0 {
+                message
+                    .metadata
+                    .set(hermod_sdk::MessageMetadata::DECIMAL_COMMA, "true");
+            }
             hermod_sdk::SinkRecord {
                 seq: n as u64,
-                message: message(&n.to_string(), &payload),
+                message,
             }
         })
         .collect();

@@ -1,12 +1,11 @@
 //! The stored contents of open windows.
 
-use std::borrow::Cow;
-
 use hermod_sdk::{FieldPath, Message, TransformError};
 use serde_json::Value;
 
-use super::accumulator::{
-    AggregateAccumulator, AggregateFunction, AggregationInput, AggregationSpec,
+use super::{
+    accumulator::{AggregateAccumulator, AggregateFunction, AggregationInput, AggregationSpec},
+    fields::MessageFields,
 };
 use crate::graph::{
     numeral::DecimalMark,
@@ -57,6 +56,18 @@ pub(super) struct WindowContents {
 }
 
 impl WindowContents {
+    pub(super) fn new(
+        group: &MessageGroup,
+        group_mark: Option<DecimalMark>,
+        accumulators: Vec<AggregateAccumulator>,
+    ) -> Self {
+        Self {
+            spelling: group.as_spelled().clone(),
+            group_mark,
+            accumulators,
+        }
+    }
+
     /// Returns the decimal separator that is needed to read the results and the group's values.
     pub(super) fn decimal_mark(&self, group_values: &Value) -> CombinedDecimalMark {
         let mut combined = CombinedDecimalMark::default();
@@ -112,24 +123,18 @@ impl Aggregations {
         }
     }
 
-    /// Returns the contents of a window with a single message, given the value at each path.
-    pub(super) fn accumulate<'a>(
+    /// Replaces `accumulators` with those of a single message.
+    pub(super) fn accumulate(
         &self,
-        field: impl Fn(&str) -> Option<Cow<'a, Value>>,
+        fields: MessageFields<'_>,
         input: &AggregationInput,
-        group: &MessageGroup,
-    ) -> Result<WindowContents, TransformError> {
-        let mut accumulators = Vec::with_capacity(self.0.len());
+        accumulators: &mut Vec<AggregateAccumulator>,
+    ) -> Result<(), TransformError> {
+        accumulators.clear();
         for Aggregation { spec, .. } in &self.0 {
-            let value = spec.field.as_deref().and_then(&field);
-            accumulators.push(spec.accumulate(value.as_deref(), input)?);
+            accumulators.push(spec.accumulate(fields, input)?);
         }
-
-        Ok(WindowContents {
-            spelling: group.as_spelled().clone(),
-            group_mark: input.mark,
-            accumulators,
-        })
+        Ok(())
     }
 
     /// Adds to a window, and opens it if necessary.
@@ -151,14 +156,22 @@ impl Aggregations {
 
     /// Merges in the contents of messages that arrived later.
     pub(super) fn merge(&self, contents: &mut WindowContents, added: &WindowContents) {
-        for (index, aggregation) in self.0.iter().enumerate() {
-            contents.accumulators[index]
-                .merge(&added.accumulators[index], aggregation.spec.function);
-        }
+        self.merge_accumulators(contents, &added.accumulators);
         contents.group_mark = DecimalMark::combine(contents.group_mark, added.group_mark);
         // This prefers `7` to `"7"`, whichever arrives first.
         if added.spelling.0 > contents.spelling.0 {
             contents.spelling = added.spelling.clone();
+        }
+    }
+
+    /// Like [`merge`](Self::merge), if the window has already seen the group's spelling.
+    pub(super) fn merge_accumulators(
+        &self,
+        contents: &mut WindowContents,
+        added: &[AggregateAccumulator],
+    ) {
+        for (index, aggregation) in self.0.iter().enumerate() {
+            contents.accumulators[index].merge(&added[index], aggregation.spec.function);
         }
     }
 
