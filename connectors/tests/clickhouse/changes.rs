@@ -187,6 +187,67 @@ async fn i12_a_table_that_would_merge_different_rows_is_refused_by_name() {
 }
 
 #[tokio::test]
+async fn i12_a_ttl_never_brings_deleted_rows_back() {
+    let table = SourceTable::new("*id:integer at:instant");
+    let row = |id: u32| table.insert(&json!({"id": id, "at": "2090-01-01T00:00:00Z"}).to_string());
+    let target = Target::with_table(
+        "(id Int64, at DateTime, ver UInt128, del UInt8) ENGINE = ReplacingMergeTree(ver, del) ORDER BY id",
+    );
+    let mut writer = target.open().await;
+
+    for (ttl, is_safe) in [
+        ("at + INTERVAL 1 YEAR", false),
+        ("at WHERE del = 0", true),
+        ("at WHERE del = 1", false),
+        ("at WHERE id > 0 AND NOT del", true),
+        (
+            "at RECOMPRESS CODEC(ZSTD), toDateTime(4000000000 + id)",
+            true,
+        ),
+    ] {
+        target.query(&format!("ALTER TABLE $.t MODIFY TTL {ttl}"));
+        let changes = [row(1), row(2), table.delete(r#"{"id":1}"#)];
+        if is_safe {
+            writer.write(&changes[..2]).await;
+            writer.write(&changes[2..]).await;
+            target.query("ALTER TABLE $.t MATERIALIZE TTL SETTINGS mutations_sync = 1");
+            assert_eq!(target.current("id"), "2", "{ttl}");
+        } else {
+            let error = writer.try_write(&changes).await.unwrap_err();
+            assert_contains(&error.report(), "`WHERE del = 0`");
+            let rejected = writer.try_write(&[truncate()]).await.unwrap();
+            assert_contains(&rejected[0], "`WHERE del = 0`");
+        }
+    }
+}
+
+#[tokio::test]
+async fn i12_different_text_keys_never_become_one_row() {
+    let table = SourceTable::new("*id:text v:text");
+    let uuid = "0a000000-0000-0000-0000-000000000000";
+    for (type_name, key, other) in [
+        ("Int32", "7", "007"),
+        ("Int32", "7", "+7"),
+        ("UUID", uuid, uuid.to_uppercase().as_str()),
+    ] {
+        let target = Target::with_table(&format!(
+            "(id {type_name}, v String, ver UInt128, del UInt8) ENGINE = ReplacingMergeTree(ver, del) ORDER BY id"
+        ));
+        let row = |id: &str| json!({"id": id, "v": id}).to_string();
+        let changes = [
+            table.insert(&row(key)),
+            table.insert(&row(other)),
+            table.delete(&row(other)),
+        ];
+
+        let rejected = target.open().await.try_write(&changes).await.unwrap();
+        assert_eq!(rejected.len(), 2);
+        assert_contains(&rejected[0], "column `id`");
+        assert_eq!(target.current("v"), key);
+    }
+}
+
+#[tokio::test]
 async fn a_users_partitioned_table_follows_changes() {
     let target = Target::with_table(
         "(id UInt8, v LowCardinality(String), ver UInt128, del UInt8) \

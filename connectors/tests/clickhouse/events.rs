@@ -170,31 +170,36 @@ async fn i12_a_type_that_somebody_alters_is_noticed() {
 #[tokio::test]
 async fn i3_rows_arrive_if_the_server_crashed_between_their_token_and_their_part() {
     let mut server = ClickHouseTestServer::start();
-    let partitioned =
-        "(n Int32, v Nullable(Float64)) ENGINE = MergeTree PARTITION BY n % 2 ORDER BY n";
-
-    // In the first two tables, the lost rows equal earlier ones.
-    let cases = [
-        ("plain", PLAIN, 1..=3),
-        ("traceable", TRACEABLE, 1..=3),
-        ("partitioned", partitioned, 4..=6),
+    let definitions = [
+        PLAIN,
+        TRACEABLE,
+        "(n Int32, v Nullable(Float64)) ENGINE = MergeTree PARTITION BY n % 2 ORDER BY n",
+        "(n Int32) ENGINE = ReplacingMergeTree PARTITION BY (n % 2, n > 0) ORDER BY n",
+        "(n Int32, p Int32 DEFAULT 1) ENGINE = AggregatingMergeTree PARTITION BY p ORDER BY n",
+        "(n Int32 EPHEMERAL, m Int32 DEFAULT n) ENGINE = MergeTree ORDER BY m",
     ];
-    let mut writers = Vec::new();
-    for (table, definition, range) in cases {
-        server.query(&format!("CREATE TABLE {table} {definition}"));
-        server.query(&format!("SYSTEM STOP MERGES {table}"));
-        let config = json!({"url": server.url(), "table": table});
-        let mut writer = Writer::open(&config, table, "s", 1).await;
-        writer.write(&numbers(1..=3)).await;
 
-        let events = numbers(range);
-        server.lose_response(&format!("INTO `default`.`{table}`"));
-        writer.try_write(&events).await.unwrap_err();
-        writers.push((table, writer, events));
+    // The interrupted rows equal earlier ones. Without merges, every engine shows how many it got.
+    let events = numbers(1..=3);
+    let mut writers = Vec::new();
+    for (index, definition) in definitions.iter().enumerate() {
+        for table in [format!("lost{index}"), format!("kept{index}")] {
+            server.query(&format!(
+                "CREATE TABLE {table} {definition} SETTINGS max_bytes_to_merge_at_max_space_in_pool = 0"
+            ));
+            let config = json!({"url": server.url(), "table": table});
+            let mut writer = Writer::open(&config, &table, "s", 1).await;
+            writer.write(&events).await;
+
+            server.lose_response(&format!("INTO `default`.`{table}`"));
+            writer.try_write(&events).await.unwrap_err();
+            writers.push((table, writer));
+        }
     }
 
+    server.query("OPTIMIZE TABLE kept0 FINAL");
     let parts = server.query(
-        "SELECT argMax(path, max_block_number) FROM system.parts WHERE table != 'hermod_tokens' GROUP BY table",
+        "SELECT argMax(path, max_block_number) FROM system.parts WHERE table LIKE 'lost%' GROUP BY table",
     );
     server.kill();
     for part in parts.lines() {
@@ -202,13 +207,10 @@ async fn i3_rows_arrive_if_the_server_crashed_between_their_token_and_their_part
     }
     server.restart();
 
-    for (table, mut writer, events) in writers {
+    for (table, mut writer) in writers {
         writer.write(&events).await;
-        assert_eq!(
-            server.query(&format!("SELECT count() FROM {table}")),
-            "6",
-            "{table}"
-        );
+        let count = server.query(&format!("SELECT count() FROM {table}"));
+        assert_eq!(count, "6", "{table}");
     }
 }
 

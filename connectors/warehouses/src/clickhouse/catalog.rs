@@ -15,6 +15,7 @@ use super::{
     definition::TableDefinition,
     error::{RequestError, TableError},
     evolution::TableEditor,
+    layout::check_layout,
     ledger::Ledger,
     mapping::RowMapping,
     origins::{self, Claim, Origin, TargetClaims},
@@ -433,35 +434,4 @@ impl TableCheck {
         }
         Ok(outdated)
     }
-}
-
-/// I12: refuses a table that would merge different rows, or keep several versions of one.
-fn check_layout(
-    table: &TargetTable,
-    message: &Message,
-    is_document: bool,
-) -> Result<(), TableError> {
-    let engine = table.engine_name();
-    let order = table.sorting_key.join(", ");
-
-    let problem = match captured_schema(message).filter(|_| !is_document) {
-        _ if is_document && table.column("data").is_none() => "has no column `data`; set `mapping` to `auto`".to_owned(),
-        _ if !table.merges_rows() => return Ok(()),
-        Some(schema) if !table.has_key_of(schema) => {
-            let key = list(schema.key().map(|column| column.name.to_string()));
-            let source = if key.is_empty() { "no key".to_owned() } else { format!("the key `({key})`") };
-            format!("is a `{engine}` that identifies rows by `ORDER BY ({order})`, but the source has {source}")
-        }
-        Some(_) if table.versioning.is_none() => {
-            "must be a `ReplacingMergeTree(version, deleted)` with a `UInt128` and a `UInt8` column to follow changes".to_owned()
-        }
-        None if order.is_empty() => format!("is a `{engine}` with an empty `ORDER BY`, which merges all rows"),
-        None if table.versioning.is_some() && !table.has_row_id() && table.key.len() < table.sorting_key.len() => {
-            format!("has `ORDER BY ({order})`, but a key must consist of plain columns")
-        }
-        _ => return Ok(()),
-    };
-    Err(TableError::Unsuitable {
-        reason: format!("table `{}` {problem}", table.name),
-    })
 }

@@ -165,7 +165,15 @@ impl TableEditor<'_> {
             .computed
             .iter()
             .any(|name| **name == *column.name);
-        if is_computed || self.config.on_new_column == SqlNewColumn::Ignore {
+        if is_computed {
+            let detail = format!(
+                "field `{}` is not written, because table `{}` computes that column",
+                column.name, self.table.name
+            );
+            self.notices.warn(self.source, &detail);
+            return Ok(());
+        }
+        if self.config.on_new_column == SqlNewColumn::Ignore {
             return Ok(());
         }
         if self.config.on_new_column == SqlNewColumn::Refuse {

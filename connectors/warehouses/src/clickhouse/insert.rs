@@ -4,6 +4,7 @@ use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use super::{
     client::Setting,
@@ -141,6 +142,9 @@ pub(super) struct Insert {
     pub(super) columns: Vec<String>,
     /// Whether the rows have versions, so that they need no deduplication.
     pub(super) is_versioned: bool,
+    /// The table's [highest block number](super::lost_parts) before the first attempt, or 0.
+    #[serde(default)]
+    pub(super) block_before: u64,
     /// Where the header ends, followed by the points between rows at which the data can be split,
     /// and by its length.
     boundaries: Vec<usize>,
@@ -187,6 +191,7 @@ impl Insert {
             table: table.name.clone(),
             columns: columns.iter().map(|(name, _)| (*name).to_owned()).collect(),
             is_versioned: table.versioning.is_some(),
+            block_before: 0,
             boundaries,
             data: data.into(),
             needs_journal: buffers.iter().any(|buffer| buffer.needs_journal),
@@ -250,6 +255,10 @@ impl Insert {
         }
         [&self.data[..header_len], &self.data[rows]].concat().into()
     }
+}
+
+pub(super) fn new_token() -> String {
+    format!("hermod-{}", Uuid::new_v4().simple())
 }
 
 fn range_token(token: &str, start: usize, end: usize) -> String {

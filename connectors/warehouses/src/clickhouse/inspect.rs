@@ -9,6 +9,8 @@ use super::{
     data_type::DataType,
     definition::{DEDUPLICATION_SETTING, DURABILITY_SETTINGS},
     error::RequestError,
+    layout::check_ttl,
+    lost_parts::last_block,
     origins,
     syntax::{TableName, identifier, literal},
     table::TargetTable,
@@ -68,10 +70,22 @@ async fn check_database(
         ));
     }
 
+    let user = identifier(config.username.as_deref().unwrap_or("default"));
+    if last_block(client, &TableName::new(&database, OFFSET_TABLE))
+        .await?
+        .is_none()
+    {
+        let text =
+            "the user cannot read `system.parts`, so a crash of the server can lose appended rows";
+        findings.push(
+            PreflightFinding::new(FindingSeverity::Warning, text)
+                .with_remedy(format!("GRANT SELECT ON system.parts TO {user}")),
+        );
+    }
+
     let grant = format!("GRANT {PRIVILEGES} ON {}.*", identifier(&database));
     match client.row(&format!("CHECK {grant}")).await {
         Ok([is_granted]) if is_granted == "0" => {
-            let user = identifier(config.username.as_deref().unwrap_or("default"));
             let text = format!(
                 "the user lacks privileges to write, create or alter tables in database `{database}`"
             );
@@ -103,6 +117,12 @@ fn check_table(table: &TargetTable) -> Vec<PreflightFinding> {
     let engine = table.engine_name();
 
     let mut findings = Vec::new();
+    if let Err(error) = check_ttl(table) {
+        findings.push(PreflightFinding::new(
+            FindingSeverity::Fault,
+            error.to_string(),
+        ));
+    }
     if !engine.ends_with("MergeTree") {
         findings.push(warning(
             "is not a `MergeTree`, so rows may be repeated after a failure",

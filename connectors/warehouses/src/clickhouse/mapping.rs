@@ -108,6 +108,7 @@ impl RowMapping {
                 .map(|(_, source)| ValueNotation::of(source))
                 .unwrap_or_default();
             notation.has_narrow_dates = table.has_narrow_dates;
+            notation.is_key = declared.is_some_and(|(_, source)| source.key) && table.merges_rows();
             sources.push(ColumnSource {
                 declared: declared.map(|(position, _)| position),
                 notation,

@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, fmt};
 
+use hermod_sdk::internal::scan_flat_object;
 use serde::{
     Deserialize, Deserializer as _,
     de::{Error as _, MapAccess, Visitor},
@@ -11,13 +12,28 @@ use serde_json::value::RawValue;
 /// Calls `visit` with the name and the JSON text of each field.
 pub(super) fn for_each_field<'a>(
     object: &'a [u8],
-    visit: impl FnMut(Cow<'a, str>, &'a str),
+    mut visit: impl FnMut(Cow<'a, str>, &'a str),
 ) -> serde_json::Result<()> {
     // Checking the encoding once is faster than checking it for each name and value.
     let text = std::str::from_utf8(object).map_err(serde_json::Error::custom)?;
 
+    let mut visited = 0_usize;
+    let scanned = scan_flat_object(text, |name, value| {
+        visited += 1;
+        visit(name.into(), value);
+    });
+    if scanned.is_some() {
+        return Ok(());
+    }
+
+    // The parser starts over, and skips what has been visited.
     let mut reader = serde_json::Deserializer::from_str(text);
-    reader.deserialize_map(FieldVisitor(visit))?;
+    reader.deserialize_map(FieldVisitor(
+        |name: Cow<'a, str>, value: &'a str| match visited {
+            0 => visit(name, value),
+            _ => visited -= 1,
+        },
+    ))?;
     reader.end()
 }
 

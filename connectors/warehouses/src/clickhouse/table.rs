@@ -72,6 +72,8 @@ pub(super) struct TargetTable {
     pub(super) key: Vec<usize>,
     /// The expressions of `ORDER BY`.
     pub(super) sorting_key: Vec<String>,
+    /// The expression of `PARTITION BY`, or empty.
+    pub(super) partition_key: String,
     /// `None` if rows can only be appended.
     pub(super) versioning: Option<Versioning>,
     pub(super) is_own: bool,
@@ -118,7 +120,7 @@ impl TargetTable {
         name: &TableName,
     ) -> Result<Option<Self>, RequestError> {
         let sql = format!(
-            "SELECT {FINGERPRINT}, engine_full, sorting_key, comment, \
+            "SELECT {FINGERPRINT}, engine_full, sorting_key, partition_key, comment, \
              countSubstrings(create_table_query, ', CONSTRAINT '), \
              arrayStringConcat(extractAll(create_table_query, ', CONSTRAINT `?(_hermod_[0-9a-z_]+)'), ' '), \
              length(dependencies_table), \
@@ -133,6 +135,7 @@ impl TargetTable {
                 fingerprint,
                 engine,
                 key,
+                partition_key,
                 comment,
                 constraints,
                 own_constraints,
@@ -160,6 +163,7 @@ impl TargetTable {
             computed: Vec::new(),
             key: Vec::new(),
             sorting_key: split_list(key).into_iter().map(unquote).collect(),
+            partition_key,
             versioning: None,
             is_own: comment == OWN_COMMENT,
             is_distributed: engine.starts_with("Distributed"),
@@ -274,6 +278,16 @@ impl TargetTable {
             && !self.is_distributed
             && !self.has_column_ttl
             && !self.engine.contains(" GROUP BY ")
+    }
+
+    /// Returns whether a [lost part](super::lost_parts) of an append can be told from the table's
+    /// rows. Rows that cancel each other out would look lost too.
+    pub(super) fn reveals_lost_parts(&self) -> bool {
+        self.can_be_fenced()
+            && self.versioning.is_none()
+            && !["Collapsing", "Summing"]
+                .iter()
+                .any(|kind| self.engine_name().contains(kind))
     }
 
     /// Returns whether an insert is atomic, and can be found by its [`INSERT_ID_COLUMN`].

@@ -8,6 +8,7 @@ use hermod_sdk::{
 use super::{
     catalog::Catalog,
     error::{RequestError, TableError},
+    layout::check_ttl,
     ledger::Ledger,
     origins::{Origin, TargetClaims},
     syntax::{identifier, list},
@@ -107,6 +108,7 @@ impl<'a> EventWriter<'a> {
         let is_replaced = self.ledger.cx.stream == COPY_REPLACE_STREAM && !table.is_distributed;
         let result = match &table.versioning {
             Some(versioning) if !is_replaced => {
+                check_ttl(table)?;
                 let statement = tombstone_statement(table, versioning, self.version());
                 self.catalog.client.rewrite(&statement).await
             }

@@ -31,6 +31,8 @@ pub(super) enum ValueError {
     OutOfRange,
     #[error("the value would be rounded")]
     Inexact,
+    #[error("the key would not keep its spelling, so different rows could be merged")]
+    Respelled,
     #[error("the sink cannot write that type")]
     UnsupportedType,
 }
@@ -42,6 +44,8 @@ pub(super) struct ValueNotation {
     size: Option<u32>,
     /// Whether the server can only work with the years 1900 to 2299.
     pub(super) has_narrow_dates: bool,
+    /// Whether the table merges rows by this value.
+    pub(super) is_key: bool,
 }
 
 impl ValueNotation {
@@ -49,7 +53,7 @@ impl ValueNotation {
         Self {
             kind: Some(column.kind),
             size: column.size,
-            has_narrow_dates: false,
+            ..Self::default()
         }
     }
 }
@@ -118,6 +122,11 @@ fn encode_scalar(
     notation: ValueNotation,
     out: &mut Vec<u8>,
 ) -> Result<(), ValueError> {
+    if notation.is_key && notation.kind == Some(ColumnKind::Text) && !is_canonical(data_type, text)
+    {
+        return Err(ValueError::Respelled);
+    }
+
     let float_bits =
         (notation.kind == Some(ColumnKind::Float)).then_some(notation.size.unwrap_or(64));
 
@@ -165,6 +174,18 @@ fn encode_scalar(
         _ => return Err(ValueError::UnsupportedType),
     }
     Ok(())
+}
+
+/// Returns whether valid text is known to be the server's own spelling of its value.
+fn is_canonical(data_type: &DataType, text: &str) -> bool {
+    match data_type {
+        DataType::Integer { .. } => text
+            .parse::<i128>()
+            .is_ok_and(|number| number.to_string() == text),
+        DataType::Uuid => Uuid::try_parse(text).is_ok_and(|id| id.to_string() == text),
+        DataType::Enum { .. } | DataType::Ipv4 => true,
+        _ => false,
+    }
 }
 
 /// Appends what the server stores in a column that has neither a value nor a default expression.

@@ -36,6 +36,13 @@ impl ScanColumn {
             (DataType::DateTime | DataType::DateTime64(_), Some((ColumnKind::DateTime, _))) => {
                 description.kind = ColumnKind::DateTime;
             }
+            // I12: as numbers, the keys `7` and `007` would both match one row.
+            (DataType::Integer { .. } | DataType::Uuid, Some((ColumnKind::Text, false)))
+                if field.is_some_and(|field| field.key) =>
+            {
+                description.kind = ColumnKind::Text;
+                description.size = None;
+            }
             _ => {}
         }
         Self {
