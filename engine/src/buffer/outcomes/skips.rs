@@ -11,9 +11,12 @@ use hermod_wal::{Batch, Log};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::Mutex, time::sleep};
 
-use crate::storage::{
-    keys,
-    log::{DataLog, LogError},
+use crate::{
+    primitives::retry_log::RetryLog,
+    storage::{
+        keys,
+        log::{DataLog, LogError},
+    },
 };
 
 /// Delay between attempts while the disk is full.
@@ -63,10 +66,16 @@ impl SkipStore {
             batch.reserved();
             batch
         };
+        let retry_log = RetryLog::default();
         loop {
             match self.log.append(build_batch).await {
                 Ok(()) => break,
-                Err(LogError::Full(_)) => sleep(FULL_DISK_DELAY).await,
+                Err(error @ LogError::Full(_)) => {
+                    if let Some(attempts) = retry_log.record(&error.to_string()) {
+                        tracing::warn!(workflow = %self.workflow, %sink, attempts, %error, "cannot store a skip; retrying");
+                    }
+                    sleep(FULL_DISK_DELAY).await;
+                }
                 Err(error) => return Err(error),
             }
         }
@@ -82,7 +91,9 @@ pub(super) fn load(log: &Log, workflow: &str, stream: &str) -> BTreeMap<Text, u6
     log.registers(&prefix)
         .into_iter()
         .filter_map(|(name, value)| {
-            let skip: StoredSkip = serde_json::from_slice(&value).ok()?;
+            let skip: StoredSkip = serde_json::from_slice(&value)
+                .inspect_err(|error| tracing::error!(%name, %error, "ignoring corrupt skip"))
+                .ok()?;
             let sink = Text::from(name.strip_prefix(&prefix)?);
             (*skip.stream == *stream).then_some((sink, skip.until))
         })

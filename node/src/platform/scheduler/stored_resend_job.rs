@@ -27,7 +27,11 @@ pub(crate) async fn load(
     consistency: ReadConsistency,
 ) -> Result<Option<ResendJob>, RegistryError> {
     let object = context.store().get(&key(workflow), consistency).await?;
-    Ok(object.and_then(|object| serde_json::from_slice(&object.document).ok()))
+    Ok(object.and_then(|object| {
+        serde_json::from_slice(&object.document)
+            .inspect_err(|error| tracing::error!(workflow, %error, "ignoring corrupt resend job"))
+            .ok()
+    }))
 }
 
 pub(super) async fn save(
