@@ -143,6 +143,19 @@ test("I12: doubts are put to the user, and a late value that does not fit is sho
   assert.deepEqual(await auditPage(page), []);
 });
 
+test("I3: that row is corrected and loaded after its workflow has completed", async () => {
+  await openPage(page, "/dead-letters?workflow=load-stock");
+  await page.getByRole("link", { name: /^Dead letter .+\/0/ }).click();
+  const payload = page.locator(".cm-focused .cm-content");
+  await payload.fill((await payload.innerText()).replace('"a few"', "3"));
+  await button("Replay with changes").click();
+  await waitForValue(() => server.sql("SELECT * FROM stock WHERE units = 3"), "5001|2026-04-03|3");
+
+  await openPage(page, "/workflows/load-stock");
+  await copyState("Copied").waitFor();
+  await page.getByText("5,001 rows written to 1 table").waitFor();
+});
+
 test("a sheet of a workbook on the node is loaded through a saved connection", async () => {
   await apiRequest(page, "POST", "/api/connections", {
     id: "warehouse",

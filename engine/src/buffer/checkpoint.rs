@@ -243,6 +243,13 @@ impl Checkpointer {
         self.replica.is_some()
     }
 
+    /// Returns whether an earlier run has read the source to its end.
+    pub(crate) fn has_source_ended(&self) -> bool {
+        self.replica
+            .as_ref()
+            .is_some_and(|replica| replica.has_source_ended())
+    }
+
     /// Coordinates with the metadata store until canceled: lets the sinks start once previous
     /// owners have finished (I4), and replicates positions for the next owner.
     pub(crate) async fn replicate(&self) -> Result<(), StopReason> {

@@ -101,6 +101,12 @@ pub trait PositionReplica: Send + Sync + 'static {
         None
     }
 
+    /// Returns whether an earlier run has read the source to its end. If so, this run does not open
+    /// the source, and completes once it has delivered the buffer.
+    fn has_source_ended(&self) -> bool {
+        false
+    }
+
     /// Returns once previous owners have delivered the messages that must precede those in the
     /// buffer `stream` (I4). Until then, the workflow ingests but writes to no sink.
     async fn wait_for_previous_owners(&self, stream: &str) {

@@ -38,6 +38,12 @@ pub(super) fn record(batch: &mut Batch, scope: &str, range: Range<u64>) {
 }
 
 impl DeadLetterQueue {
+    /// Returns the sequence number after the last undelivered replay in the workflow's buffer, unless
+    /// it has none.
+    pub fn pending_replays_end(&self) -> Option<u64> {
+        range(self.log.log(), &self.workflow).map(|range| range.end)
+    }
+
     /// Adds the undelivered replays of a buffer to the key queues. Blocks on disk I/O.
     pub(crate) fn index_pending_replays(&self, scope: &str) -> Result<(), LogReadError> {
         self.visit_pending_replays(scope, |origin, seq, sinks, message| {

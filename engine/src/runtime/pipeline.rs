@@ -252,12 +252,12 @@ impl Pipeline {
             operators: operator_runners(&shared, log.as_ref(), metrics)?,
             evaluator: evaluator(&shared, only_replays, compute, registration, metrics),
             shared: Arc::new(shared),
+            source: source.filter(|_| !checkpoint.has_source_ended()),
             checkpoint: Arc::new(checkpoint),
             options,
             host: resources.host,
             block_gate: resources.block_gate,
             log,
-            source,
             position_tracker: Arc::new(IngestPositionTracker::new(position.clone())),
             position,
             generation: takeover.generation,
@@ -347,6 +347,10 @@ impl Pipeline {
     }
 
     fn start_components(&self) -> PipelineComponents {
+        if self.checkpoint.has_source_ended() {
+            self.shared.tables.tracker.count_late_rows();
+        }
+
         let source = self.aligned_source();
         let (failure_tx, failures) = mpsc::channel(16);
         let tasks = TaskGroup::new();

@@ -6,7 +6,10 @@ use std::collections::HashMap;
 
 use hermod_sdk::{Message, Operation, TableEvent, Text};
 
-use super::{SaveUrgency, TableTracker, is_table_change, snapshot::SnapshotMessages};
+use super::{
+    SaveUrgency, TableTracker, is_table_change,
+    snapshot::{SnapshotMessages, SnapshotStage},
+};
 use crate::primitives::clock;
 
 /// The snapshot messages of a batch that is being appended to the buffer.
@@ -78,6 +81,12 @@ impl TableTracker {
         }
     }
 
+    /// Adds the rows that this run writes to the snapshots that have ended. Without a source to
+    /// read, they can only be replays of the rows that those snapshots missed.
+    pub(crate) fn count_late_rows(&self) {
+        self.lock().counts_late_rows = true;
+    }
+
     /// Counts the messages that a sink has written.
     pub(crate) fn count_written<'a>(&self, sink: &str, written: impl Iterator<Item = &'a Message>) {
         let mut changes = written
@@ -99,6 +108,7 @@ impl TableTracker {
             return;
         }
 
+        let counts_late_rows = state.counts_late_rows;
         let mut has_progressed = false;
         for run in counted.chunk_by(|a, b| a.has_same_table(b) && is_truncate(a) == is_truncate(b))
         {
@@ -109,9 +119,9 @@ impl TableTracker {
             if is_truncate(run[0]) {
                 snapshot.record_truncate(sink);
                 has_progressed = true;
-            } else {
-                has_progressed |=
-                    snapshot.count_written(sink, row_count(run.iter().copied()), clock::now_ms());
+            } else if counts_late_rows || snapshot.stage != SnapshotStage::Delivered {
+                snapshot.count_written(sink, row_count(run.iter().copied()), clock::now_ms());
+                has_progressed = true;
             }
         }
         if has_progressed && state.is_listed {

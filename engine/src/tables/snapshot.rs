@@ -126,16 +126,12 @@ impl TableSnapshot {
         self.end_seq = Some(batch_seq + messages.last + 1);
     }
 
-    /// Counts rows that a sink has written. Returns whether they belong to a snapshot.
-    pub(super) fn count_written(&mut self, sink: &str, rows: u64, now_ms: i64) -> bool {
-        if self.stage == SnapshotStage::Delivered {
-            return false;
-        }
+    /// Counts rows that a sink has written.
+    pub(super) fn count_written(&mut self, sink: &str, rows: u64, now_ms: i64) {
         *self.rows.entry(sink.to_owned()).or_default() += rows;
         if self.rate_origin.is_none() {
             self.rate_origin = Some((now_ms, self.rows_written()));
         }
-        true
     }
 
     pub(super) fn record_truncate(&mut self, sink: &str) {

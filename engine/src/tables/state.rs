@@ -47,6 +47,8 @@ pub(super) struct TrackerState {
     has_moved: bool,
     /// Whether the source has reached its end, so that no further listing follows.
     has_source_ended: bool,
+    /// Whether rows that are written after their snapshot has ended still add to its count.
+    pub(super) counts_late_rows: bool,
     /// When a change of an offset in `sinks` last counted as a revision, and whether one has
     /// happened since.
     pub(super) offsets_touched_ms: i64,
@@ -313,6 +315,7 @@ impl TrackerState {
     pub(super) fn record_verification(&mut self, table: &str, verification: TableVerification) {
         let (sink, outcome) = (verification.sink.clone(), verification.outcome);
         let reason = match verification.differences {
+            0 => "a verification found that the copy differs; see its results".to_owned(),
             1 => "a verification found 1 row that differs".to_owned(),
             rows => format!("a verification found {rows} rows that differ"),
         };

@@ -18,6 +18,8 @@ mod cluster;
 #[cfg(test)]
 mod command_line;
 #[cfg(test)]
+mod completed;
+#[cfg(test)]
 mod copy;
 #[cfg(test)]
 mod cutover;

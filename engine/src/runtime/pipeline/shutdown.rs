@@ -34,10 +34,12 @@ impl Pipeline {
             return self.drain(components, None).await;
         }
         let drain = self.shared.drain.subscribe();
+        let has_source_ended = self.checkpoint.has_source_ended();
         let reader_outcome = tokio::select! {
             Some((component, reason)) = components.failures.recv() => return self.fail(components, component, reason).await,
             () = self.shared.abort.cancelled() => return self.fail(components, "workflow", StopReason::Cancelled).await,
             reader_outcome = source_reader_outcome(&mut components.source_reader) => Some(reader_outcome),
+            () = self.shared.replay_coordinator.wait_for_startup_replay(), if has_source_ended => None,
             () = drain_requested(drain) => None,
         };
         self.drain(components, reader_outcome).await
@@ -69,6 +71,7 @@ impl Pipeline {
             None => None,
         };
         let is_complete = self.is_draining_orphan()
+            || self.checkpoint.has_source_ended()
             || reader_outcome
                 .as_ref()
                 .is_some_and(|reader_outcome| reader_outcome.complete);

@@ -6,6 +6,7 @@
 
 mod backlog_status;
 mod claim;
+mod completion;
 mod deleted;
 mod desired;
 mod limiter;
@@ -25,6 +26,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::FutureExt;
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
 use hermod_engine::{TaskGroup, WorkflowOutcome, WorkflowRunState};
 use hermod_storage::{ObjectKind, StoreEvent, StoreWatch, registry::AuditAction};
@@ -448,7 +450,14 @@ impl WorkflowWorker {
                 self.busy.remove(&id);
                 self.failed.remove(&id);
                 self.reporter.set_running(&id, running.desired.revision);
-                self.running.insert(id, *running);
+
+                // A short run can end before it is tracked, and its exit is then ignored.
+                let early_end = running.workflow.ended().now_or_never();
+                let epoch = running.epoch;
+                self.running.insert(id.clone(), *running);
+                if let Some(outcome) = early_end {
+                    self.on_end(id, epoch, outcome);
+                }
             }
             WorkerTaskOutcome::LeaseUnavailable(id) | WorkerTaskOutcome::Stopped(id) => {
                 self.busy.remove(&id);

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use hermod_api::platform::WorkflowState;
+use hermod_engine::DeadLetterQueue;
 use hermod_storage::{
     Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Revision, StoreObject,
     internal::{connection_of, list_connections},
@@ -14,6 +14,7 @@ use hermod_storage::{
 use serde_json::{Map, Value};
 
 use super::{
+    completion::{CompletionTracker, RunKind},
     presentation::strip_presentation,
     report::{InactiveStatus, WorkflowRevision},
 };
@@ -43,6 +44,7 @@ const MISSING_REVISION: Revision = Revision(0);
 pub(super) struct DesiredWorkflow {
     /// The revision of the workflow.
     pub(super) revision: WorkflowRevision,
+    pub(super) kind: RunKind,
     /// The revisions of its sources and sinks.
     dependencies: BTreeMap<ObjectKey, Revision>,
     /// The document, without fields that do not affect the engine.
@@ -66,6 +68,7 @@ impl DesiredWorkflow {
         let session = |workflow: &Self| workflow.group.as_ref().map(|group| group.session);
         self.dependencies == other.dependencies
             && (self.revision == other.revision || self.document == other.document)
+            && self.kind == other.kind
             && self.problem == other.problem
             && session(self) == session(other)
     }
@@ -169,10 +172,7 @@ pub(super) struct DesiredStateReader {
     paths: Arc<EndpointDirectory>,
     workflows: HashMap<String, CachedWorkflowObject>,
     dependencies: HashMap<ObjectKey, CachedDependency>,
-    /// By workflow: the revision of its status, and the workflow revision that completed, if any.
-    statuses: HashMap<String, (Revision, Option<Revision>)>,
-    /// Workflow revisions that completed on this node, until the store reflects that.
-    completed: HashMap<String, Revision>,
+    completions: CompletionTracker,
     /// Whether the worker has started accepting workflows and, if not, whether the reason was
     /// logged.
     has_started: bool,
@@ -186,8 +186,7 @@ impl DesiredStateReader {
             paths,
             workflows: HashMap::new(),
             dependencies: HashMap::new(),
-            statuses: HashMap::new(),
-            completed: HashMap::new(),
+            completions: CompletionTracker::default(),
             has_started: false,
             has_warned: false,
         }
@@ -205,15 +204,7 @@ impl DesiredStateReader {
 
     /// Remembers how a workflow ended, until the store reflects it.
     pub(super) fn record_end(&mut self, id: &str, status: &InactiveStatus) {
-        if status.state == WorkflowState::Completed {
-            self.completed
-                .insert(id.to_owned(), status.revision.revision);
-        }
-    }
-
-    fn is_completed(&self, id: &str, revision: Revision) -> bool {
-        let reported = self.statuses.get(id).and_then(|(_, completed)| *completed);
-        reported == Some(revision) || self.completed.get(id) == Some(&revision)
+        self.completions.record_end(id, status);
     }
 
     /// Returns the workflows that should run on this node.
@@ -247,11 +238,16 @@ impl DesiredStateReader {
         };
         let mut desired = HashMap::new();
         for (id, cached) in &self.workflows {
-            if !cached.active || self.is_completed(id, cached.revision.revision) {
+            if !cached.active {
                 continue;
             }
             let lease = leases.get(&workflow_lease_name(id));
-            if let Some(mut entry) = self.desired_workflow(id, cached, &view, lease) {
+            let owned_queue = || owned_dead_letters(&self.context, id, lease);
+            let revision = cached.revision.revision;
+            let Some(kind) = self.completions.next_run(id, revision, owned_queue) else {
+                continue;
+            };
+            if let Some(mut entry) = self.desired_workflow(id, cached, &view, lease, kind) {
                 entry.lease = lease.cloned();
                 desired.insert(id.clone(), entry);
             }
@@ -351,6 +347,7 @@ impl DesiredStateReader {
         cached: &CachedWorkflowObject,
         view: &ClusterView,
         lease: Option<&Lease>,
+        kind: RunKind,
     ) -> Option<DesiredWorkflow> {
         let (dependencies, documents) = self.dependencies_of(cached);
         let pin = assignment::pin(documents);
@@ -360,7 +357,7 @@ impl DesiredStateReader {
         };
         let pin = pin.unwrap_or_default();
         let owner = lease.and_then(|lease| lease.live_owner(view.now_ms));
-        let has_run = owner.is_some() || self.statuses.contains_key(id);
+        let has_run = owner.is_some() || self.completions.has_status(id);
         let requested = RequestedBuffer::of(&cached.document);
         let may_leave_cluster_buffer = requested == RequestedBuffer::Other || pin.is_some();
         let mut is_replicated = view.buffers.chooses_cluster(&BufferCandidate {
@@ -385,6 +382,8 @@ impl DesiredStateReader {
             && !cached.has_local_state;
         let is_assigned_here = match (&group, pin) {
             (Some(group), _) => group.is_some(),
+            // The replays are on this node's disk.
+            (None, _) if kind == RunKind::FollowUp => true,
             (None, Some(worker)) => worker == self.context.guid,
             (None, None) => match (self.context.sharding, lease) {
                 // The last owner has the operator state, so the workflow stays there unless the
@@ -400,6 +399,7 @@ impl DesiredStateReader {
         };
         is_assigned_here.then(|| DesiredWorkflow {
             revision: cached.revision,
+            kind,
             dependencies,
             document: cached.document.clone(),
             lease: None,
@@ -415,8 +415,7 @@ impl DesiredStateReader {
         let objects = self.context.registry().all(ObjectKind::Workflow).await?;
         let ids: HashSet<&str> = objects.iter().map(|object| &*object.key.id).collect();
         self.workflows.retain(|id, _| ids.contains(id.as_str()));
-        self.completed.retain(|id, _| ids.contains(id.as_str()));
-        self.statuses.retain(|id, _| ids.contains(id.as_str()));
+        self.completions.retain(&ids);
         for object in &objects {
             let cached = self.workflows.get(&*object.key.id);
             if cached.is_some_and(|cached| cached.revision.revision == object.version) {
@@ -477,12 +476,7 @@ impl DesiredStateReader {
     /// Reads which workflows have completed, on any node.
     async fn read_completed(&mut self) -> Result<(), registry::RegistryError> {
         for object in self.context.registry().all(ObjectKind::Status).await? {
-            let cached = self.statuses.get(&*object.key.id);
-            if cached.is_none_or(|(revision, _)| *revision != object.version) {
-                let completed = completed_revision(&read_document(&object));
-                self.statuses
-                    .insert(object.key.id.to_string(), (object.version, completed));
-            }
+            self.completions.record_status(&object);
         }
         Ok(())
     }
@@ -499,7 +493,13 @@ fn read_document(object: &StoreObject) -> Map<String, Value> {
     )
 }
 
-fn completed_revision(status: &Map<String, Value>) -> Option<Revision> {
-    (status.get("state")?.as_str()? == "completed").then_some(())?;
-    status.get("revision")?.as_u64().map(Revision)
+/// Returns a workflow's dead letters if this node has its current buffer.
+fn owned_dead_letters(
+    context: &PlatformContext,
+    id: &str,
+    lease: Option<&Lease>,
+) -> Option<DeadLetterQueue> {
+    let is_owned = context.engine.cluster_log(id).is_some()
+        || lease.is_some_and(|lease| lease.node == context.owner.node);
+    is_owned.then(|| context.engine.dead_letters(id))?
 }

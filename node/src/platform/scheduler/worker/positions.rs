@@ -125,6 +125,8 @@ pub(super) struct StoreReplica {
     pub(super) operator_state: Option<Bytes>,
     /// The status of the tables that the previous run stored.
     pub(super) tables: Option<Bytes>,
+    /// Whether an earlier run has read the source to its end.
+    pub(super) has_source_ended: bool,
     pub(super) context: Arc<PlatformContext>,
     pub(super) workflow: String,
     pub(super) backlogs: Arc<BacklogStatus>,
@@ -204,6 +206,10 @@ impl PositionReplica for StoreReplica {
 
     async fn keep_tables(&self, status: &Bytes) -> Result<(), OwnerFenced> {
         stored_tables::save(&self.context, &self.workflow, self.epoch, status).await
+    }
+
+    fn has_source_ended(&self) -> bool {
+        self.has_source_ended
     }
 
     fn tables(&self) -> Option<Bytes> {

@@ -12,7 +12,7 @@ use std::{
 
 use bytes::Bytes;
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
-use hermod_engine::{PositionReplica, SourcePlan, Workflow};
+use hermod_engine::{SourcePlan, Workflow};
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, OperationRejection, Revision,
     StoreOperation, StoreTransaction,
@@ -149,8 +149,8 @@ impl WorkerReporter {
         tables: Option<Bytes>,
         generation: u64,
         epoch: u64,
-    ) -> Arc<dyn PositionReplica> {
-        Arc::new(StoreReplica {
+    ) -> StoreReplica {
+        StoreReplica {
             positions: self.positions.clone(),
             key: checkpoint_key(workflow, &source.id),
             generation,
@@ -161,7 +161,8 @@ impl WorkerReporter {
             context: self.context.clone(),
             workflow: workflow.to_owned(),
             backlogs: self.backlogs.clone(),
-        })
+            has_source_ended: false,
+        }
     }
 
     /// Announces that this worker is leaving, so that others can take its released workflows

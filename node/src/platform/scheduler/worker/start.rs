@@ -14,6 +14,7 @@ use serde_json::json;
 use tokio::sync::mpsc;
 
 use super::{
+    completion::RunKind,
     desired::DesiredWorkflow,
     limiter::LifecycleLimiter,
     report::WorkerReporter,
@@ -181,20 +182,22 @@ impl WorkflowStarter {
         let operator_state = checkpoint.operator_state().map_err(unreadable)?;
         let tables = stored_tables::load(context, id).await;
         let tables = tables.map_err(|reason| format!("cannot read its table status: {reason}"))?;
+        let mut replica = self.reporter.replica(
+            id,
+            &plan.source,
+            operator_state,
+            tables,
+            checkpoint.generation,
+            epoch,
+        );
+        replica.has_source_ended = desired.kind == RunKind::FollowUp;
         let ownership = WorkflowOwnership {
             store: context.metadata.id().into(),
             epoch,
             since: acquired.grant.since,
             position: checkpoint.position().map_err(unreadable)?,
             generation: checkpoint.generation,
-            replica: self.reporter.replica(
-                id,
-                &plan.source,
-                operator_state,
-                tables,
-                checkpoint.generation,
-                epoch,
-            ),
+            replica: Arc::new(replica),
         };
         let workflow = self.start_engine(id, plan, ownership, desired).await?;
         hermod_engine::internal::set_run_version(&workflow, desired.revision.version);
