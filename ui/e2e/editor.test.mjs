@@ -71,6 +71,30 @@ test("previews a step's output next to its settings and marks the changes (D5, D
   await waitFor("the draft to be deleted", async () => !(await hasDraft()));
 });
 
+test("an undo during an unconfirmed save survives a reload", async () => {
+  const draftPath = "/api/workflows/workflow/draft";
+  const hasDraft = async () => (await page.request.get(draftPath)).ok();
+  await openPage(page, "/workflows/workflow/edit");
+  await box("mapping").click();
+  await page.keyboard.press("Escape");
+  await focused('[data-id="mapping"]');
+
+  // The server stores the draft, but the page never gets its response.
+  await page.route(`**${draftPath}?exact=true`, (route) => route.fetch().then(() => route.abort()), {
+    times: 1,
+  });
+  await page.keyboard.press("Control+c");
+  await page.keyboard.press("Control+v");
+  await waitFor("the draft to be saved", hasDraft);
+  await page.keyboard.press("Control+z");
+  await box("mapping-2").waitFor({ state: "detached" });
+
+  await page.reload();
+  await box("mapping").waitFor();
+  await waitFor("the draft to be deleted", async () => !(await hasDraft()));
+  assert.equal(await box("mapping-2").count(), 0);
+});
+
 test("an invalid edge shows its reason while being drawn", async () => {
   await openPage(page, "/workflows/workflow/edit");
   const from = await box("mapping").locator(".react-flow__handle.source").boundingBox();

@@ -78,6 +78,12 @@ const RETRY_MS = 3_000;
 /** Each session's latest save. The next one waits for it, so that they reach the server in order. */
 const pendingSaves = new WeakMap<EditSession, Promise<void>>();
 
+/** Sessions whose last save is unconfirmed, so that the server may have either text. */
+const unconfirmed = new WeakSet<EditSession>();
+
+const isSaved = (session: EditSession, text: string): boolean =>
+  !unconfirmed.has(session) && text === session.saved.getState().text;
+
 /** Saves the draft if it has changed. */
 export function flushDraft(session: EditSession): Promise<void> {
   const pending = Promise.resolve(pendingSaves.get(session)).then(() => save(session, false));
@@ -86,28 +92,32 @@ export function flushDraft(session: EditSession): Promise<void> {
 }
 
 /** Keeps unsaved changes in browser storage until the server has them. */
-function backUp({ draft, saved, storageKey }: EditSession, connectors: readonly Connector[]): void {
+function backUp(session: EditSession, connectors: readonly Connector[]): void {
+  const { draft, saved, storageKey } = session;
   const { document } = draft.getState();
-  const { base, text } = saved.getState();
-  if (printExact(document) === text) return;
+  const { base } = saved.getState();
+  if (isSaved(session, printExact(document))) return;
 
   const backup = { base: base.version, document: toBackup(document, connectors), changedMs: Date.now() };
   localStorage.setItem(storageKey, writeDraft(backup));
 }
 
-async function save({ id, draft, saved, storageKey }: EditSession, isLeaving: boolean): Promise<void> {
+async function save(session: EditSession, isLeaving: boolean): Promise<void> {
+  const { id, draft, saved, storageKey } = session;
   const { document } = draft.getState();
-  const { base, text: savedText } = saved.getState();
+  const { base } = saved.getState();
   const text = printExact(document);
-  if (text === savedText) {
+  if (isSaved(session, text)) {
     // A save that outlived its page left a backup, which would come back as a draft after publishing.
     localStorage.removeItem(storageKey);
     return;
   }
 
   try {
+    unconfirmed.add(session);
     if (text === base.text) await deleteDraft(id);
     else await saveDraft(id, base.version, document, isLeaving);
+    unconfirmed.delete(session);
     if (draft.getState().document === document) localStorage.removeItem(storageKey);
     saved.setState({ text, atMs: Date.now(), error: undefined });
   } catch (error) {

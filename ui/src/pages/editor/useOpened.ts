@@ -53,7 +53,7 @@ export function useOpened(id: string): OpenedWorkflow {
     setSession(
       startSession(username, id, document, {
         base: { version: base, text },
-        text: latestDraft && latestDraft !== localBackup ? printExact(latestDraft.document) : text,
+        text: draft.data ? printExact(draft.data.document) : text,
         atMs: latestDraft?.changedMs,
       }),
     );
