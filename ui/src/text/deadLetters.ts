@@ -126,6 +126,7 @@ export const deadLetterText = {
   time: "Time",
   message: "Message",
   download: "Download",
+  gone: "This dead letter is not in the queue. It may have been replayed or discarded.",
   contentsDenied: "Only Editors can view message contents.",
   binary: "The payload is binary and is shown as base64. It can be replayed unchanged.",
   chunkRange: (from: string, to: string, all: string) => `Characters ${from} to ${to} of ${all}`,

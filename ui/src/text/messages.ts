@@ -7,8 +7,7 @@ export const messagesText = {
   anyTime: "Any time",
   none: "No matching messages",
   notRetained: "Delivered messages are not retained",
-  notRetainedHint:
-    "To inspect and resend delivered messages, enable retention under “keep” in the workflow settings.",
+  notRetainedHint: "To inspect and resend delivered messages, enable “Retention” in the workflow settings.",
   settings: "Open settings",
   since: "Messages on this node go back to",
   column: { received: "Received", id: "ID", key: "Key", payload: "Payload", state: "Status" },

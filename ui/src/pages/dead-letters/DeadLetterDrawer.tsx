@@ -1,6 +1,7 @@
 import { Badge, Drawer, Group, Stack, Text } from "@mantine/core";
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { deadLetterQuery, type DeadLetter, type DeadLetterPage } from "../../api/deadLetters";
+import { asProblem } from "../../api/problem";
 import { without } from "../../app/searchParams";
 import { useNameOf } from "../../app/names";
 import { useCan } from "../../app/session";
@@ -56,6 +57,9 @@ function DeadLetterDetails({ workflow, node, seq }: { workflow: string; node: st
   const query = useQuery({ ...deadLetterQuery(workflow, node, seq), enabled: canRead });
   const listed = useListed(workflow, deadLetterId({ node, seq }));
   const deadLetter = query.data ?? listed;
+  // The log drops a closed dead letter as soon as no older one is open.
+  if (query.error && asProblem(query.error).isMissing) return <Text role="status">{strings.gone}</Text>;
+
   return (
     <Stack gap="md">
       {query.error && <ErrorAlert error={query.error} retry={() => void query.refetch()} />}

@@ -46,7 +46,7 @@ const BROKER: ConnectorOptions = { types: BROKERS };
 const TABLE: ConnectorOptions = {
   types: DATABASES,
   defaults: (id) => ({ table: id.replaceAll("-", "_") }),
-  extraFields: ["table"],
+  extraFields: ["table", "mapping"],
 };
 const CLICKHOUSE_TABLE: ConnectorOptions = {
   ...TABLE,
