@@ -93,6 +93,40 @@ impl WebhookEndpoint {
                 .any(|pair| self.is_secret_parameter(pair))
     }
 
+    /// Makes one message of each event in a request. A sender may retry an event in another batch,
+    /// so no event can lend its ID or name to the others.
+    fn split_events(
+        &self,
+        provider: WebhookProvider,
+        headers: &HeaderMap,
+        request: Message,
+    ) -> Result<Vec<Message>, PushRejection> {
+        let body = request.payload.bytes();
+        let Some(events) = provider.batched_events(headers, &body) else {
+            return Ok(vec![request]);
+        };
+        if events.len() > provider::BATCH_EVENTS_MAX {
+            let message = format!(
+                "batch exceeds the limit of {} events",
+                provider::BATCH_EVENTS_MAX
+            );
+            return Err(PushRejection::new(PushRejectionKind::TooLarge, message));
+        }
+
+        let mut messages = Vec::with_capacity(events.len());
+        for (index, event) in events.into_iter().enumerate() {
+            let mut message = request.clone();
+            if !request.id.is_empty() {
+                message.id = format!("{}/{index}", request.id).into();
+            }
+            // It stays an array, as the content type says and as a single event arrives.
+            message.payload = format!("[{event}]").into();
+            message.key = self.key(headers, &mut message.payload);
+            messages.push(message);
+        }
+        Ok(messages)
+    }
+
     /// Sets the event name and the message ID from where the provider puts them.
     fn apply_provider(
         &self,
@@ -180,10 +214,15 @@ impl PushSource for WebhookEndpoint {
             |value| self.reveals_secret(value),
             &mut message,
         );
-        if let Some(provider) = self.options.provider {
-            self.apply_provider(provider, request.headers, &mut message);
+        let Some(provider) = self.options.provider else {
+            return Ok(vec![message]);
+        };
+
+        let mut messages = self.split_events(provider, request.headers, message)?;
+        for message in &mut messages {
+            self.apply_provider(provider, request.headers, message);
         }
-        Ok(vec![message])
+        Ok(messages)
     }
 
     fn handshake(

@@ -3,7 +3,10 @@
 use http::HeaderMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, value::RawValue};
+
+/// Maximum number of events in one request, which is also Event Grid's.
+pub(super) const BATCH_EVENTS_MAX: usize = 5_000;
 
 /// A service that sends webhooks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -63,6 +66,22 @@ pub(super) struct ProviderProfile {
 }
 
 impl WebhookProvider {
+    /// Returns the events of a request that has several.
+    pub(super) fn batched_events<'a>(
+        self,
+        headers: &HeaderMap,
+        body: &'a [u8],
+    ) -> Option<Vec<&'a RawValue>> {
+        // In binary mode, an array is the data of one event.
+        let is_binary = headers.contains_key("ce-id");
+        if is_binary || !matches!(self, Self::EventGrid | Self::Cloudevents) {
+            return None;
+        }
+
+        let events: Vec<&RawValue> = serde_json::from_slice(body).ok()?;
+        (events.len() > 1).then_some(events)
+    }
+
     pub(super) fn profile(self) -> ProviderProfile {
         use RequestField::{Body, Header};
         use WebhookScheme::{Signature, Token, Twilio};

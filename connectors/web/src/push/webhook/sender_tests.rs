@@ -280,3 +280,32 @@ fn i10_token_in_a_forwarded_url_is_not_stored() {
         json!({"query": "x=1"})
     );
 }
+
+#[test]
+fn i3_each_event_of_a_batch_has_its_own_id_and_name() {
+    let first = r#"{"id":"a","source":"/s","type":"created","data":1.50}"#;
+    let second = r#"{"id":"b","source":"/s","type":"deleted"}"#;
+    for provider in ["cloudevents", "event_grid"] {
+        let source = open(&json!({"path": "a", "provider": provider}));
+        let accept = |pairs: &[(&'static str, &str)]| {
+            let request = PushRequest {
+                method: &Method::POST,
+                path: "a",
+                query: "",
+                headers: &headers(pairs),
+            };
+            source
+                .accept(&request, format!("[{first}, {second}]").into())
+                .unwrap()
+        };
+
+        let messages = accept(&[]);
+        let events: Value = messages
+            .iter()
+            .map(|message| json!([&*message.id, metadata(message)["event"]]))
+            .collect();
+        assert_eq!(events, json!([["/s#a", "created"], ["/s#b", "deleted"]]));
+        assert_eq!(messages[0].payload.bytes(), format!("[{first}]"));
+        assert_eq!(accept(&[("ce-id", "1")]).len(), 1);
+    }
+}
