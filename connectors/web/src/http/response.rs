@@ -236,7 +236,7 @@ fn hint_for(status: StatusCode) -> Option<&'static str> {
         407 => "a proxy requires credentials",
         410 => "the endpoint no longer exists, so set `url` to its replacement",
         414 => "shorten `url`",
-        415 => "set `content_type` to a type that the service accepts",
+        415 => "set `content_type` to a type that the service accepts, and check `compression`",
         421 => "the server does not serve this host, so check `url`",
         426 => "the server requires a different protocol, so try `https` in `url`",
         431 => "shorten `headers`",

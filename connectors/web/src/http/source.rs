@@ -13,6 +13,7 @@
 
 mod check;
 mod config;
+mod continuation;
 mod lookup;
 mod pagination;
 mod poller;

@@ -3,16 +3,17 @@
 use std::collections::{HashMap, HashSet};
 
 use hermod_connectors_kit::connection::web::display_url;
-use hermod_sdk::{ConnectorError, ErrorKind, get_path};
+use hermod_sdk::{ConnectorError, ErrorKind};
 use reqwest::header::{HeaderMap, LINK};
-use serde_json::Value;
 use url::Url;
 
 use super::{
     config::HttpPagination,
+    continuation::{sign_of_more, token},
     records::{PolledRecord, RecordPage},
     request::PageRequest,
 };
+use crate::http::response::error_in_body;
 
 /// Iterates over the pages of one poll.
 pub(crate) struct HttpPaginator<'a> {
@@ -24,6 +25,8 @@ pub(crate) struct HttpPaginator<'a> {
     pages_read: HashSet<u64>,
     /// Whether the second page merely repeated the first.
     is_token_ignored: bool,
+    /// The field that announces another page, although `pages` finds none.
+    unfollowed_field: Option<String>,
     /// The page number, or the offset of the page's first record.
     cursor: u64,
     /// Fingerprints of the previous page's records.
@@ -54,6 +57,7 @@ impl<'a> HttpPaginator<'a> {
             requested: HashSet::from([first_request.fingerprint()]),
             pages_read: HashSet::new(),
             is_token_ignored: false,
+            unfollowed_field: None,
             first_request,
             cursor,
             previous: Vec::new(),
@@ -73,6 +77,8 @@ impl<'a> HttpPaginator<'a> {
         headers: &HeaderMap,
         page: &mut RecordPage,
     ) -> Result<Option<PageRequest>, ConnectorError> {
+        self.reject_failed_page(request, page)?;
+
         let next = match self.pages {
             None => None,
             Some(HttpPagination::Link {}) => next_link(headers)
@@ -94,6 +100,10 @@ impl<'a> HttpPaginator<'a> {
             Some(HttpPagination::Offset { parameter }) => return self.next_offset(parameter, page),
         };
         let Some(next) = next else {
+            let is_first = self.pages_read.is_empty();
+            self.unfollowed_field = self
+                .pages
+                .and_then(|_| sign_of_more(&page.document, is_first));
             return Ok(None);
         };
         let contents: Vec<u8> = fingerprints(page)
@@ -114,8 +124,41 @@ impl<'a> HttpPaginator<'a> {
         Ok(None)
     }
 
+    /// I3: a later page that is empty because of a failure must not complete the poll, or the next
+    /// one would skip the records after it.
+    fn reject_failed_page(
+        &self,
+        request: &PageRequest,
+        page: &RecordPage,
+    ) -> Result<(), ConnectorError> {
+        if !page.records.is_empty() || request.fingerprint() == self.first_request.fingerprint() {
+            return Ok(());
+        }
+        let Some(error) = error_in_body(&page.document) else {
+            return Ok(());
+        };
+
+        // Counted pages run past the end, where some services report that nothing was found.
+        let is_counted = matches!(
+            self.pages,
+            Some(HttpPagination::Number { .. } | HttpPagination::Offset { .. })
+        );
+        let is_past_end = is_counted
+            && error.kind() == ErrorKind::ACTION_REQUIRED
+            && page.document.pointer("/errors/0").is_none();
+        if is_past_end { Ok(()) } else { Err(error) }
+    }
+
     /// Returns a warning if the poll may have ended before the last page.
     pub(crate) fn warning(&self) -> Option<String> {
+        if let Some(field) = &self.unfollowed_field {
+            return Some(format!(
+                "`pages` finds no next page of `{}`, although the response's `{field}` suggests \
+                 one; check `pages`, and then reset the position to read what was missed",
+                display_url(&self.first_request.url)
+            ));
+        }
+
         self.is_token_ignored.then(|| {
             format!(
                 "the second page of `{}` repeats the first, so only one page is read; if there are \
@@ -245,15 +288,6 @@ fn repeated_page_error(parameter: &str) -> ConnectorError {
         .with_remedy("set `pages` to a strategy that the service supports, or remove it if there is only one page")
 }
 
-/// Returns the cursor or URL in a response. On the last page it is missing or empty.
-fn token(document: &Value, path: &str) -> Option<String> {
-    match get_path(document, path)? {
-        Value::String(text) => (!text.is_empty()).then(|| text.clone()),
-        Value::Number(number) => Some(number.to_string()),
-        _ => None,
-    }
-}
-
 /// Returns the URL of the next page from the `Link` header.
 ///
 /// Source: RFC 8288, section 3.
@@ -322,9 +356,10 @@ fn follow(request: &PageRequest, link_url: &str) -> Result<PageRequest, Connecto
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::http::source::{config::HttpSourceConfig, records::parse_page};
 
     #[test]
     fn parses_next_link_header_variants() {
@@ -382,6 +417,65 @@ mod tests {
                 ErrorKind::ACTION_REQUIRED,
                 "{link_url}"
             );
+        }
+    }
+
+    /// Follows the given responses, and returns the queries of the further requests and the warning.
+    fn follow_cursor(
+        path: &str,
+        responses: &[Value],
+    ) -> Result<(Vec<String>, Option<String>), ConnectorError> {
+        let pages = json!({"type": "cursor", "path": path, "parameter": "c"});
+        let config = json!({"url": "http://a.example", "data_path": "data", "pages": pages});
+        let config: HttpSourceConfig = serde_json::from_value(config).unwrap();
+        let mut request = PageRequest {
+            url: "http://a.example".parse().unwrap(),
+            body: Value::Null,
+        };
+        let mut paginator = HttpPaginator::new(config.pages.as_ref(), request.clone());
+
+        let mut queries = Vec::new();
+        for response in responses {
+            let mut page = parse_page(&config, &response.to_string().into())?;
+            if let Some(next) = paginator.next_request(&request, &HeaderMap::new(), &mut page)? {
+                queries.push(next.url.query().unwrap().to_owned());
+                request = next;
+            }
+        }
+        Ok((queries, paginator.warning()))
+    }
+
+    #[test]
+    fn i3_failed_page_does_not_complete_the_poll() {
+        let first = json!({"data": [1], "next": "a"});
+        let failed = json!({"data": [], "errors": [{"message": "timeout"}]});
+        let error = follow_cursor("next", &[first.clone(), failed]).unwrap_err();
+        assert!(error.report().contains("reports a failure"), "{error}");
+
+        let last = json!({"data": [], "errors": []});
+        assert_eq!(follow_cursor("next", &[first, last]).unwrap().1, None);
+    }
+
+    #[test]
+    fn warns_of_a_next_page_that_the_path_misses() {
+        let warning = |response| follow_cursor("cursor", &[response]).unwrap().1;
+        let misspelled = warning(json!({"data": [1], "meta": {"nextPageToken": "a"}}));
+        assert!(misspelled.unwrap().contains("`meta.nextPageToken`"));
+        assert!(warning(json!({"data": [1], "has_more": true})).is_some());
+        assert_eq!(
+            warning(json!({"data": [1], "has_more": false, "next_cursor": ""})),
+            None
+        );
+    }
+
+    #[test]
+    fn cursor_can_be_a_field_of_the_last_record() {
+        let responses = [
+            json!({"data": [{"id": "a"}, {"id": "b"}]}),
+            json!({"data": []}),
+        ];
+        for path in ["data[-1].id", "data.-1.id"] {
+            assert_eq!(follow_cursor(path, &responses).unwrap().0, ["c=b"]);
         }
     }
 

@@ -1,0 +1,51 @@
+//! What the body of a response says about the next page.
+
+use hermod_sdk::get_path;
+use serde_json::Value;
+
+/// Usual names of a flag that announces another page, in lowercase and without punctuation.
+const FLAG_NAMES: [&str; 3] = ["hasmore", "hasnext", "hasnextpage"];
+
+/// The same for the cursor or URL of the next page.
+const TOKEN_NAMES: [&str; 7] = [
+    "next",
+    "nextcursor",
+    "nextlink",
+    "nextpage",
+    "nextpagetoken",
+    "nexttoken",
+    "odatanextlink",
+];
+
+/// Returns the cursor or URL in a response. On the last page it is missing or empty.
+pub(super) fn token(document: &Value, path: &str) -> Option<String> {
+    match get_path(document, path).or_else(|| field_of_last_element(document, path))? {
+        Value::String(text) => (!text.is_empty()).then(|| text.clone()),
+        Value::Number(number) => Some(number.to_string()),
+        _ => None,
+    }
+}
+
+/// Resolves a path such as `data[-1].id`.
+fn field_of_last_element<'a>(document: &'a Value, path: &str) -> Option<&'a Value> {
+    let (array, field) = path
+        .split_once("[-1].")
+        .or_else(|| path.split_once(".-1."))?;
+    get_path(get_path(document, array)?.as_array()?.last()?, field)
+}
+
+/// Returns the path of a field that suggests another page. A token counts only on the first page,
+/// because later ones prove that the configured path is right.
+pub(super) fn sign_of_more(document: &Value, is_first_page: bool) -> Option<String> {
+    document.as_object()?.iter().find_map(|(name, value)| {
+        let plain_name = name.to_lowercase().replace(['_', '-', '.', '@'], "");
+        let is_sign = match value {
+            Value::Bool(flag) => *flag && FLAG_NAMES.contains(&&*plain_name),
+            Value::String(text) => {
+                is_first_page && !text.is_empty() && TOKEN_NAMES.contains(&&*plain_name)
+            }
+            _ => return sign_of_more(value, is_first_page).map(|path| format!("{name}.{path}")),
+        };
+        is_sign.then(|| name.clone())
+    })
+}
