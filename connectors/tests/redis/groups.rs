@@ -162,6 +162,51 @@ async fn reports_lost_group_and_restarts_from_beginning() {
 }
 
 #[tokio::test]
+async fn i6_entries_trimmed_before_the_group_read_them_are_reported() {
+    let server = RedisTestServer::shared();
+    let stream = unique_key("group-trimmed");
+    let add_and_trim = |numbers: &[u32]| {
+        for n in numbers {
+            xadd(server, &stream, &format!("{n}-0"), &n.to_string());
+        }
+        server.cli(&["XTRIM", &stream, "MAXLEN", "1"]);
+    };
+    let strict = config(server, &stream, &json!({"group": "g"}));
+    let mut reader = RedisTestReader::open(&strict, None).await;
+    for n in [1, 2] {
+        add_and_trim(&[n]);
+        assert_eq!(reader.payloads(1).await, [n.to_string()]);
+        reader.acknowledge().await;
+    }
+
+    add_and_trim(&[3, 4, 5]);
+    for _ in 0..2 {
+        let error = reader.read_batch().await.unwrap_err();
+        assert!(
+            error.is_gap() && error.report().contains("2 entries"),
+            "{error}"
+        );
+        reader = RedisTestReader::open(&strict, reader.position).await;
+    }
+
+    let tolerant = config(
+        server,
+        &stream,
+        &json!({"group": "g", "on_loss": "continue"}),
+    );
+    let mut reader = RedisTestReader::open(&tolerant, reader.position).await;
+    assert_eq!(reader.payloads(1).await, ["5"]);
+    assert!(
+        reader
+            .source
+            .report()
+            .warning
+            .unwrap()
+            .contains("2 entries")
+    );
+}
+
+#[tokio::test]
 async fn new_group_starts_at_stored_position() {
     let (server, stream) = (RedisTestServer::shared(), unique_key("joins"));
     xadd(server, &stream, "1-0", "1");

@@ -5,6 +5,7 @@ mod config;
 mod cursor;
 mod fetch;
 mod group;
+mod group_progress;
 mod open;
 mod position;
 mod standalone;
@@ -37,7 +38,7 @@ enum RedisReadMode {
         in_flight: Option<RedisPendingFetch<(RedisStandaloneReader, FetchedRedisEntries)>>,
     },
     Group {
-        group: RedisGroupConsumer,
+        group: Box<RedisGroupConsumer>,
         in_flight: Option<RedisPendingFetch<(RedisGroupConsumer, FetchedRedisEntries)>>,
         session_id: u64,
         pending: Vec<RedisPendingEntries>,
@@ -101,18 +102,11 @@ impl RedisStreamSource {
                     RedisPendingFetch::new(count, group.clone().fetch(connection.clone(), count))
                 };
                 let result = in_flight.get_or_insert_with(request).wait().await;
-                let completed = in_flight.take();
+                // There is no read-ahead, because its check for loss could be long out of date.
+                *in_flight = None;
                 let (updated, mut fetched) = result?;
-                *group = updated;
+                **group = updated;
                 self.size_estimator.observe(&fetched);
-                if completed.is_some_and(|completed| completed.is_full(&fetched)) {
-                    let (next, count) = (
-                        group.clone(),
-                        self.size_estimator.count(limit, stream_count),
-                    );
-                    let next = RedisPendingFetch::new(count, next.fetch(connection.clone(), count));
-                    *in_flight = Some(next.start());
-                }
                 for (index, entries) in &mut fetched {
                     pending[*index].register(entries);
                 }
@@ -288,9 +282,10 @@ impl Source for RedisStreamSource {
                 report
                     .gauges
                     .push(SourceGauge::new("entries_lost", removed as f64));
-                report.warning = (removed > 0).then(|| {
+                let removal = (removed > 0).then(|| {
                     format!("{removed} entries were trimmed or deleted before they were delivered")
                 });
+                report.warning = group.last_loss.clone().or(removal);
             }
         }
         report

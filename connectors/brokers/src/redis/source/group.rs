@@ -11,7 +11,11 @@ use std::{
 
 use hermod_sdk::ConnectorError;
 
-use super::fetch::{BLOCK_TIMEOUT, FetchedRedisEntries};
+use super::{
+    config::{RedisLossPolicy, RedisSourceConfig},
+    fetch::{BLOCK_TIMEOUT, FetchedRedisEntries, handle_loss},
+    group_progress::{GroupLossDetector, GroupProgress},
+};
 use crate::redis::{
     client::RedisConnection,
     entry::{
@@ -19,6 +23,7 @@ use crate::redis::{
         unexpected_reply,
     },
     protocol::{RedisPipeline, RespValue, cmd},
+    stream_info::parse_stream_info,
 };
 
 /// Maximum number of entries per `XACK`.
@@ -32,6 +37,7 @@ pub(crate) struct GroupStreamState {
     pending_cursor: Option<RedisEntryId>,
     /// Cursor for claiming abandoned entries. `None` between claim rounds.
     claim_cursor: Option<RedisEntryId>,
+    losses: GroupLossDetector,
 }
 
 /// The state needed to fetch entries as a group member.
@@ -44,27 +50,28 @@ pub(crate) struct RedisGroupConsumer {
     next_claim: Instant,
     /// Number of entries that were deleted from their stream while pending.
     pub(crate) removed: u64,
+    on_loss: RedisLossPolicy,
+    /// Description of the most recent loss of entries that no consumer had received.
+    pub(crate) last_loss: Option<String>,
 }
 
 impl RedisGroupConsumer {
-    pub(crate) fn new(
-        name: String,
-        consumer: String,
-        streams: impl IntoIterator<Item = String>,
-        claim_idle: Duration,
-    ) -> Self {
+    pub(crate) fn new(name: String, consumer: String, config: &RedisSourceConfig) -> Self {
         let stream_state = |stream| GroupStreamState {
             stream,
             pending_cursor: Some(RedisEntryId::ZERO),
             claim_cursor: None,
+            losses: GroupLossDetector::default(),
         };
         Self {
             name,
             consumer,
-            streams: streams.into_iter().map(stream_state).collect(),
-            claim_idle,
+            streams: config.streams().into_iter().map(stream_state).collect(),
+            claim_idle: Duration::from_millis(config.claim_idle_ms),
             next_claim: Instant::now(),
             removed: 0,
+            on_loss: config.on_loss,
+            last_loss: None,
         }
     }
 
@@ -82,6 +89,8 @@ impl RedisGroupConsumer {
         if !abandoned.is_empty() {
             return Ok((self, abandoned));
         }
+        self.check_for_loss(&connection).await?;
+
         let wait = BLOCK_TIMEOUT.min(self.next_claim.saturating_duration_since(Instant::now()));
         let mut command = self.command(count, Some(wait.max(Duration::from_millis(1))));
         command.arg("STREAMS");
@@ -101,6 +110,29 @@ impl RedisGroupConsumer {
             fetched.push((self.stream_index(&name)?, entry_list.entries));
         }
         Ok((self, fetched))
+    }
+
+    /// Applies `on_loss` before new entries are read, which would move the group past the gap.
+    async fn check_for_loss(&mut self, connection: &RedisConnection) -> Result<(), ConnectorError> {
+        let mut commands = RedisPipeline::default();
+        for state in &self.streams {
+            commands.cmd("XINFO").arg("STREAM").arg(&state.stream);
+            commands.cmd("XINFO").arg("GROUPS").arg(&state.stream);
+        }
+        let mut replies = connection.pipeline(commands, "reading").await?.into_iter();
+        let mut next_reply = || replies.next().ok_or_else(unexpected_reply);
+
+        for state in &mut self.streams {
+            let info = parse_stream_info(next_reply()?)?;
+            let progress = GroupProgress::find(next_reply()?, &self.name)?;
+            if let Some((info, progress)) = info.zip(progress)
+                && let Some(loss) = state.losses.detect(&state.stream, &info, progress)
+                && self.last_loss.as_ref() != Some(&loss)
+            {
+                self.last_loss = Some(handle_loss(loss, self.on_loss)?);
+            }
+        }
+        Ok(())
     }
 
     fn stream_index(&self, name: &[u8]) -> Result<usize, ConnectorError> {

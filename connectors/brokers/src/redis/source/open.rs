@@ -2,7 +2,7 @@
 
 use std::{
     collections::VecDeque,
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::{SystemTime, UNIX_EPOCH},
 };
 
 use hermod_sdk::{ConnectorError, ErrorKind, Position, SourceContext, Text};
@@ -13,13 +13,14 @@ use super::{
     cursor::RedisStreamCursor,
     fetch::{EntrySizeEstimator, handle_loss},
     group::{RedisGroupConsumer, RedisPendingEntries},
+    group_progress::GroupProgress,
     position::{RedisPositionKind, RedisStreamPosition},
     standalone::RedisStandaloneReader,
 };
 use crate::redis::{
     client::{RedisConnection, RedisMode},
-    entry::{RedisEntryId, expect_array, text},
-    protocol::{RespValue, cmd},
+    entry::RedisEntryId,
+    protocol::cmd,
     replication::ReplicaQuorum,
     stream_info::{RedisStreamInfo, parse_stream_info},
     topology,
@@ -52,9 +53,8 @@ pub(crate) async fn source(
         }
         let consumer = config.consumer.clone();
         let consumer = consumer.unwrap_or_else(|| format!("hermod:{}/{}", cx.workflow, cx.source));
-        let claim_idle = Duration::from_millis(config.claim_idle_ms);
         RedisReadMode::Group {
-            group: RedisGroupConsumer::new(name, consumer, streams.clone(), claim_idle),
+            group: Box::new(RedisGroupConsumer::new(name, consumer, &config)),
             in_flight: None,
             session_id: new_session_id(),
             pending: streams
@@ -258,22 +258,10 @@ async fn has_group(
 ) -> Result<bool, ConnectorError> {
     let mut command = cmd("XINFO");
     command.arg("GROUPS").arg(stream);
-    let groups = match connection
+    let reply = connection
         .try_query(command, "looking up the consumer group")
-        .await?
-    {
-        Ok(groups) => expect_array(groups)?,
-        Err(error_reply) if error_reply.detail.contains("no such key") => return Ok(false),
-        Err(error_reply) => return Err(error_reply.to_error("looking up the consumer group")),
-    };
-    // Each group is a flat array of alternating names and values.
-    Ok(groups.iter().any(|info| group_name(info) == Some(group)))
-}
-
-fn group_name(info: &RespValue) -> Option<&str> {
-    let parts = info.as_array()?;
-    let index = parts.iter().position(|part| text(part) == Some("name"))?;
-    text(parts.get(index + 1)?)
+        .await?;
+    Ok(GroupProgress::find(reply, group)?.is_some())
 }
 
 /// Returns an ID that distinguishes this session from earlier ones.

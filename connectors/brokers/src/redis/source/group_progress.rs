@@ -1,0 +1,89 @@
+//! Compares how far a consumer group has read with what its stream still has.
+
+use hermod_sdk::ConnectorError;
+
+use crate::redis::{
+    entry::{RedisEntryId, expect_array, text, unexpected_reply},
+    error::RedisErrorReply,
+    protocol::RespValue,
+    stream_info::RedisStreamInfo,
+};
+
+/// A group's part of an `XINFO GROUPS` reply.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct GroupProgress {
+    last_delivered: RedisEntryId,
+    /// Number of entries ever added up to that one, if the server knows (Redis 7.0 and later).
+    entries_read: Option<u64>,
+}
+
+impl GroupProgress {
+    /// Finds a group in the reply. Returns `None` if it or its stream does not exist.
+    pub(super) fn find(
+        reply: Result<RespValue, RedisErrorReply>,
+        group: &str,
+    ) -> Result<Option<Self>, ConnectorError> {
+        let groups = match reply {
+            Ok(groups) => expect_array(groups)?,
+            Err(error_reply) if error_reply.detail.contains("no such key") => return Ok(None),
+            Err(error_reply) => return Err(error_reply.to_error("looking up the consumer group")),
+        };
+        let Some(info) = groups
+            .iter()
+            .find(|info| field(info, "name").and_then(text) == Some(group))
+        else {
+            return Ok(None);
+        };
+
+        let last_delivered = field(info, "last-delivered-id").ok_or_else(unexpected_reply)?;
+        Ok(Some(Self {
+            last_delivered: RedisEntryId::from_reply(last_delivered)?,
+            entries_read: match field(info, "entries-read") {
+                Some(RespValue::Int(count)) => u64::try_from(*count).ok(),
+                _ => None,
+            },
+        }))
+    }
+}
+
+/// Looks up a value in a flat array of alternating names and values.
+fn field<'a>(info: &'a RespValue, name: &str) -> Option<&'a RespValue> {
+    info.as_array()?
+        .chunks(2)
+        .find(|pair| text(&pair[0]) == Some(name))?
+        .get(1)
+}
+
+/// Detects entries that were trimmed before any consumer of the group received them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct GroupLossDetector {
+    /// How far the server's count lagged when the group last caught up. Older servers miss trimmed
+    /// entries, and those that were read before a failover.
+    uncounted: u64,
+}
+
+impl GroupLossDetector {
+    /// Describes the loss, if there is one. `info` must not be newer than `progress`.
+    pub(super) fn detect(
+        &mut self,
+        stream: &str,
+        info: &RedisStreamInfo,
+        progress: GroupProgress,
+    ) -> Option<String> {
+        let id = progress.last_delivered;
+        let added = info.added?;
+        let read = progress.entries_read?;
+        if id == info.newest {
+            self.uncounted = added.saturating_sub(read);
+        }
+
+        let has_delivered_entries = info.length > 0 && info.oldest <= id;
+        // An explicit deletion is intentional, and makes the counts meaningless.
+        if id >= info.newest || has_delivered_entries || info.max_deleted > id {
+            return None;
+        }
+
+        let lost = added.saturating_sub(info.length + read + self.uncounted);
+        (lost > 0).then(|| format!("{lost} entries of stream `{stream}` after `{id}` were trimmed before they were read"))
+    }
+}
