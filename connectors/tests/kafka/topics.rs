@@ -35,6 +35,22 @@ async fn pattern_finds_new_topics_and_reads_them_from_the_beginning() {
 }
 
 #[tokio::test]
+async fn i2_first_matching_topic_is_read_whole_if_it_appears_while_stopped() {
+    let server = shared();
+    let config = json!({"brokers": [server.address()], "topic_pattern": r"late\..*", "start": "new", "group_id": "late-pattern"});
+    let source = reader::source("kafka", &config);
+    let mut reader = TestSourceReader::open(&*source, None).await;
+    assert!(reader.read_batch().await.unwrap().is_empty());
+    reader.source.close().await.unwrap();
+
+    server.create("late.a", 1, &[]);
+    server.produce("late.a", &[KafkaTestRecord::new("k", "while stopped")]);
+    let mut reader = TestSourceReader::open(&*source, reader.position).await;
+    assert_eq!(reader.payloads(1).await, ["while stopped"]);
+    assert_eq!(reader.position.unwrap().parts().count(), 1);
+}
+
+#[tokio::test]
 async fn i13_message_without_a_usable_topic_does_not_block_the_others() {
     let server = shared();
     server.create("routed.a", 1, &[]);

@@ -69,6 +69,15 @@ pub(crate) struct PartitionTrackerState {
 }
 
 impl PartitionTrackerState {
+    /// Removes the placeholder offset from the position, so that watermarks do not wait for it.
+    fn remove_placeholder(&mut self) {
+        let key = placeholder_key();
+        let was_stored = self.stored.remove(&key).is_some();
+        if self.revoked.remove(&key).is_some() || was_stored {
+            self.changed.insert(key);
+        }
+    }
+
     /// Returns a partition if its records may be emitted.
     pub(crate) fn readable(&mut self, key: &KafkaPartitionKey) -> Option<&mut AssignedPartition> {
         self.assigned
@@ -202,6 +211,21 @@ impl KafkaPartitionTracker {
         self.lock().starts_new_topics_at_oldest = true;
     }
 
+    /// Stores a placeholder offset until the first assignment. Otherwise the next start would seem
+    /// to be the first, and skip what has been written in between (I2).
+    pub(crate) fn record_start_without_topics(&self) {
+        let uncommitted = AssignedPartition {
+            next: 0,
+            acknowledged: 0,
+            committed: -1,
+            is_revoking: false,
+            topic_id: String::new(),
+        };
+        let mut state = self.lock();
+        state.revoked.insert(placeholder_key(), uncommitted);
+        state.changed.insert(placeholder_key());
+    }
+
     /// Makes a topic without offsets start at its oldest record, regardless of `start`.
     pub(crate) fn start_at_oldest(&self, topic: &str) {
         self.lock().discovered.insert(topic.to_owned());
@@ -210,6 +234,10 @@ impl KafkaPartitionTracker {
     /// Registers newly assigned partitions with their start offsets.
     pub(crate) fn assign(&self, partitions: Vec<(KafkaPartitionKey, i64)>) {
         let mut state = self.lock();
+        if !partitions.is_empty() {
+            state.remove_placeholder();
+        }
+
         for (key, next) in partitions {
             let topic_id = state.topics.get(&*key.0).cloned().unwrap_or_default();
             let partition = AssignedPartition {
@@ -357,6 +385,11 @@ impl KafkaPartitionTracker {
         self.lock().is_closing = true;
         self.acknowledged.notify_waiters();
     }
+}
+
+/// Returns a partition that cannot exist, because `*` is not a valid topic name.
+fn placeholder_key() -> KafkaPartitionKey {
+    ("*".into(), 0)
 }
 
 fn format_topic_id(id: [u8; 16]) -> String {

@@ -13,7 +13,7 @@ use krafka::{
 use regex::Regex;
 use tokio::time::timeout;
 
-use super::{KafkaSourceConfig, partitions::KafkaPartitionTracker};
+use super::{KafkaSourceConfig, KafkaStart, partitions::KafkaPartitionTracker};
 use crate::kafka::{error::connector_error, topic::describe};
 
 /// Interval between searches for new topics and partitions.
@@ -56,6 +56,9 @@ impl KafkaSubscription {
             }
             let found = subscription.discover(kafka).await?;
             subscription.update(found, partitions)?;
+            if subscription.topics.is_empty() && config.start == KafkaStart::New {
+                partitions.record_start_without_topics();
+            }
         }
         Ok(subscription)
     }
