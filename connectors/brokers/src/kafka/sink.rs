@@ -120,7 +120,7 @@ impl SinkConnector for KafkaSink {
         kind: "kafka",
         title: "Apache Kafka",
         summary: "Writes messages to topics. Each batch is committed in one transaction with its offset.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::Transactional,

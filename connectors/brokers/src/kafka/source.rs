@@ -183,7 +183,7 @@ impl SourceConnector for KafkaSource {
         kind: "kafka",
         title: "Apache Kafka",
         summary: "Reads topics as a consumer group member and commits offsets only for messages that are safely stored.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,

@@ -93,7 +93,7 @@ impl SinkConnector for ElasticsearchSink {
         kind: "elasticsearch",
         title: "Elasticsearch, OpenSearch",
         summary: "Writes documents to Elasticsearch or OpenSearch. An older change never overwrites a newer one.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::Idempotent,

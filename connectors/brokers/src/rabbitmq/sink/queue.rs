@@ -48,7 +48,7 @@ impl SinkConnector for RabbitmqQueueSink {
         kind: "rabbitmq_queue",
         title: "RabbitMQ queue",
         summary: "Publishes messages to a RabbitMQ queue or exchange, with publisher confirms.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Accepted,
         repeats: DeliveryGuarantee::AtLeastOnce,

@@ -103,7 +103,7 @@ impl SinkConnector for RabbitmqStreamSink {
         kind: "rabbitmq",
         title: "RabbitMQ stream",
         summary: "Publishes messages to a RabbitMQ stream, with publisher confirms.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Accepted,
         repeats: DeliveryGuarantee::AtLeastOnce,

@@ -47,7 +47,7 @@ impl SourceConnector for RabbitmqQueueSource {
         kind: "rabbitmq_queue",
         title: "RabbitMQ queue",
         summary: "Consumes a RabbitMQ queue and acknowledges messages once they are safely stored.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,

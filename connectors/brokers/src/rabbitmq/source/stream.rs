@@ -52,7 +52,7 @@ impl SourceConnector for RabbitmqStreamSource {
         kind: "rabbitmq",
         title: "RabbitMQ stream",
         summary: "Reads a RabbitMQ stream and resumes where it left off, without gaps.",
-        stability: ConnectorStability::Experimental,
+        stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,
         repeats: DeliveryGuarantee::AtLeastOnce,
