@@ -1,6 +1,7 @@
 //! `hermod copy` between files and SQLite databases.
 
 mod clickhouse;
+mod existing_tables;
 mod servers;
 
 use std::{

@@ -165,7 +165,7 @@ fn check_keys(table: &SqlTargetTable) -> Vec<PreflightFinding> {
     }
     for column in table.key.iter().map(|index| &table.columns[*index]) {
         // `a` and `A` would map to the same row.
-        if column.type_name.ends_with("_ci") {
+        if column.ignores_case {
             let column_name = &column.spec.name;
             let text = format!(
                 "keys that differ only in case map to the same row in table `{name}`, because \

@@ -101,6 +101,7 @@ async fn load_columns(
         };
         definition.native = native.clone().into();
         let mut column = sink::table::SqlTableColumn::new(definition, native + &charset);
+        column.ignores_case = charset.ends_with("_ci");
         column.has_default = row.text(3) == "1" || extra.contains("auto_increment");
         if extra.contains("generated") && !extra.contains("default_generated") {
             column.writability = ColumnWritability::Never;

@@ -7,8 +7,11 @@ pub(crate) mod scope;
 
 use std::collections::HashMap;
 
+use hermod_connectors_sql::key_case;
+
 use super::codec::{
     column_type::MysqlCdcType,
+    table::MysqlCapturedTable,
     table_map::MappedColumn,
     value::{
         BinlogValueEncoding,
@@ -79,6 +82,21 @@ impl MysqlCatalogTable {
         let engines = ["MyISAM", "MRG_MyISAM", "Aria", "MEMORY", "CSV"];
         let mut engines = engines.iter();
         engines.any(|engine| self.engine.eq_ignore_ascii_case(engine))
+    }
+
+    /// Returns the encoder of the table's snapshot rows.
+    pub(crate) fn snapshot_encoder(&self) -> MysqlCapturedTable {
+        let mut table = MysqlCapturedTable::new(&self.database, &self.name, self.columns.clone());
+
+        let is_case_sensitive = self
+            .key_definitions
+            .iter()
+            .filter_map(|definition| definition.rsplit(' ').next())
+            .any(|collation| !collation.is_empty() && !collation.ends_with("_ci"));
+        if is_case_sensitive {
+            key_case::mark_sensitive(&mut table.template);
+        }
+        table
     }
 
     /// Returns the select list whose results [`BinlogValueEncoding::write_text_value`] decodes.

@@ -5,6 +5,7 @@ pub(crate) mod catalog;
 pub(crate) mod deadline;
 mod definition;
 pub(crate) mod evolution;
+mod hazards;
 pub(crate) mod isolation;
 mod schema_event;
 mod sharing;

@@ -111,11 +111,7 @@ impl TableChunkReader {
         match key_indexes {
             Some(key_indexes) if !key_indexes.is_empty() && key_indexes.iter().all(is_ordered) => {
                 Ok(Self {
-                    table: MysqlCapturedTable::new(
-                        &definition.database,
-                        &definition.name,
-                        definition.columns.clone(),
-                    ),
+                    table: definition.snapshot_encoder(),
                     key_hash: format!(
                         "{:08x}",
                         crc32fast::hash(definition.key_definitions.join("\0").as_bytes())

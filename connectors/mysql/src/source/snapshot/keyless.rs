@@ -115,11 +115,7 @@ pub(crate) async fn emit_tables(
     session.run("SAVEPOINT unlocked").await?;
     let mut counts = Vec::new();
     for definition in tables {
-        let table = MysqlCapturedTable::new(
-            &definition.database,
-            &definition.name,
-            definition.columns.clone(),
-        );
+        let table = definition.snapshot_encoder();
         let id_prefix = id_prefix.as_deref().unwrap_or_default();
         let table_id_prefix = format!("{id_prefix}:{}.{}", definition.database, definition.name);
         let sql = format!(

@@ -205,7 +205,7 @@ enum ScanStage {
 impl TableScan {
     fn new(table: MysqlCatalogTable) -> Self {
         Self {
-            encoder: MysqlCapturedTable::new(&table.database, &table.name, table.columns.clone()),
+            encoder: table.snapshot_encoder(),
             by_key: TableChunkReader::try_new(table.clone()).ok(),
             remaining: ChunkKeyRange::default(),
             stage: ScanStage::BeforeStatement,

@@ -22,6 +22,8 @@ const COLUMNS: &str = "\
     t.typcategory = 'A' AS is_list, t.typtype = 'c' OR t.typdelim <> ',' AS is_composite, a.attnotnull AS is_required, \
     COALESCE(to_jsonb(a)->>'attidentity', '') AS identity, \
     COALESCE(to_jsonb(a)->>'attgenerated', '') <> '' AS is_generated, \
+    t.typname = 'citext' OR EXISTS (SELECT FROM pg_collation l WHERE l.oid = a.attcollation \
+        AND to_jsonb(l)->>'collisdeterministic' = 'false') AS ignores_case, \
     a.atthasdef OR COALESCE(to_jsonb(a)->>'attidentity', '') <> '' OR d.typdefault IS NOT NULL AS has_default \
     FROM pg_attribute a JOIN pg_type d ON d.oid = a.atttypid \
     CROSS JOIN LATERAL ( \
@@ -122,6 +124,9 @@ pub(crate) async fn describe(
             table = table.with_key(&row.get::<_, Vec<String>>("columns"));
         } else {
             table.unique_indexes.push(row.get("name"));
+            if row.get("is_deferrable") {
+                table.deferrable_indexes.push(row.get("name"));
+            }
         }
     }
     let parents = client.query(PARENTS, &[&id]).await;
@@ -187,6 +192,7 @@ fn parse_column(row: &Row) -> Result<sink::table::SqlTableColumn, tokio_postgres
         column_type::size_and_scale(kind, row.try_get("kind")?, &definition.native);
     let mut column = sink::table::SqlTableColumn::new(definition, row.try_get("type_name")?);
     column.is_nested = column.spec.list || row.try_get("is_composite")?;
+    column.ignores_case = row.try_get("ignores_case")?;
     column.has_default = row.try_get("has_default")?;
     if row.try_get("is_generated")? {
         column.writability = ColumnWritability::Never;

@@ -9,6 +9,7 @@ use crate::name::SqlTableName;
 
 /// A column of a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct SqlTableColumn {
     /// Name, kind, size, native type and key membership.
     pub spec: hermod_sdk::Column,
@@ -24,6 +25,8 @@ pub struct SqlTableColumn {
     pub writability: ColumnWritability,
     /// Whether the column has a sequence that the sink keeps ahead of the values it writes.
     pub has_copied_sequence: bool,
+    /// Whether its type or collation may treat strings that differ in case as equal.
+    pub ignores_case: bool,
 }
 
 /// When a column can be written.
@@ -48,6 +51,7 @@ impl SqlTableColumn {
             default_sql: None,
             writability: ColumnWritability::Always,
             has_copied_sequence: false,
+            ignores_case: false,
         }
     }
 
@@ -73,6 +77,8 @@ pub struct SqlTargetTable {
     pub key_index: Option<String>,
     /// Names of any other unique indexes.
     pub unique_indexes: Vec<String>,
+    /// Names of those that are deferrable, which PostgreSQL does not check on a replica.
+    pub deferrable_indexes: Vec<String>,
     /// Quoted names of the tables that it references.
     pub parents: Vec<String>,
     /// The validity columns, if this is a history table. `key` then identifies an entity across its
@@ -109,6 +115,7 @@ impl SqlTargetTable {
             key: Vec::new(),
             key_index: None,
             unique_indexes: Vec::new(),
+            deferrable_indexes: Vec::new(),
             parents: Vec::new(),
             versions: None,
             allows_bulk_load: true,

@@ -2,8 +2,11 @@
 
 use hermod_sdk::{Column, ColumnKind};
 
-use super::widening::{
-    bits, covers, decimal_digits, has_date, has_labels, is_number, second_digits, widened,
+use super::{
+    lossy_type::{LossyType, exceeds_interval},
+    widening::{
+        bits, covers, decimal_digits, has_date, has_labels, is_number, second_digits, widened,
+    },
 };
 use crate::sink::model::{
     config::{SqlDialect, SqlUnsupportedValue, SqlWriteSettings},
@@ -53,6 +56,8 @@ pub(crate) struct ColumnCheck {
     source: Option<Column>,
     /// Whether the column's type holds all ordinary values of the source column.
     is_covered: bool,
+    /// A further limit of the column's type.
+    lossy_type: Option<LossyType>,
     /// Whether the column's type follows the values, and may thus become text.
     mixes_types: bool,
     dialect: SqlDialect,
@@ -70,6 +75,9 @@ impl ColumnCheck {
         Self {
             source: source.cloned(),
             is_covered: source.is_some_and(|source| covers(target, source)),
+            lossy_type: source
+                .filter(|_| settings.dialect == SqlDialect::Postgres)
+                .and_then(|source| LossyType::of(target, source)),
             mixes_types,
             dialect: settings.dialect,
             is_rejecting: settings.on_unsupported_value == SqlUnsupportedValue::Reject,
@@ -89,7 +97,10 @@ impl ColumnCheck {
             ColumnKind::Decimal | ColumnKind::Float | ColumnKind::Time => true,
             kind => has_date(kind),
         };
-        has_special_values || !self.is_covered || self.lacks_null(target)
+        has_special_values
+            || !self.is_covered
+            || self.lossy_type.is_some()
+            || self.lacks_null(target)
     }
 
     fn lacks_null(&self, target: &Column) -> bool {
@@ -122,6 +133,12 @@ impl ColumnCheck {
             && let Some(misfit) = self.special_value(text, target)
         {
             return Some(misfit);
+        }
+        if self
+            .lossy_type
+            .is_some_and(|lossy_type| is_cut_by(lossy_type, text))
+        {
+            return Some(Misfit::Precision);
         }
         if self.is_covered {
             return None;
@@ -302,6 +319,17 @@ impl SignificantDigits {
     }
 }
 
+fn is_cut_by(lossy_type: LossyType, text: &str) -> bool {
+    match lossy_type {
+        LossyType::Bytes(limit) if text.starts_with('"') => unquoted(text).len() > limit,
+        LossyType::Bytes(limit) => text.len() > limit,
+        LossyType::Scale(scale) => SignificantDigits::parse(contents(text))
+            .is_some_and(|number| !number.digits.is_empty() && number.scale() > scale.into()),
+        LossyType::Interval { fields, digits } => exceeds_interval(contents(text), fields, digits),
+        LossyType::LocalTime => true,
+    }
+}
+
 fn integer_misfit(value: &str, target: &Column) -> Option<Misfit> {
     let Ok(integer) = integer_literal(value).parse::<i128>() else {
         return SignificantDigits::parse(value).map(|_| Misfit::Limit);
@@ -471,6 +499,7 @@ mod tests {
         let check = ColumnCheck {
             source: Some(Column::new("c", target.kind)),
             is_covered: false,
+            lossy_type: None,
             mixes_types: false,
             dialect,
             is_rejecting: false,

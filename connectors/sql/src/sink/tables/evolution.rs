@@ -12,9 +12,11 @@ use hermod_sdk::{
 
 use super::{
     catalog::TableResolveError,
+    hazards::table_hazards,
     target::{TableManager, is_permanent, list_names, read_committed, with_target_names},
 };
 use crate::{
+    key_case,
     name::SqlTableName,
     sink::{
         backend::{origins::origin, store::SqlSinkConnection},
@@ -141,13 +143,16 @@ fn key_hazard(table: &SqlTargetTable, columns: &[Column], source: &Message) -> O
             list_names(key_columns())
         ));
     }
-    // A MySQL source, which has no schemas, usually has the same collation.
-    let is_uuid = |name: &str| {
-        key_columns().any(|column| column.name == name && column.kind == ColumnKind::Uuid)
+
+    let is_caseless = |name: &str| {
+        key_columns().any(|column| {
+            column.name == name
+                && (column.kind == ColumnKind::Uuid || column.native.ends_with("citext"))
+        })
     };
-    let ignores_case =
-        table_key().find(|column| column.type_name.ends_with("_ci") && !is_uuid(&column.spec.name));
-    let column = ignores_case.filter(|_| !source.schema.is_empty())?;
+    let column = table_key()
+        .find(|column| column.ignores_case && !is_caseless(&column.spec.name))
+        .filter(|_| key_case::is_sensitive(source))?;
     Some(format!(
         "key column `{}` of table `{}` has a case-insensitive collation, so rows whose keys differ \
          only in case overwrite each other",
@@ -211,6 +216,9 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             } else {
                 self.notices.warn(source, &hazard);
             }
+        }
+        for hazard in table_hazards(&known.table, &columns, source, settings) {
+            self.notices.warn(source, &hazard);
         }
         if is_shared {
             return Ok(());

@@ -3,7 +3,10 @@
 use hermod_sdk::{Column, ColumnKind, SinkRecord};
 
 use super::SqlTableMapping;
-use crate::sink::{model::block::SqlBlockLoad, schema::widening::covers};
+use crate::sink::{
+    model::block::SqlBlockLoad,
+    schema::{lossy_type::LossyType, widening::covers},
+};
 
 impl SqlTableMapping {
     /// Returns the load of some blocks, unless a value would have to be dropped, checked or converted.
@@ -41,5 +44,6 @@ fn agrees(target: &Column, source: &Column) -> bool {
     let becomes_text =
         source.kind == ColumnKind::Other && target.kind == ColumnKind::Text && !source.list;
     let is_related = target.list == source.list && (target.kind == source.kind || becomes_text);
-    target.native == source.native || (is_related && covers(target, source))
+    target.native == source.native
+        || (is_related && covers(target, source) && LossyType::of(target, source).is_none())
 }

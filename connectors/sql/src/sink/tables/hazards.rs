@@ -1,0 +1,57 @@
+//! Describes how an existing table treats rows in ways that its user may not expect (I12).
+//!
+//! Each can be intended, so it causes a warning rather than a rejection.
+
+use hermod_sdk::{Column, ColumnKind, Message};
+
+use crate::sink::model::{
+    config::SqlWriteSettings,
+    replica::is_captured,
+    table::{ColumnWritability, SqlTargetTable},
+};
+
+/// Returns the warnings about a table. `columns` are the source's, with the target's names.
+pub(super) fn table_hazards(
+    table: &SqlTargetTable,
+    columns: &[Column],
+    source: &Message,
+    settings: &SqlWriteSettings,
+) -> Vec<String> {
+    let mut hazards: Vec<_> = columns
+        .iter()
+        .filter_map(|column| column_hazard(table, column, source))
+        .collect();
+
+    if settings.is_replica() && is_captured(source) {
+        hazards.extend(table.deferrable_indexes.iter().map(|index| {
+            format!(
+                "the deferrable constraint `{index}` of table `{}` is not checked on a replica; \
+                 unless the source has it too, make it NOT DEFERRABLE or set `apply_as: client`",
+                table.name
+            )
+        }));
+    }
+    hazards
+}
+
+fn column_hazard(table: &SqlTargetTable, column: &Column, source: &Message) -> Option<String> {
+    let target = &table.columns[table.position(&column.name)?];
+    // MySQL, whose tables have no schema, also sends the values of its own generated columns.
+    let is_discarded = target.writability == ColumnWritability::Never && !source.schema.is_empty();
+    // MariaDB's `JSON` arrives as `longtext`, and is stored as documents.
+    let is_text = column.kind == ColumnKind::Text
+        && !column.list
+        && !matches!(&*column.native, "" | "longtext");
+
+    let consequence = if is_discarded {
+        "is generated, so the source's values are discarded"
+    } else if is_text && target.spec.kind == ColumnKind::Json {
+        "stores the source's text as JSON strings; to store documents, parse it in a step"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "column `{}` of table `{}` {consequence}",
+        column.name, table.name
+    ))
+}

@@ -1,0 +1,92 @@
+//! `hermod copy` into tables that differ from those of the source.
+
+use hermod_testkit::{MariaDbTestServer, PostgresTestServer};
+
+use super::CopyDirectory;
+use crate::process::text;
+
+/// The source's type, the target's, a value that fits, and one that PostgreSQL would cut.
+const LOSSY_TYPES: [[&str; 4]; 8] = [
+    ["interval", "interval year", "'2 years'", "'13 months'"],
+    ["interval", "interval day", "'1 mon 1 day'", "'1 day 03:00'"],
+    ["interval", "interval(1)", "'-1.5 s'", "'1.55 s'"],
+    ["numeric", "money", "1.230", "1.2345"],
+    ["numeric(8)", "numeric(8,-2)", "1200", "1234"],
+    ["timetz", "time", "NULL", "'10:00+02'"],
+    ["text", "name", "repeat('a', 63)", "repeat('é', 32)"],
+    ["text", "\"char\"", "'a'", "'abc'"],
+];
+
+fn copy_log(source: &str, target: &str, exit_code: i32) -> String {
+    let output = CopyDirectory::new().output(&format!("{source} {target}"), exit_code);
+    text(&output.stderr)
+}
+
+#[test]
+fn i12_value_that_postgres_would_cut_is_rejected() {
+    let source = PostgresTestServer::shared().database();
+    let target = PostgresTestServer::shared().database();
+    for (index, [wide, narrow, fitting, cut]) in LOSSY_TYPES.iter().enumerate() {
+        // There are enough rows for a block, and `inet` makes that text, which any column reads.
+        source.sql(&format!(
+            "CREATE TABLE t{index} (id int PRIMARY KEY, v {wide}, host inet); \
+             INSERT INTO t{index} SELECT n, {fitting} FROM generate_series(1, 300) n; \
+             INSERT INTO t{index} VALUES (0, {cut})"
+        ));
+        target.sql(&format!(
+            "CREATE TABLE t{index} (id int PRIMARY KEY, v {narrow}, host inet)"
+        ));
+    }
+
+    let log = copy_log(&source.url(), &target.url(), 1);
+
+    for index in 0..LOSSY_TYPES.len() {
+        let rows = target.sql(&format!("SELECT min(id), count(*) FROM t{index}"));
+        assert_eq!(rows, "1|300", "t{index}: {log}");
+    }
+}
+
+#[test]
+fn i12_hazards_of_a_postgres_table_are_reported() {
+    let source = PostgresTestServer::shared().database();
+    let target = PostgresTestServer::shared().database();
+    source.sql(
+        "CREATE TABLE t (k text PRIMARY KEY, doc text, n int, twice int); \
+         INSERT INTO t VALUES ('a', '{}', 1, 5)",
+    );
+    target.sql(
+        "CREATE EXTENSION citext; CREATE TABLE t (k citext PRIMARY KEY, doc jsonb, \
+         n int UNIQUE DEFERRABLE, twice int GENERATED ALWAYS AS (2 * n) STORED)",
+    );
+
+    let log = copy_log(&source.url(), &target.url(), 0);
+
+    for warning in [
+        "only in case",
+        "as JSON strings",
+        "`t_n_key`",
+        "are discarded",
+    ] {
+        assert!(log.contains(warning), "{warning}: {log}");
+    }
+}
+
+#[test]
+fn i12_mysql_key_that_ignores_case_only_in_the_target_is_reported() {
+    let source = MariaDbTestServer::shared().database();
+    let target = MariaDbTestServer::shared().database();
+    for (name, collation) in [("exact", "utf8mb4_bin"), ("loose", "utf8mb4_general_ci")] {
+        source.sql(&format!(
+            "CREATE TABLE {name} ({name} varchar(9) COLLATE {collation} PRIMARY KEY); \
+             INSERT INTO {name} VALUES ('a')"
+        ));
+        target.sql(&format!(
+            "CREATE TABLE {name} ({name} varchar(9) PRIMARY KEY)"
+        ));
+    }
+
+    let log = copy_log(&source.url(), &target.url(), 0);
+
+    assert!(log.contains("key column `exact`"), "{log}");
+    assert!(!log.contains("key column `loose`"), "{log}");
+}
