@@ -5,6 +5,7 @@
 //! acknowledge a message only once the workflow's acknowledgment level holds (I1).
 
 pub(crate) mod alignment;
+pub(crate) mod block_pacer;
 pub(crate) mod idempotency;
 pub(crate) mod ingress;
 pub(crate) mod merged_source;

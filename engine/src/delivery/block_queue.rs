@@ -12,7 +12,7 @@ use crate::primitives::stop::StopReason;
 const WINDOW_MAX: usize = 24;
 
 /// The window shrinks after a slower write, to stay clear of the sink's timeouts.
-const SLOW_WRITE: Duration = Duration::from_secs(1);
+const SLOW_WRITE: Duration = Duration::from_secs(2);
 
 /// Consecutive blocks, each with the sequence number of its first row.
 #[derive(Default)]

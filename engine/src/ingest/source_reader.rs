@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     alignment::SourceAlignment,
+    block_pacer::BlockPacer,
     oversized::{ExcessSize, OversizedMessageHandler},
     position_tracker::IngestPositionTracker,
     source_mailbox::{SourceCommandRequest, SourceMailbox},
@@ -95,6 +96,7 @@ pub(crate) struct SourceReader {
     pub(crate) marks_each: bool,
     /// Whether all nodes can read blocks. `None` if this workflow cannot store any.
     pub(crate) block_gate: Option<Arc<AtomicBool>>,
+    pub(crate) block_pacer: BlockPacer,
     pub(crate) buffer: WorkflowBuffer,
     pub(crate) log: Option<DataLog>,
     /// Key of the log register that stores the position along with the data (file buffer only).
@@ -264,6 +266,7 @@ impl SourceReader {
                 SourceReaderEvent::Read(Ok(ReadOutcome::Batch(batch))) => {
                     backoff.reset();
                     self.retry_log.reset();
+                    self.block_pacer.record(&batch.messages, &self.buffer);
                     let records = batch
                         .messages
                         .iter()
@@ -300,6 +303,10 @@ impl SourceReader {
 
         let has_capacity = pending.len() < PENDING_MAX;
         let acks_from_checkpoint = self.acknowledges_from_checkpoint();
+        let paced_read = async {
+            self.block_pacer.wait().await;
+            source.read(READ_LIMIT).await
+        };
         tokio::select! {
             biased;
             () = self.stop.cancelled() => SourceReaderEvent::Stop,
@@ -311,7 +318,7 @@ impl SourceReader {
             Some(request) = self.commands.recv() => SourceReaderEvent::Command(request),
             () = self.report_timer.tick() => SourceReaderEvent::ReportDue,
             // Reading is cancel-safe by contract.
-            read = source.read(READ_LIMIT), if has_capacity => SourceReaderEvent::Read(read),
+            read = paced_read, if has_capacity => SourceReaderEvent::Read(read),
         }
     }
 

@@ -9,6 +9,7 @@ use super::{Pipeline, PipelineShared};
 use crate::{
     delivery::probes::StartupProbes,
     ingest::{
+        block_pacer::BlockPacer,
         oversized::OversizedMessageHandler,
         source_reader::{self, SourceReader, SourceReportTimer},
         stamp::IngestStamper,
@@ -40,6 +41,7 @@ impl Pipeline {
         }
     }
 
+    #[expect(clippy::too_many_lines, reason = "mostly the fields of the reader")]
     pub(super) fn start_source_reader(
         &self,
         tasks: &TaskGroup,
@@ -77,6 +79,7 @@ impl Pipeline {
                 && !transactions
                 && has_transactional_sink,
             block_gate: self.stores_blocks().then(|| self.block_gate.clone()),
+            block_pacer: BlockPacer::new(self.shared.progress.clone()),
             buffer: buffer.clone(),
             log: self.log.clone(),
             position_key: keys::position(&plan.id, &plan.source.id),

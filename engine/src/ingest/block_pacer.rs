@@ -1,0 +1,81 @@
+//! Reads a snapshot's blocks about as fast as they are loaded.
+//!
+//! A source is several times faster than a target. Reading far ahead fills the disk with a second
+//! copy of the database, and competes with the load for whatever hardware they share.
+
+use std::{sync::Arc, time::Duration};
+
+use hermod_sdk::Message;
+use tokio::time::{Instant, sleep_until};
+
+use crate::buffer::{WorkflowBuffer, progress::DeliveryProgress};
+
+/// The backlog, in blocks, that is read without delay: a sink's current write and its next one.
+const BACKLOG_MIN: u64 = 48;
+
+/// Beyond this backlog, the sinks are down or very slow. The snapshot is then read at full speed,
+/// so that the source can release it.
+const BACKLOG_MAX: u64 = 160;
+
+/// What each further block in the backlog adds to the delay per block.
+const DELAY_STEP: Duration = Duration::from_millis(1);
+
+/// Delays the read that follows blocks, in proportion to the backlog.
+pub(crate) struct BlockPacer {
+    progress: Arc<DeliveryProgress>,
+    next_read: Option<Instant>,
+}
+
+impl BlockPacer {
+    pub(crate) fn new(progress: Arc<DeliveryProgress>) -> Self {
+        Self {
+            progress,
+            next_read: None,
+        }
+    }
+
+    /// Schedules the read after the one that returned these messages.
+    pub(super) fn record(&mut self, messages: &[Message], buffer: &WorkflowBuffer) {
+        let delay: Duration = messages
+            .iter()
+            .filter_map(Message::block)
+            .map(|block| delay_at(self.backlog_rows(buffer) / u64::from(block.rows).max(1)))
+            .sum();
+        self.next_read = (!delay.is_zero()).then(|| Instant::now() + delay);
+    }
+
+    /// Waits until the next read is due.
+    ///
+    /// # Cancel safety
+    /// The next call waits for the same instant.
+    pub(super) async fn wait(&self) {
+        if let Some(next_read) = self.next_read {
+            sleep_until(next_read).await;
+        }
+    }
+
+    /// I13: the fastest sink sets the pace, so that a slow one holds up no other.
+    fn backlog_rows(&self, buffer: &WorkflowBuffer) -> u64 {
+        let fastest = self.progress.cursors().into_iter().max();
+        fastest.map_or(0, |cursor| buffer.bounds().1.saturating_sub(cursor))
+    }
+}
+
+fn delay_at(backlog_blocks: u64) -> Duration {
+    match backlog_blocks {
+        BACKLOG_MIN..=BACKLOG_MAX => DELAY_STEP * (backlog_blocks - BACKLOG_MIN) as u32,
+        _ => Duration::ZERO,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn source_is_not_delayed_for_a_sink_that_keeps_up_or_is_down() {
+        assert_eq!(delay_at(BACKLOG_MIN), Duration::ZERO);
+        assert!(delay_at(BACKLOG_MIN + 1) < delay_at(BACKLOG_MAX));
+        assert_eq!(delay_at(BACKLOG_MAX + 1), Duration::ZERO);
+    }
+}
