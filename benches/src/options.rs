@@ -1,6 +1,6 @@
 //! Duration and repetition count of the measurements.
 
-use std::time::Duration;
+use std::{num::NonZeroUsize, time::Duration};
 
 /// Options for a benchmark run.
 #[derive(Clone, Debug)]
@@ -26,13 +26,18 @@ impl BenchOptions {
     }
 
     /// Returns the options for one benchmark. Broker tools and clusters start slowly, so those
-    /// benchmarks get only three repetitions.
+    /// benchmarks get only three repetitions, unless `RUNS` sets another number.
     pub(crate) fn for_bench(&self, bench: &str) -> Self {
-        let runs = if matches!(bench, "brokers" | "cluster") {
+        let default_runs = if matches!(bench, "brokers" | "cluster") {
             3
         } else {
             self.runs
         };
+        let runs = std::env::var("RUNS")
+            .ok()
+            .and_then(|text| text.parse().ok())
+            .map_or(default_runs, NonZeroUsize::get);
+
         Self {
             runs,
             ..self.clone()

@@ -11,6 +11,7 @@
 
 mod copy;
 mod mysql;
+mod polling;
 mod postgres;
 
 use std::path::Path;

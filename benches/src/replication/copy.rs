@@ -11,7 +11,7 @@ use anyhow::{Context as _, ensure};
 use hermod_testkit::DatabaseServer;
 use serde_json::{Value, json};
 
-const TIMEOUT: Duration = Duration::from_mins(15);
+use super::polling::{PolledServer, TIMEOUT, wait_for};
 
 /// The measurements of one repetition of a snapshot.
 pub(super) struct SnapshotResult {
@@ -62,7 +62,7 @@ impl RunningHermod {
     /// Waits until the table `orders` has all rows. `theirs` is the time that the reference took.
     pub(super) fn finish_snapshot(
         self,
-        target: &impl DatabaseServer,
+        target: &impl PolledServer,
         rows: u64,
         theirs: Duration,
     ) -> anyhow::Result<SnapshotResult> {
@@ -112,23 +112,6 @@ pub(super) fn query(
     sql: &str,
 ) -> anyhow::Result<String> {
     server.run(database, sql).map_err(anyhow::Error::msg)
-}
-
-pub(super) fn wait_for(
-    server: &impl DatabaseServer,
-    database: &str,
-    sql: &str,
-    expected: &str,
-) -> anyhow::Result<()> {
-    let started = Instant::now();
-    while query(server, database, sql)? != expected {
-        ensure!(
-            started.elapsed() < TIMEOUT,
-            "`{sql}` never returned {expected} in `{database}`"
-        );
-        std::thread::sleep(Duration::from_millis(100));
-    }
-    Ok(())
 }
 
 /// Fails unless a checksum query returns the source's result for both copies.

@@ -13,6 +13,7 @@ use serde_json::json;
 
 use super::{
     copy::{RunningHermod, SnapshotResult, check_copies, query},
+    polling::mysql_client,
     postgres,
 };
 use crate::tool;
@@ -49,6 +50,7 @@ pub(super) fn to_postgres(binary: &Path, dir: &Path, rows: u64) -> anyhow::Resul
             .arg(&script),
     )?;
     let theirs = started.elapsed();
+    query(&target, "theirs", postgres::STOP_AUTOVACUUM)?;
 
     let result = start_hermod(binary, dir, &source, "postgres", &target)?
         .finish_snapshot(&target, rows, theirs)?;
@@ -62,13 +64,13 @@ pub(super) fn to_mysql(binary: &Path, dir: &Path, rows: u64) -> anyhow::Result<S
     create_tables(&target, ORDERS)?;
 
     let started = Instant::now();
-    let mut dump = client("mysqldump", &source)
+    let mut dump = mysql_client("mysqldump", &source)
         .args(["--single-transaction", "--no-create-info", "test", "orders"])
         .stdout(Stdio::piped())
         .spawn()
         .context("cannot run `mysqldump`")?;
     let statements = dump.stdout.take().context("`mysqldump` has no output")?;
-    let loaded = client("mysql", &target)
+    let loaded = mysql_client("mysql", &target)
         .arg("theirs")
         .stdin(statements)
         .status();
@@ -100,14 +102,6 @@ fn create_tables(target: &impl DatabaseServer, definition: &str) -> anyhow::Resu
         query(target, database, definition)?;
     }
     Ok(())
-}
-
-fn client(program: &str, server: &MariaDbTestServer) -> Command {
-    let mut command = Command::new(program);
-    command
-        .args(["--no-defaults", "--host=127.0.0.1", "--user=root"])
-        .arg(format!("--port={}", server.port()));
-    command
 }
 
 fn start_hermod(

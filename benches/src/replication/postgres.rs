@@ -6,7 +6,10 @@ use anyhow::ensure;
 use hermod_testkit::{DatabaseServer as _, PostgresTestServer};
 use serde_json::json;
 
-use super::copy::{RunningHermod, SnapshotResult, check_copies, query, wait_for};
+use super::{
+    copy::{RunningHermod, SnapshotResult, check_copies, query},
+    polling::wait_for,
+};
 use crate::tool;
 
 /// Sums a hash of each row.
@@ -15,6 +18,10 @@ pub(super) const CHECKSUM: &str = "SELECT sum(('x' || left(md5(concat_ws('|', id
 
 pub(super) const ORDERS: &str = "CREATE TABLE orders (id bigint PRIMARY KEY, quantity int, \
                       amount numeric(12,2), placed timestamptz, note text, detail jsonb)";
+
+/// Keeps the reference's finished copy from being vacuumed in Hermod's time.
+pub(super) const STOP_AUTOVACUUM: &str = "ALTER TABLE orders SET (autovacuum_enabled = off)";
+
 const ACCOUNTS_SUM: &str = "SELECT sum(abalance) FROM pgbench_accounts";
 
 /// A source server, and a target server with the databases `theirs` and `ours`.
@@ -81,6 +88,7 @@ impl<'a> SubscriptionRace<'a> {
         let started = Instant::now();
         self.subscribe()?;
         let theirs = started.elapsed();
+        self.on_target("theirs", STOP_AUTOVACUUM)?;
 
         let result = self
             .start_hermod()?
