@@ -1,9 +1,10 @@
 //! A client for ClickHouse's HTTP interface.
 
-use std::{str::FromStr, sync::Arc, time::Duration};
+use std::{convert::Infallible, str::FromStr, sync::Arc, time::Duration};
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
 use hermod_connectors_kit::connection::{
     access::{AuthSettings, TlsSettings},
     compression::RequestCompression,
@@ -16,8 +17,8 @@ use hermod_connectors_kit::connection::{
 };
 use hermod_sdk::{ConnectorError, ErrorKind};
 use reqwest::{
-    Client, RequestBuilder, Response,
-    header::{AUTHORIZATION, CONTENT_ENCODING},
+    Body, Client, RequestBuilder, Response,
+    header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_LENGTH, HeaderMap, HeaderValue},
 };
 use url::{Host, Url};
 
@@ -195,31 +196,39 @@ impl ClickHouseClient {
 
     /// Runs a statement that changes only metadata.
     pub(super) async fn execute(&self, sql: &str) -> Result<(), RequestError> {
-        self.complete(self.statement(sql)).await
+        self.complete(|| self.statement(sql)).await
     }
 
     /// Runs a statement that may rewrite a table.
     pub(super) async fn rewrite(&self, sql: &str) -> Result<(), RequestError> {
-        self.complete(self.statement(sql).timeout(LONG_TIMEOUT))
+        self.complete(|| self.statement(sql).timeout(LONG_TIMEOUT))
             .await
     }
 
-    /// Runs an `INSERT … FORMAT` statement with its data.
+    /// Runs an `INSERT … FORMAT` statement, whose data is the concatenation of `chunks`.
     pub(super) async fn insert(
         &self,
         sql: &str,
         settings: &[Setting<'_>],
-        data: Bytes,
+        mut chunks: Vec<Bytes>,
     ) -> Result<(), RequestError> {
-        let data = self.compression.compress(data).await?;
-
-        let mut request = self
-            .post_write(&[&[("query", sql)], WRITE_SETTINGS, settings])
-            .body(data);
+        let mut headers = HeaderMap::new();
         if let Some(encoding) = self.compression.content_encoding() {
-            request = request.header(CONTENT_ENCODING, encoding);
+            chunks = vec![self.compression.compress(chunks.concat().into()).await?];
+            headers.insert(CONTENT_ENCODING, HeaderValue::from_static(encoding));
         }
-        self.complete(request).await
+
+        // With the length, the server can tell an interrupted body from a complete one.
+        let len: usize = chunks.iter().map(Bytes::len).sum();
+        headers.insert(CONTENT_LENGTH, len.into());
+
+        self.complete(|| {
+            let body = stream::iter(chunks.clone()).map(Ok::<_, Infallible>);
+            self.post_write(&[&[("query", sql)], WRITE_SETTINGS, settings])
+                .headers(headers.clone())
+                .body(Body::wrap_stream(body))
+        })
+        .await
     }
 
     fn statement(&self, sql: &str) -> RequestBuilder {
@@ -243,19 +252,16 @@ impl ClickHouseClient {
         self.http.post(url)
     }
 
-    async fn complete(&self, request: RequestBuilder) -> Result<(), RequestError> {
+    async fn complete(&self, request: impl Fn() -> RequestBuilder) -> Result<(), RequestError> {
         for pause_ms in BUSY_PAUSES_MS {
-            let Some(attempt) = request.try_clone() else {
-                break;
-            };
-            match self.attempt(attempt).await {
+            match self.attempt(request()).await {
                 Err(error) if error.fault() == Some(ServerFault::Busy) => {
                     tokio::time::sleep(Duration::from_millis(pause_ms)).await;
                 }
                 result => return result,
             }
         }
-        self.attempt(request).await
+        self.attempt(request()).await
     }
 
     /// A server that has already sent its status reports a failure in the body.

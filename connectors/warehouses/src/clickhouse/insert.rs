@@ -128,7 +128,7 @@ impl RowBuffers {
                 .0
                 .extract_if(.., |buffer| buffer.takes(&table, &omitted))
                 .collect();
-            inserts.push(Insert::from_buffers(&buffers));
+            inserts.push(Insert::from_buffers(buffers));
         }
         inserts
     }
@@ -148,8 +148,9 @@ pub(super) struct Insert {
     /// Where the header ends, followed by the points between rows at which the data can be split,
     /// and by its length.
     boundaries: Vec<usize>,
+    /// The data. The first chunk has the whole header.
     #[serde(skip)]
-    pub(super) data: Bytes,
+    pub(super) chunks: Vec<Bytes>,
     #[serde(skip)]
     pub(super) needs_journal: bool,
     #[serde(skip)]
@@ -163,48 +164,52 @@ impl Insert {
     /// No more rows than this can exceed the server's default limit on partitions.
     const ROWS_PER_BOUNDARY: usize = 100;
 
-    fn from_buffers(buffers: &[RowBuffer]) -> Self {
+    fn from_buffers(buffers: Vec<RowBuffer>) -> Self {
         let table = &buffers[0].table;
         let columns = buffers[0].columns();
 
-        let mut data = Vec::new();
-        put_length(&mut data, columns.len());
+        let mut header = Vec::new();
+        put_length(&mut header, columns.len());
         for (name, _) in &columns {
-            put_string(&mut data, name.as_bytes());
+            put_string(&mut header, name.as_bytes());
         }
         for (_, type_name) in &columns {
-            put_string(&mut data, type_name.as_bytes());
+            put_string(&mut header, type_name.as_bytes());
         }
 
-        let mut boundaries = vec![data.len()];
-        data.reserve_exact(buffers.iter().map(|buffer| buffer.data.len()).sum());
-        for buffer in buffers {
-            let ends = buffer
-                .row_ends
-                .chunks(Self::ROWS_PER_BOUNDARY)
-                .filter_map(<[usize]>::last);
-            boundaries.extend(ends.map(|end| data.len() + end));
-            data.extend_from_slice(&buffer.data);
-        }
-
-        Self {
+        let mut insert = Self {
             table: table.name.clone(),
             columns: columns.iter().map(|(name, _)| (*name).to_owned()).collect(),
             is_versioned: table.versioning.is_some(),
             block_before: 0,
-            boundaries,
-            data: data.into(),
+            boundaries: vec![header.len()],
+            chunks: vec![header.into()],
             needs_journal: buffers.iter().any(|buffer| buffer.needs_journal),
             has_constraints: table.has_constraints,
             is_traceable: table.has_traceable_inserts(),
+        };
+        for buffer in buffers {
+            let start = insert.size();
+            let ends = buffer
+                .row_ends
+                .chunks(Self::ROWS_PER_BOUNDARY)
+                .filter_map(<[usize]>::last);
+            insert.boundaries.extend(ends.map(|end| start + end));
+            insert.chunks.push(buffer.data.into());
         }
+        insert
+    }
+
+    /// Returns the length of the data, in bytes.
+    pub(super) fn size(&self) -> usize {
+        self.chunks.iter().map(Bytes::len).sum()
     }
 
     /// Takes this insert's data from the front of a journal. Returns `None` if they do not match.
     pub(super) fn restore(&mut self, journal: &mut Bytes) -> Option<()> {
         let len = *self.boundaries.last()?;
         (len <= journal.len() && self.boundaries.is_sorted())
-            .then(|| self.data = journal.split_to(len))
+            .then(|| self.chunks = vec![journal.split_to(len)])
     }
 
     /// Returns the token that the server gets from [`send`](Self::send) unless the rows are split.
@@ -248,12 +253,18 @@ impl Insert {
     }
 
     /// Returns the header followed by some of the rows.
-    fn slice(&self, rows: Range<usize>) -> Bytes {
-        let header_len = self.boundaries[0];
-        if rows.start == header_len {
-            return self.data.slice(..rows.end);
+    fn slice(&self, rows: Range<usize>) -> Vec<Bytes> {
+        let mut sliced = vec![self.chunks[0].slice(..self.boundaries[0])];
+        let mut offset = 0;
+        for chunk in &self.chunks {
+            let start = rows.start.saturating_sub(offset);
+            let end = rows.end.saturating_sub(offset).min(chunk.len());
+            if start < end {
+                sliced.push(chunk.slice(start..end));
+            }
+            offset += chunk.len();
         }
-        [&self.data[..header_len], &self.data[rows]].concat().into()
+        sliced
     }
 }
 

@@ -92,10 +92,10 @@ impl Journal {
             for insert in &self.inserts {
                 let data = format!(
                     "SELECT substring(journal, {start}, {}) {stored}",
-                    insert.data.len()
+                    insert.size()
                 );
                 lost_parts::restore(fence, insert, &data).await?;
-                start += insert.data.len();
+                start += insert.size();
             }
         }
         Ok(true)

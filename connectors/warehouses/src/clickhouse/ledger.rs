@@ -331,7 +331,7 @@ impl Ledger {
             [] => {}
             [insert] if insert.is_traceable => {
                 self.insert_with_intent(insert, &offset).await?;
-                self.has_deferred_offset = insert.data.len() >= BACKLOG_BYTES_MIN;
+                self.has_deferred_offset = insert.size() >= BACKLOG_BYTES_MIN;
                 if self.has_deferred_offset {
                     self.advance(offset);
                     return Ok(());
@@ -479,7 +479,7 @@ impl Ledger {
             .journal
             .iter()
             .flat_map(|(journal, _)| &journal.inserts)
-            .map(|insert| insert.data.clone())
+            .flat_map(|insert| insert.chunks.clone())
             .collect();
 
         let row = TokenRow {

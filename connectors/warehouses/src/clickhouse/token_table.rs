@@ -97,9 +97,8 @@ impl TokenTable {
         data.extend(row.version_epoch.to_le_bytes());
         data.extend(row.revision.to_le_bytes());
         put_length(&mut data, row.journal.iter().map(Bytes::len).sum());
-        for part in row.journal {
-            data.extend_from_slice(part);
-        }
+        let mut chunks = vec![Bytes::from(data)];
+        chunks.extend_from_slice(row.journal);
 
         let sql = format!(
             "INSERT INTO {} (kind, workflow, sink, name, origin, state, epoch, version_epoch, \
@@ -107,7 +106,7 @@ impl TokenTable {
             self.name.quoted()
         );
         self.client
-            .insert(&sql, &[], data.into())
+            .insert(&sql, &[], chunks)
             .await
             .map_err(|error| error.during(&format!("cannot write to table `{}`", self.name)))
     }

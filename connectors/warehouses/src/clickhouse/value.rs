@@ -238,14 +238,17 @@ fn string_bytes(json: &str, notation: ValueNotation) -> Result<Cow<'_, [u8]>, Va
 }
 
 /// Returns the content of a JSON string, and the text of any other value.
+#[inline]
 fn unquoted(json: &str) -> Result<Cow<'_, str>, ValueError> {
     match json
         .strip_prefix('"')
         .and_then(|rest| rest.strip_suffix('"'))
     {
-        Some(content) if content.as_bytes().contains(&b'\\') => serde_json::from_str(json)
-            .map(Cow::Owned)
-            .or(Err(ValueError::Invalid)),
+        Some(content) if memchr::memchr(b'\\', content.as_bytes()).is_some() => {
+            serde_json::from_str(json)
+                .map(Cow::Owned)
+                .or(Err(ValueError::Invalid))
+        }
         content => Ok(content.unwrap_or(json).into()),
     }
 }
