@@ -31,6 +31,26 @@ fn i12_every_planted_difference_is_found_and_repaired() {
 }
 
 #[test]
+fn i12_text_keys_that_are_one_number_in_the_target_are_told_apart() {
+    let source = start_items(3);
+    source.psql("ALTER TABLE items ALTER id TYPE text, DROP total, DROP flag, DROP note");
+    let target = ClickHouseTestServer::start();
+    target.query(
+        "CREATE TABLE items (id Int32, ver UInt128, del UInt8) \
+         ENGINE = ReplacingMergeTree(ver, del) ORDER BY id",
+    );
+    let directory = tempfile::tempdir().unwrap();
+    let sink = ("clickhouse", json!({"url": target.url()}));
+    let platform = start_copy(directory.path(), &workflow(&source, sink, None), 3);
+
+    source.psql("INSERT INTO items VALUES ('003')");
+    let (code, report) = verify(&platform, directory.path(), &[]);
+    let difference = &report["tables"][0]["differences"][0];
+    assert_eq!(code, 3, "{report}");
+    assert_eq!(difference["key"]["id"], "003", "{report}");
+}
+
+#[test]
 fn i4_replayed_dead_letters_restore_their_rows_but_no_outdated_one() {
     let source = start_items(3);
     let target = ClickHouseTestServer::start();
