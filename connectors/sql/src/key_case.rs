@@ -1,6 +1,6 @@
 //! Tells a sink whether a source table can have keys that differ only in case.
 //!
-//! MySQL ignores case by default, so its source marks the snapshot rows of the tables that do not.
+//! MySQL ignores case by default, so its source marks the rows of the tables that do not.
 
 use hermod_sdk::{Column, ColumnKind, Message};
 

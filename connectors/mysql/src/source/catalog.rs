@@ -7,15 +7,13 @@ pub(crate) mod scope;
 
 use std::collections::HashMap;
 
-use hermod_connectors_sql::key_case;
-
 use super::codec::{
     column_type::MysqlCdcType,
     table::MysqlCapturedTable,
     table_map::MappedColumn,
     value::{
         BinlogValueEncoding,
-        charset::{MysqlCharset, MysqlCharsets},
+        charset::{MysqlCharset, MysqlCharsets, is_case_sensitive},
     },
 };
 use crate::{
@@ -86,17 +84,7 @@ impl MysqlCatalogTable {
 
     /// Returns the encoder of the table's snapshot rows.
     pub(crate) fn snapshot_encoder(&self) -> MysqlCapturedTable {
-        let mut table = MysqlCapturedTable::new(&self.database, &self.name, self.columns.clone());
-
-        let is_case_sensitive = self
-            .key_definitions
-            .iter()
-            .filter_map(|definition| definition.rsplit(' ').next())
-            .any(|collation| !collation.is_empty() && !collation.ends_with("_ci"));
-        if is_case_sensitive {
-            key_case::mark_sensitive(&mut table.template);
-        }
-        table
+        MysqlCapturedTable::new(&self.database, &self.name, self.columns.clone())
     }
 
     /// Returns the select list whose results [`BinlogValueEncoding::write_text_value`] decodes.
@@ -263,6 +251,7 @@ fn add_columns(
                 is_key: table.key.contains(&name),
                 is_nullable: row.text(4) == "YES",
                 is_captured: true,
+                is_case_sensitive: is_case_sensitive(&row.text(6)),
                 charset: if charset == "binary" {
                     String::new()
                 } else {

@@ -2,6 +2,7 @@
 
 use std::{ops::Range, sync::Arc};
 
+use hermod_connectors_sql::key_case;
 use hermod_sdk::{Message, RowMetadata, RowSchema, Text};
 
 use super::{
@@ -50,6 +51,10 @@ impl MysqlCapturedTable {
         let key = row_schema.columns().iter().enumerate();
         let key = key.filter_map(|(index, column)| column.key.then_some(index));
         let key = key.collect();
+        let has_case_sensitive_key = columns
+            .iter()
+            .any(|column| column.is_key && column.is_case_sensitive);
+
         let columns = columns.into_iter().map(|column| {
             let mut prefix = vec![b','];
             write_json_string(&mut prefix, column.name.as_bytes());
@@ -65,6 +70,10 @@ impl MysqlCapturedTable {
             .with_table(name.clone())
             .with_row(RowMetadata::new(Arc::clone(&row_schema)));
         message.database = database.clone();
+        if has_case_sensitive_key {
+            key_case::mark_sensitive(&mut message);
+        }
+
         Self {
             columns: columns.collect(),
             key,

@@ -17,12 +17,14 @@ use column::BinlogColumnBuilder;
 pub(crate) struct TableMap;
 
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent properties")]
 pub(crate) struct MappedColumn {
     pub(crate) name: String,
     pub(crate) kind: MysqlCdcType,
     pub(crate) encoding: BinlogValueEncoding,
     /// The name of its character set, or empty if it holds no text.
     pub(crate) charset: String,
+    pub(crate) is_case_sensitive: bool,
     pub(crate) is_nullable: bool,
     pub(crate) is_key: bool,
     /// Whether messages include the column. The binlog has values for the others too.
@@ -305,6 +307,9 @@ impl TableMap {
             let charset = charset_info.as_ref().map(|info| &*info.name);
             let charset = charset.filter(|name| *name != "binary");
             let charset = charset.unwrap_or_default().to_owned();
+            let is_case_sensitive = charset_info
+                .as_ref()
+                .is_some_and(|info| info.is_case_sensitive);
             let (mut kind, mut encoding) = builder.next_column(*raw, &name, charset_info)?;
             if let (MysqlCdcType::Binary(16 | 4), Some(declared)) = (&kind, catalog_type(&name)) {
                 encoding = match declared {
@@ -322,6 +327,7 @@ impl TableMap {
                 kind,
                 encoding,
                 charset,
+                is_case_sensitive,
                 is_captured: true,
                 is_nullable: nullable[index / 8] >> (index % 8) & 1 == 1,
                 is_key: metadata.key.contains(&index),

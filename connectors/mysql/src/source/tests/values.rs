@@ -339,3 +339,25 @@ async fn columns_after_vector_keep_their_character_sets_on_mysql_9() {
         assert_eq!(payload(&messages[0]), row);
     }
 }
+
+#[tokio::test]
+async fn i12_changes_and_snapshot_rows_tell_whether_their_key_has_case() {
+    let server = SourceServer::lenient();
+    for (key, is_sensitive) in [
+        ("varchar(9) COLLATE utf8mb4_bin", true),
+        ("char(9) COLLATE latin1_general_cs", true),
+        ("varchar(9) COLLATE utf8mb4_general_ci", false),
+        ("int", false),
+    ] {
+        let db = create_database(server);
+        server.sql(&format!(
+            "CREATE TABLE {db}.t (note text COLLATE utf8mb4_bin, k {key} PRIMARY KEY); \
+             INSERT INTO {db}.t VALUES ('', '1')"
+        ));
+
+        for messages in read_binlog_and_snapshot(server, &db, 1).await {
+            let mark = messages[0].metadata.get("_hermod_key_case");
+            assert_eq!(mark.is_some(), is_sensitive, "{key}");
+        }
+    }
+}

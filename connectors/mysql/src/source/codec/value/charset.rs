@@ -10,7 +10,7 @@ use encoding_rs::{Encoding, GB18030, UTF_16BE, UTF_16LE};
 
 use super::{escape, hex, multi_byte::MultiByteMap, write_json_string};
 use crate::{
-    client::{MysqlSession, quote_literal as quoted_sql},
+    client::{MysqlSession, MysqlTextRow, quote_literal as quoted_sql},
     error::MysqlSessionError,
 };
 
@@ -90,6 +90,13 @@ pub(crate) struct MysqlCharsetInfo {
     /// Maximum number of bytes per character.
     pub(crate) max_char_bytes: u32,
     pub(crate) charset: MysqlCharset,
+    /// Whether the collation distinguishes upper from lower case.
+    pub(crate) is_case_sensitive: bool,
+}
+
+/// Returns whether a collation of text, given by name, distinguishes upper from lower case.
+pub(crate) fn is_case_sensitive(collation: &str) -> bool {
+    !matches!(collation, "" | "binary") && !collation.ends_with("_ci")
 }
 
 /// Character sets by collation ID.
@@ -160,14 +167,19 @@ impl MysqlCharsets {
                     name,
                     max_char_bytes: width,
                     charset,
+                    is_case_sensitive: false,
                 };
                 by_name.insert(info.name.to_string(), info);
             }
         }
         let mut collations = HashMap::new();
         for row in Self::collations(session).await? {
-            if let (Some(collation_id), Some(info)) = (row.0, by_name.get(&row.1)) {
-                collations.insert(collation_id, info.clone());
+            if let (Some(collation_id), Some(info)) = (row.number(0), by_name.get(&row.text(1))) {
+                let collation = MysqlCharsetInfo {
+                    is_case_sensitive: is_case_sensitive(&row.text(2)),
+                    ..info.clone()
+                };
+                collations.insert(collation_id, collation);
             }
         }
         Ok(Self {
@@ -176,10 +188,10 @@ impl MysqlCharsets {
         })
     }
 
-    /// Returns collation IDs with the names of their character sets.
+    /// Returns the ID, character set and name of each collation.
     async fn collations(
         session: &mut MysqlSession,
-    ) -> Result<Vec<(Option<u64>, String)>, MysqlSessionError> {
+    ) -> Result<Vec<MysqlTextRow>, MysqlSessionError> {
         // In MariaDB 10.10 and later, a collation can apply to several character sets and has a
         // separate ID for each.
         let has_shared_collations = session.is_mariadb()
@@ -196,12 +208,10 @@ impl MysqlCharsets {
         } else {
             "COLLATIONS"
         };
-        let sql = format!("SELECT ID, CHARACTER_SET_NAME FROM information_schema.{table}");
-        let rows = session.rows(&sql).await?;
-        Ok(rows
-            .iter()
-            .map(|row| (row.number(0), row.text(1)))
-            .collect())
+        let sql = format!(
+            "SELECT ID, CHARACTER_SET_NAME, COLLATION_NAME FROM information_schema.{table}"
+        );
+        session.rows(&sql).await
     }
 }
 

@@ -91,6 +91,7 @@ fn decoder() -> (BinlogDecoder, Receiver<BinlogOutputResult>) {
         name: "binary".into(),
         max_char_bytes: 1,
         charset: MysqlCharset::Binary,
+        is_case_sensitive: false,
     };
     let scope = MysqlTableFilter::parse(&["shop.t".to_owned()], None).unwrap();
     let position = MysqlCdcPosition {
