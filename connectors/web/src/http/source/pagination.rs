@@ -27,8 +27,8 @@ pub(crate) struct HttpPaginator<'a> {
     is_token_ignored: bool,
     /// The field that announces another page, although `pages` finds none.
     unfollowed_field: Option<String>,
-    /// A failure that the last page reports beside its records.
-    last_page_failure: Option<String>,
+    /// A failure that a page reports beside its records.
+    partial_failure: Option<String>,
     /// The page number, or the offset of the page's first record.
     cursor: u64,
     /// Fingerprints of the previous page's records.
@@ -60,7 +60,7 @@ impl<'a> HttpPaginator<'a> {
             pages_read: HashSet::new(),
             is_token_ignored: false,
             unfollowed_field: None,
-            last_page_failure: None,
+            partial_failure: None,
             first_request,
             cursor,
             previous: Vec::new(),
@@ -81,6 +81,9 @@ impl<'a> HttpPaginator<'a> {
         page: &mut RecordPage,
     ) -> Result<Option<PageRequest>, ConnectorError> {
         self.reject_failed_page(request, page)?;
+        if self.pages.is_some() && !page.records.is_empty() {
+            self.check_partial_failure(page)?;
+        }
 
         let next = match self.pages {
             None => None,
@@ -134,10 +137,15 @@ impl<'a> HttpPaginator<'a> {
         }
 
         self.unfollowed_field = sign_of_more(&page.document, self.pages_read.is_empty());
+        self.check_partial_failure(page)
+    }
+
+    /// Fails for a transient error in a page's body, and keeps any other for the warning.
+    fn check_partial_failure(&mut self, page: &RecordPage) -> Result<(), ConnectorError> {
         match error_in_body(&page.document) {
             // An error about one record's field comes with every retry, and would block the others.
             Some(error) if error.kind() == ErrorKind::ACTION_REQUIRED => {
-                self.last_page_failure = Some(error.to_string());
+                self.partial_failure = Some(error.to_string());
                 Ok(())
             }
             Some(error) => Err(error),
@@ -170,11 +178,11 @@ impl<'a> HttpPaginator<'a> {
         if is_past_end { Ok(()) } else { Err(error) }
     }
 
-    /// Returns a warning if the poll may have ended before the last page.
+    /// Returns a warning if the poll may have missed records.
     pub(crate) fn warning(&self) -> Option<String> {
-        if let Some(failure) = &self.last_page_failure {
+        if let Some(failure) = &self.partial_failure {
             return Some(format!(
-                "paging through `{}` may have ended early, because {failure}; if records are \
+                "a page of `{}` may be incomplete, because {failure}; if records are \
                  missing, reset the position",
                 display_url(&self.first_request.url)
             ));
@@ -449,12 +457,19 @@ mod tests {
         }
     }
 
-    /// Follows the given responses, and returns the queries of the further requests and the warning.
     fn follow_cursor(
         path: &str,
         responses: &[Value],
     ) -> Result<(Vec<String>, Option<String>), ConnectorError> {
         let pages = json!({"type": "cursor", "path": path, "parameter": "c"});
+        follow_pages(&pages, responses)
+    }
+
+    /// Follows the given responses, and returns the queries of the further requests and the warning.
+    fn follow_pages(
+        pages: &Value,
+        responses: &[Value],
+    ) -> Result<(Vec<String>, Option<String>), ConnectorError> {
         let config = json!({"url": "http://a.example", "data_path": "data", "pages": pages});
         let config: HttpSourceConfig = serde_json::from_value(config).unwrap();
         let mut request = PageRequest {
@@ -491,7 +506,7 @@ mod tests {
         let warning = |last| after_first(last).unwrap().1;
 
         let partial = warning(json!({"data": [2], "errors": [{"message": "no such shard"}]}));
-        assert!(partial.unwrap().contains("may have ended early"));
+        assert!(partial.unwrap().contains("may be incomplete"));
         let throttled = json!({"data": [2], "ok": false, "error": "ratelimited"});
         assert_eq!(
             after_first(throttled).unwrap_err().kind(),
@@ -500,6 +515,25 @@ mod tests {
 
         assert!(warning(json!({"data": [], "next": "a", "has_more": true})).is_some());
         assert_eq!(warning(json!({"data": [], "next": "a"})), None);
+    }
+
+    #[test]
+    fn i12_error_beside_records_is_reported_on_any_page() {
+        for pages in [
+            json!({"type": "cursor", "path": "next", "parameter": "c"}),
+            json!({"type": "number", "parameter": "page"}),
+            json!({"type": "offset", "parameter": "skip"}),
+        ] {
+            let with_error = |error: &str| {
+                let first = json!({"data": [1, 2], "next": "a", "error": error});
+                follow_pages(&pages, &[first, json!({"data": [2, 3]})])
+            };
+
+            let (_, warning) = with_error("no such shard").unwrap();
+            assert!(warning.unwrap().contains("no such shard"), "{pages}");
+            let error = with_error("ratelimited").unwrap_err();
+            assert_eq!(error.kind(), ErrorKind::Unavailable, "{pages}");
+        }
     }
 
     #[test]
