@@ -44,7 +44,11 @@ fn ambiguous_field(message: &Message) -> Option<String> {
 
 /// Returns whether a text starts with groups of digits, the first of which is too short for a year.
 fn is_ambiguous(text: &str) -> bool {
-    let word = text.split_whitespace().next().unwrap_or_default();
+    let word = text
+        .trim_start()
+        .split(|c: char| c.is_whitespace() || c == 'T')
+        .next()
+        .unwrap_or_default();
     let groups: Vec<&str> = word
         .trim_matches(['+', '-', ','])
         .split(['.', ',', '/', '-'])
@@ -69,6 +73,7 @@ mod tests {
             "1.234,56",
             "01.02.2026",
             "1/2/26, 10:00",
+            "01.02.2026T10:00",
         ] {
             assert!(is_ambiguous(text), "{text}");
         }
@@ -78,6 +83,7 @@ mod tests {
             "1.5",
             "1500.250",
             "2026-02-01",
+            "2026-02-01T10:00:00.123",
             "10:00:00.123",
             "n/a",
         ] {
