@@ -23,8 +23,5 @@ mod single_workflow;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    #[cfg(target_os = "linux")]
-    process::memory::start_trimming();
-
     cli::main()
 }

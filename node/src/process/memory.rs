@@ -1,4 +1,4 @@
-//! Returns freed memory to the operating system promptly while the process is large (I9).
+//! Returns freed memory to the operating system promptly while the process is large and busy (I9).
 //!
 //! The allocator keeps freed memory for a second, which saves page faults. But a sink with large
 //! batches frees a hundred megabytes in that time, and the process would double in size.
@@ -14,9 +14,13 @@ use std::{
 /// Below this much private memory, the page faults cost more than the memory is worth.
 const LARGE_KIB: u64 = 160 << 10;
 
-/// The pauses between two checks of a small and of a large process.
-const SMALL_PAUSE: Duration = Duration::from_millis(100);
-const LARGE_PAUSE: Duration = Duration::from_millis(25);
+/// Trimming ends once the size has changed by less than this for so many checks.
+const STEADY_KIB: u64 = 2 << 10;
+const STEADY_CHECKS: u32 = 40;
+
+/// The pauses between two checks, without and with trimming.
+const WATCHING_PAUSE: Duration = Duration::from_millis(100);
+const TRIMMING_PAUSE: Duration = Duration::from_millis(25);
 
 // SAFETY: these are the declarations in `mimalloc.h` and `sys/prctl.h`. Any thread may call
 // `mi_collect` at any time.
@@ -28,23 +32,44 @@ unsafe extern "C" {
 
 /// Starts a thread that runs until the process ends.
 pub(crate) fn start_trimming() {
-    // Without the thread, memory is only returned later.
-    drop(
-        thread::Builder::new()
-            .name("hermod-memory".to_owned())
-            .spawn(trim_while_large),
-    );
+    let started = thread::Builder::new()
+        .name("hermod-memory".to_owned())
+        .spawn(trim_when_needed);
+    if let Err(error) = started {
+        tracing::warn!(%error, "freed memory will be returned late, because a thread did not start");
+    }
 }
 
-fn trim_while_large() {
+/// Decides from the process's size when to trim.
+#[derive(Default)]
+struct TrimPolicy {
+    /// The size after the last notable change.
+    reference_kib: u64,
+    checks_left: u32,
+}
+
+impl TrimPolicy {
+    fn should_trim(&mut self, size_kib: u64) -> bool {
+        if size_kib.abs_diff(self.reference_kib) >= STEADY_KIB {
+            self.reference_kib = size_kib;
+            self.checks_left = STEADY_CHECKS;
+        } else {
+            self.checks_left = self.checks_left.saturating_sub(1);
+        }
+        size_kib > LARGE_KIB && self.checks_left > 0
+    }
+}
+
+fn trim_when_needed() {
     let first_time = Once::new();
+    let mut policy = TrimPolicy::default();
     loop {
-        if private_kib().is_some_and(|size| size > LARGE_KIB) {
+        if private_kib().is_some_and(|size| policy.should_trim(size)) {
             first_time.call_once(disable_huge_pages);
             mi_collect(true);
-            thread::sleep(LARGE_PAUSE);
+            thread::sleep(TRIMMING_PAUSE);
         } else {
-            thread::sleep(SMALL_PAUSE);
+            thread::sleep(WATCHING_PAUSE);
         }
     }
 }
@@ -64,4 +89,23 @@ fn private_kib() -> Option<u64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let (_, rest) = status.split_once("\nRssAnon:")?;
     rest.split_whitespace().next()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn i9_large_process_is_trimmed_until_its_size_is_steady() {
+        let mut policy = TrimPolicy::default();
+        assert!(!policy.should_trim(LARGE_KIB));
+
+        let size = 2 * LARGE_KIB;
+        let trims = (0..1_000).filter(|_| policy.should_trim(size)).count();
+        assert_eq!(trims, STEADY_CHECKS as usize);
+
+        // Slow growth adds up.
+        assert!(!policy.should_trim(size + STEADY_KIB / 2));
+        assert!(policy.should_trim(size + STEADY_KIB));
+    }
 }
