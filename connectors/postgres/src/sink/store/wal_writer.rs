@@ -63,7 +63,7 @@ impl WalWriterWaker {
         );
         self.task.spawn(async move {
             if let Err(error) = waking.await {
-                tracing::debug!(%error, "loading without a session that wakes the WAL writer");
+                tracing::info!(%error, "loading more slowly, without a second connection");
                 sleep(RETRY_AFTER).await;
             }
         });
