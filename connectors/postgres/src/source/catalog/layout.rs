@@ -260,7 +260,7 @@ impl PublicationLayout {
         only: Option<u32>,
     ) -> Result<Self, ConnectorError> {
         let mut sql = format!(
-            "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SET LOCAL jit = off; {}; \
+            "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; {}; \
              SELECT (SELECT xmin FROM pg_publication WHERE pubname = {}); {}",
             visibility::QUERY,
             crate::quote::literal(publication),

@@ -56,14 +56,18 @@ pub(crate) async fn snapshot_units(
     // I11: `pg_partition_tree` would keep each partition locked while it waits for the next.
     let rows = catalog
         .query(&format!(
-            "SELECT c.oid, n.nspname, c.relname, c.relreplident, l.oid, ln.nspname, l.relname, \
+            "WITH RECURSIVE tree (root, id, is_partitioned) AS (\
+               SELECT c.oid, c.oid, c.relkind = 'p' FROM pg_publication_tables p \
+               JOIN pg_namespace n ON n.nspname = p.schemaname \
+               JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename \
+               WHERE p.pubname = {publication} \
+               UNION ALL SELECT root, h.inhrelid, is_partitioned FROM tree \
+               JOIN pg_inherits h ON h.inhparent = tree.id WHERE is_partitioned) \
+             SELECT c.oid, n.nspname, c.relname, c.relreplident, l.oid, ln.nspname, l.relname, \
              pg_relation_size(l.oid) / current_setting('block_size')::int, pg_relation_filenode(l.oid) \
-             FROM pg_publication_tables p JOIN pg_namespace n ON n.nspname = p.schemaname \
-             JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename, \
-             LATERAL (WITH RECURSIVE tree (id) AS (SELECT c.oid UNION ALL SELECT h.inhrelid FROM tree \
-             JOIN pg_inherits h ON h.inhparent = tree.id WHERE c.relkind = 'p') SELECT id FROM tree) leaf \
-             JOIN pg_class l ON l.oid = leaf.id AND l.relkind <> 'p' JOIN pg_namespace ln ON ln.oid = l.relnamespace \
-             WHERE p.pubname = {publication} ORDER BY l.oid::bigint"
+             FROM tree JOIN pg_class c ON c.oid = tree.root JOIN pg_namespace n ON n.oid = c.relnamespace \
+             JOIN pg_class l ON l.oid = tree.id AND l.relkind <> 'p' \
+             JOIN pg_namespace ln ON ln.oid = l.relnamespace ORDER BY l.oid::bigint"
         ))
         .await?;
     let filter = &catalog.scope.tables;

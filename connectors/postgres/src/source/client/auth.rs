@@ -45,7 +45,7 @@ pub(crate) struct PgLogin {
 /// The idle timeout is disabled, because a session may do nothing but hold a snapshot. With
 /// `row_security` off, the server raises an error for a table that the user can see only partially,
 /// instead of silently returning a subset of its rows.
-const SESSION_SETTINGS: [(&str, &str); 17] = [
+const SESSION_SETTINGS: [(&str, &str); 18] = [
     ("client_encoding", "UTF8"),
     ("DateStyle", "ISO, YMD"),
     ("IntervalStyle", "postgres"),
@@ -68,6 +68,8 @@ const SESSION_SETTINGS: [(&str, &str); 17] = [
     ("default_transaction_read_only", "off"),
     ("quote_all_identifiers", "off"),
     ("exit_on_error", "off"),
+    // The planner overestimates catalog queries, and would take longer to compile than to run them.
+    ("jit", "off"),
 ];
 
 impl PgLogin {

@@ -43,7 +43,7 @@ impl KeylessReader {
     ) -> Result<Self, ConnectorError> {
         let mut connection = endpoint.connect(PgSessionMode::Sql).await?;
         let begin = format!(
-            "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '2s'; SET LOCAL jit = off; \
+            "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '2s'; \
              SET LOCAL synchronize_seqscans = off; SET LOCAL max_parallel_workers_per_gather = 0; {}",
             visibility::QUERY
         );

@@ -38,7 +38,7 @@ use table::LockedTable;
 /// A table without a key must be read in the same order every time. I11: one with a key is read
 /// through its index, because sorting it could fill the server's disk.
 const BEGIN: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL synchronize_seqscans = off; \
-    SET LOCAL max_parallel_workers_per_gather = 0; SET LOCAL enable_sort = off; SET LOCAL jit = off; \
+    SET LOCAL max_parallel_workers_per_gather = 0; SET LOCAL enable_sort = off; \
     SELECT current_database(); SAVEPOINT unlocked";
 
 /// Starts or resumes the copy.
