@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | `snapshot` | existing rows, from PostgreSQL to PostgreSQL | `CREATE SUBSCRIPTION` |
 //! | `catch-up` | a backlog of pgbench transactions | the same |
+//! | `pipe` | as `snapshot` | binary `COPY`, piped from `psql` to `psql` |
 //! | `mysql-to-postgres` | existing rows | `pgloader` |
 //! | `mysql-to-mysql` | existing rows | `mysqldump` piped to `mysql` |
 //!
@@ -29,9 +30,12 @@ const SUBSCRIPTION: &str = "subscription";
 /// Copies a number of rows, given the binary and a directory for it.
 type SnapshotWorkload = fn(&Path, &Path, u64) -> anyhow::Result<SnapshotResult>;
 
-const SNAPSHOTS: [(&str, &str, SnapshotWorkload); 3] = [
+const SNAPSHOTS: [(&str, &str, SnapshotWorkload); 4] = [
     ("snapshot", SUBSCRIPTION, |binary, dir, rows| {
-        SubscriptionRace::new(binary, dir).snapshot(rows)
+        SubscriptionRace::new(binary, dir).snapshot(rows, SubscriptionRace::subscribe)
+    }),
+    ("pipe", "psql", |binary, dir, rows| {
+        SubscriptionRace::new(binary, dir).snapshot(rows, SubscriptionRace::pipe)
     }),
     ("mysql-to-postgres", "pgloader", mysql::to_postgres),
     ("mysql-to-mysql", "mysqldump", mysql::to_mysql),

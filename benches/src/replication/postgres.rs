@@ -1,14 +1,18 @@
 //! PostgreSQL to PostgreSQL, beside `CREATE SUBSCRIPTION`.
 
-use std::{path::Path, process::Command, time::Instant};
+use std::{
+    path::Path,
+    process::{Command, Stdio},
+    time::Instant,
+};
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use hermod_testkit::{DatabaseServer as _, PostgresTestServer};
 use serde_json::json;
 
 use super::{
     copy::{RunningHermod, SnapshotResult, check_copies, query},
-    polling::wait_for,
+    polling::{PolledServer as _, wait_for},
 };
 use crate::tool;
 
@@ -56,13 +60,40 @@ impl<'a> SubscriptionRace<'a> {
     }
 
     /// Subscribes, and waits until the existing rows are copied.
-    fn subscribe(&self) -> anyhow::Result<()> {
+    pub(super) fn subscribe(&self) -> anyhow::Result<()> {
         self.source.psql("CREATE PUBLICATION theirs FOR ALL TABLES");
         let url = self.source.url();
         let create = format!("CREATE SUBSCRIPTION theirs CONNECTION '{url}' PUBLICATION theirs");
         self.on_target("theirs", &create)?;
         let copying = "SELECT count(*) FROM pg_subscription_rel WHERE srsubstate IN ('i', 'd')";
         wait_for(&self.target, "theirs", copying, "0")
+    }
+
+    /// Pipes binary COPY data from one server to the other, which stores nothing on the way.
+    pub(super) fn pipe(&self) -> anyhow::Result<()> {
+        let mut reader = self
+            .source
+            .client("postgres")
+            .args(["-c", "COPY orders TO STDOUT (FORMAT binary)"])
+            .stdout(Stdio::piped())
+            .spawn()?;
+        let loaded = self
+            .target
+            .client("theirs")
+            .args(["-c", "COPY orders FROM STDIN (FORMAT binary)"])
+            .stdin(reader.stdout.take().context("`psql` has no output")?)
+            .status();
+        ensure!(
+            reader.wait()?.success() && loaded?.success(),
+            "the piped COPY failed"
+        );
+        Ok(())
+    }
+
+    /// Writes out what the servers have changed so far, so that the next copy does not pay for it.
+    fn checkpoint(&self) {
+        self.source.psql("CHECKPOINT");
+        self.target.psql("CHECKPOINT");
     }
 
     fn start_hermod(&self) -> anyhow::Result<RunningHermod> {
@@ -76,7 +107,12 @@ impl<'a> SubscriptionRace<'a> {
         )
     }
 
-    pub(super) fn snapshot(&self, rows: u64) -> anyhow::Result<SnapshotResult> {
+    /// Copies a table with `reference`, and then with Hermod.
+    pub(super) fn snapshot(
+        &self,
+        rows: u64,
+        reference: fn(&Self) -> anyhow::Result<()>,
+    ) -> anyhow::Result<SnapshotResult> {
         self.source.psql(&format!(
             "{ORDERS}; INSERT INTO orders SELECT n, n % 100, n % 100000 / 100.0, \
              timestamptz '2026-01-01' + n * interval '1 s', md5(n::text) || md5((n + 1)::text), \
@@ -85,11 +121,14 @@ impl<'a> SubscriptionRace<'a> {
         self.source.psql("VACUUM ANALYZE orders");
         self.on_target("theirs", ORDERS)?;
         self.on_target("ours", ORDERS)?;
+
+        self.checkpoint();
         let started = Instant::now();
-        self.subscribe()?;
+        reference(self)?;
         let theirs = started.elapsed();
         self.on_target("theirs", STOP_AUTOVACUUM)?;
 
+        self.checkpoint();
         let result = self
             .start_hermod()?
             .finish_snapshot(&self.target, rows, theirs)?;
