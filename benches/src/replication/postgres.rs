@@ -42,9 +42,11 @@ impl<'a> SubscriptionRace<'a> {
             ("max_wal_size", "16GB"),
             // Otherwise a subscription's worker can take 5 s to start.
             ("wal_retrieve_retry_interval", "50ms"),
+            // Otherwise the second copy would reuse the WAL files that the first had to create.
+            ("wal_recycle", "off"),
             ("wal_level", "logical"),
         ];
-        let target = PostgresTestServer::start_with(&settings[..2]);
+        let target = PostgresTestServer::start_with(&settings[..3]);
         target.create("theirs");
         target.create("ours");
         Self {
