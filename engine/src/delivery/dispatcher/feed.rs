@@ -134,9 +134,19 @@ impl SinkFeed {
             Ok(work) => Some(work),
             Err(TryRecvError::Empty | TryRecvError::Disconnected) => {
                 let work = self.membership.take_overflow(self.sink)?;
-                self.catch_up_reader = Some((self.reader(work.next), work.next));
-                self.try_reattach(work.next);
-                Some(work)
+                // I4: the dispatcher may have held this work while the sink restarted and passed it.
+                let is_stale = work.next <= self.caught_up_to;
+                let next = work.next.max(self.caught_up_to);
+                self.catch_up_reader = Some((self.reader(next), next));
+                self.try_reattach(next);
+                Some(if is_stale {
+                    SinkWork {
+                        next,
+                        ..SinkWork::default()
+                    }
+                } else {
+                    work
+                })
             }
         }
     }
