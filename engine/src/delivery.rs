@@ -7,6 +7,7 @@
 mod batch_size;
 mod batcher;
 mod block_queue;
+mod block_stream;
 mod block_writer;
 mod breaker;
 mod committed;
@@ -291,6 +292,7 @@ impl SinkDelivery {
         let mut committed =
             CommittedFilter::new(sink, &*self.factory, self.position_comparer.clone());
         self.merge_committed_partitions(sink);
+        let mut window = block_stream::BlockWindow::default();
         let mut skipped = 0;
         loop {
             batcher.resize(self.flow.batch_messages());
@@ -311,8 +313,9 @@ impl SinkDelivery {
                     continue;
                 }
                 DeliveryAction::Flush => continue,
-                DeliveryAction::Blocks(blocks) => {
-                    self.offer_blocks(sink, blocks, batcher, &committed).await?;
+                DeliveryAction::Block(first) => {
+                    self.offer_blocks(sink, *first, batcher, &committed, &mut window)
+                        .await?;
                     continue;
                 }
             };

@@ -3,6 +3,7 @@
 use std::{
     fs,
     path::Path,
+    sync::Mutex,
     time::{Duration, Instant},
 };
 
@@ -220,6 +221,44 @@ async fn i13_rejected_row_of_a_block_is_one_dead_letter_and_can_be_replayed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn i3_blocks_of_a_declined_write_are_read_again_in_order() {
+    const END: u16 = 120 * BLOCK_ROWS;
+
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let source = MemorySource::new((0..END).step_by(BLOCK_ROWS.into()).map(block_from));
+    source.add([Message::new("after", "{}")]);
+    let healthy = loader();
+    let declining = loader();
+    declining.set_paused(true);
+    // Each of these rows fails once, far from the start of its write.
+    let failing = Mutex::new(vec!["t.0:7000", "t.0:15100", "t.0:29999"]);
+    declining.set_responder(move |row| {
+        let mut failing = failing.lock().unwrap();
+        if failing.first().is_some_and(|id| row.id == *id) {
+            failing.remove(0);
+            return WriteAction::Retry;
+        }
+        WriteAction::Write
+    });
+
+    let workflow = start(&log, &source, copy_plan(&source, &[&healthy, &declining])).await;
+    declining.set_paused(false);
+    settle(&workflow).await;
+
+    let mut expected = ids(0..END);
+    expected.push("after".to_owned());
+    assert_eq!(healthy.ids(), expected);
+    assert_eq!(declining.ids(), expected);
+    assert_eq!(workflow.delivered(), [30_001, 30_001]);
+
+    // Only the first block of each declined write became rows.
+    assert_eq!(block_rows(&declining), usize::from(END - 3 * BLOCK_ROWS));
+    let offered: usize = declining.state.block_writes.lock().unwrap().iter().sum();
+    assert!(offered > 120, "no block was offered twice");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn i3_delivery_resumes_in_the_middle_of_a_trimmed_block() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
@@ -333,7 +372,7 @@ async fn snapshot_slows_down_for_a_backlog_but_is_read_to_its_end() {
         })
         .await;
     };
-    read(88).await;
+    read(50).await;
 
     // Each block now delays the next read by 40 ms or more, however fast the computer is.
     let started = Instant::now();
@@ -341,5 +380,5 @@ async fn snapshot_slows_down_for_a_backlog_but_is_read_to_its_end() {
     read(1).await;
     assert!(started.elapsed() >= Duration::from_millis(20 * 40));
 
-    read(100).await;
+    read(120).await;
 }

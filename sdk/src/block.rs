@@ -1,8 +1,9 @@
 //! Blocks: consecutive snapshot rows of one table, in their database's bulk format.
 
+use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::Message;
+use crate::{Batch, Message};
 
 /// Snapshot rows that travel as one message, so that a sink can load them without parsing.
 ///
@@ -70,11 +71,29 @@ impl BlockColumn {
     }
 }
 
+/// Further blocks that a sink may add to the write in progress.
+///
+/// A commit makes the target wait for its disk. Streaming spreads that wait over more blocks than
+/// could be held in memory.
+#[async_trait]
+pub trait BlockStream: Send {
+    /// Returns the batch that directly follows the previous one, with the same table, columns and
+    /// encoding. Returns `None` when the write should be committed.
+    async fn next_batch(&mut self) -> Option<Batch>;
+}
+
+#[async_trait]
+impl<I: Iterator<Item = Batch> + Send> BlockStream for I {
+    async fn next_batch(&mut self) -> Option<Batch> {
+        self.next()
+    }
+}
+
 /// The result of offering blocks to a sink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum BlockWriteResult {
-    /// The sink confirmed every row at its declared durability level.
+    /// The sink confirmed every row that it took, at its declared durability level.
     Written,
     /// The sink wrote nothing, and needs the first block as rows.
     Declined,

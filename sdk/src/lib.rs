@@ -76,7 +76,7 @@ pub mod internal {
     pub use crate::flat_object::scan_flat_object;
 }
 
-pub use block::{BlockColumn, BlockEncoding, BlockWriteResult, RowBlock};
+pub use block::{BlockColumn, BlockEncoding, BlockStream, BlockWriteResult, RowBlock};
 pub use broadcast::{
     BroadcastEvent, BroadcastOptions, BroadcastPublisher, BroadcastRegistry, BroadcastSubscription,
     EventId, ParseEventIdError, ReceivedEvents, SubscriberAuthorizer,

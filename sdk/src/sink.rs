@@ -5,9 +5,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 
 use crate::{
-    BlockWriteResult, ConnectorConfig, ConnectorError, ConnectorSpec, Dataset, ErrorKind, Message,
-    Position, PreflightFinding, ReadBack, RemoteLog, RemoteLogName, SinkCapabilities, SinkHost,
-    TargetScan, Text,
+    BlockStream, BlockWriteResult, ConnectorConfig, ConnectorError, ConnectorSpec, Dataset,
+    ErrorKind, Message, Position, PreflightFinding, ReadBack, RemoteLog, RemoteLogName,
+    SinkCapabilities, SinkHost, TargetScan, Text,
 };
 
 /// A message with its sequence number in the stream it is delivered from.
@@ -96,17 +96,22 @@ pub trait Sink: Send {
     /// A [`ConnectorError`] applies to the whole batch: none of it is known to be written.
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError>;
 
-    /// Writes all of a batch of [blocks](crate::RowBlock), or nothing. Called only if the sink
-    /// declares [`SinkCapabilities::loads_blocks`].
+    /// Writes a batch of [blocks](crate::RowBlock) and every batch that it takes from `more`, or
+    /// nothing. Called only if the sink declares [`SinkCapabilities::loads_blocks`].
     ///
     /// The blocks have the same table, columns and encoding. A record's sequence number is that of
-    /// its first row, and the token covers all rows. If the sink declines or fails, the engine
-    /// passes the rows of the first block to [`write`](Self::write), and offers the others again.
+    /// its first row, and the offset to commit is the token of the last batch taken. If the sink
+    /// declines or fails, the engine passes the rows of the first block to [`write`](Self::write),
+    /// and offers the others again.
     ///
     /// # Errors
     /// See [`write`](Self::write).
-    async fn write_blocks(&mut self, batch: &Batch) -> Result<BlockWriteResult, ConnectorError> {
-        let _ = batch;
+    async fn write_blocks(
+        &mut self,
+        batch: &Batch,
+        more: &mut dyn BlockStream,
+    ) -> Result<BlockWriteResult, ConnectorError> {
+        let _ = (batch, more);
         Ok(BlockWriteResult::Declined)
     }
 

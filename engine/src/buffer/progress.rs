@@ -57,6 +57,8 @@ struct ProgressState {
     /// number is passed.
     idle_mark: ProgressMark,
     successes: Option<SuccessCounter>,
+    /// Sequence number after the newest block that any sink has received, confirmed or not.
+    sent: u64,
 }
 
 /// Progress of one sink.
@@ -103,6 +105,7 @@ impl DeliveryProgress {
             sinks: cursors.iter().map(at_cursor).collect(),
             idle_mark: ProgressMark::default(),
             successes: None,
+            sent: 0,
         };
         let low = watch::Sender::new(state.low());
         Self {
@@ -225,6 +228,19 @@ impl DeliveryProgress {
     pub(crate) fn cursors(&self) -> Vec<u64> {
         let cursor = |cursor: &SinkProgress| cursor.mark.next;
         self.lock().sinks.iter().map(cursor).collect()
+    }
+
+    /// Records that a sink has received the blocks below `next`.
+    pub(crate) fn record_sent(&self, next: u64) {
+        let mut state = self.lock();
+        state.sent = state.sent.max(next);
+    }
+
+    /// Returns how far the fastest sink has come, including a write of blocks that is in progress.
+    pub(crate) fn furthest(&self) -> u64 {
+        let state = self.lock();
+        let cursors = state.sinks.iter().map(|sink| sink.mark.next);
+        cursors.fold(state.sent, u64::max)
     }
 
     /// Returns the mark that one sink has passed.

@@ -53,8 +53,8 @@ pub(super) enum DeliveryAction {
     /// Write these records, keeping transactions intact. May be empty if everything was filtered
     /// out.
     Write(Vec<SinkRecord>, BatchBoundary, TransactionBoundaries),
-    /// Offer these blocks to the sink, then either confirm or expand them.
-    Blocks(Vec<SinkRecord>),
+    /// Offer this block and those after it to the sink, then either confirm or expand it.
+    Block(Box<SinkRecord>),
     /// Advance past messages lost to log corruption.
     Lost(LostRange),
     /// Flush earlier writes, because nothing arrived before the deadline.
@@ -125,9 +125,10 @@ impl SinkBatcher {
             let Some(work) = work else { return Ok(None) };
             self.add(work);
         }
-        if self.is_idle() && !self.blocks.is_empty() {
-            self.gather_blocks().await?;
-            return Ok(Some(DeliveryAction::Blocks(self.blocks.offer())));
+        if self.is_idle()
+            && let Some(block) = self.blocks.first()
+        {
+            return Ok(Some(DeliveryAction::Block(Box::new(block.clone()))));
         }
 
         let linger_deadline = (!self.wait.is_zero()).then(|| Instant::now() + self.wait);
@@ -170,35 +171,41 @@ impl SinkBatcher {
         self.pending.is_empty() && !self.can_advance && self.lost.is_none()
     }
 
-    /// Reads the blocks that are available for the next write.
-    pub(super) async fn gather_blocks(&mut self) -> Result<(), StopReason> {
-        while self.blocks.has_capacity()
-            && let Some(work) = self.feed.next_until(None).await?
+    /// Returns the boundary before the block on offer.
+    pub(super) fn boundary(&self) -> &BatchBoundary {
+        &self.boundary
+    }
+
+    /// Removes the block that starts at `seq`, if it arrives before `deadline` and can be written
+    /// together with the block on offer.
+    ///
+    /// Not cancel-safe, unless [`reread_from`](Self::reread_from) follows.
+    pub(super) async fn take_block(
+        &mut self,
+        seq: u64,
+        deadline: Instant,
+    ) -> Result<Option<SinkRecord>, StopReason> {
+        if self.blocks.is_open_ended()
+            && let Some(work) = self.feed.next_until(Some(deadline)).await?
         {
             self.add(work);
         }
-        Ok(())
+        Ok(self.blocks.take_second(seq))
     }
 
-    /// Returns the boundary after the blocks that are on offer.
-    pub(super) fn boundary_after(&self, blocks: &[SinkRecord]) -> BatchBoundary {
-        let mut boundary = self.boundary.clone();
-        for SinkRecord { seq, message } in blocks {
-            boundary.next = seq + message.row_count() as u64;
-            if let Some(position) = &message.position {
-                source_position::merge(&mut boundary.position, position);
-            }
-        }
-        boundary
+    /// Drops what follows the block on offer, and reads the buffer again from `seq`.
+    pub(super) fn reread_from(&mut self, seq: u64) {
+        self.blocks.keep_first();
+        self.feed.restart(seq);
     }
 
-    /// Moves past the blocks on offer, which the sink has written in the given time.
-    pub(super) fn confirm_blocks(&mut self, blocks: &[SinkRecord], elapsed: Duration) {
-        self.boundary = self.boundary_after(blocks);
-        self.blocks.confirm(blocks.len(), elapsed);
+    /// Moves past the block on offer and those that were written with it.
+    pub(super) fn confirm_blocks(&mut self, boundary: BatchBoundary) {
+        self.boundary = boundary;
+        self.blocks.remove_first();
     }
 
-    /// Converts the first block on offer to pending records.
+    /// Converts the block on offer to pending records.
     pub(super) fn expand_block(&mut self) -> Result<(), StopReason> {
         if let Some(work) = self.blocks.expand_first()? {
             self.add_records(work);
@@ -222,9 +229,10 @@ impl SinkBatcher {
     fn add(&mut self, work: SinkWork) {
         if let Some(work) = self.blocks.push(work) {
             self.add_records(work);
-        } else if let Some(seq) = self.blocks.first_seq() {
+        } else if let Some(first) = self.blocks.first() {
             // A snapshot row ends any open transaction.
-            self.transactions.append(TransactionBoundaries::ended(seq));
+            self.transactions
+                .append(TransactionBoundaries::ended(first.seq));
         }
     }
 

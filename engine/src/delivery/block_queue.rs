@@ -1,6 +1,6 @@
-//! The blocks that wait for a sink, and how many of them are offered at once.
+//! The blocks that wait for a sink.
 
-use std::{collections::VecDeque, time::Duration};
+use std::collections::VecDeque;
 
 use hermod_formats::internal::block::expand;
 use hermod_sdk::{Message, SinkRecord};
@@ -8,38 +8,28 @@ use hermod_sdk::{Message, SinkRecord};
 use super::dispatcher::SinkWork;
 use crate::primitives::stop::StopReason;
 
-/// I9: maximum number of blocks per write.
-const WINDOW_MAX: usize = 24;
-
-/// The window shrinks after a slower write, to stay clear of the sink's timeouts.
-const SLOW_WRITE: Duration = Duration::from_secs(2);
-
 /// Consecutive blocks, each with the sequence number of its first row.
+///
+/// The block with which a write starts stays here until the write ends.
 #[derive(Default)]
 pub(super) struct BlockQueue {
     blocks: VecDeque<SinkRecord>,
     /// Work without blocks that follows them.
     following: Option<SinkWork>,
-    /// Number of blocks to offer after the first. It restarts at 0 after a refusal, so that a bad
-    /// row wastes little work.
-    extra: usize,
-    /// Number of leading blocks that are being written.
-    offered: usize,
 }
 
 impl BlockQueue {
-    /// Returns the sequence number of the first waiting row.
-    pub(super) fn first_seq(&self) -> Option<u64> {
-        self.blocks.front().map(|block| block.seq)
+    pub(super) fn first(&self) -> Option<&SinkRecord> {
+        self.blocks.front()
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.blocks.is_empty()
     }
 
-    /// Returns whether more work could enlarge the next write.
-    pub(super) fn has_capacity(&self) -> bool {
-        self.following.is_none() && self.blocks.len() <= self.offered + self.extra
+    /// Returns whether it is still unknown what follows the first block.
+    pub(super) fn is_open_ended(&self) -> bool {
+        self.following.is_none() && self.blocks.len() == 1
     }
 
     /// Takes work that has blocks or must wait behind some (I4). Returns any other.
@@ -67,34 +57,27 @@ impl BlockQueue {
         self.following.take_if(|_| self.blocks.is_empty())
     }
 
-    /// Returns the leading blocks that can be written together, and makes room for the next write's.
-    pub(super) fn offer(&mut self) -> Vec<SinkRecord> {
-        let leading: Vec<_> = self
-            .blocks
-            .iter()
-            .take(1 + self.extra)
-            .take_while(|block| are_alike(&self.blocks[0].message, &block.message))
-            .cloned()
-            .collect();
-        self.offered = leading.len();
-        leading
+    /// Removes the second block, if it can be written together with the first and starts at `seq`.
+    pub(super) fn take_second(&mut self, seq: u64) -> Option<SinkRecord> {
+        let second = self.blocks.get(1)?;
+        if second.seq != seq || !are_alike(&self.blocks[0].message, &second.message) {
+            return None;
+        }
+        self.blocks.remove(1)
     }
 
-    /// Removes the leading blocks that the sink has written.
-    pub(super) fn confirm(&mut self, count: usize, elapsed: Duration) {
-        self.blocks.drain(..count);
-        self.offered = 0;
-        self.extra = if elapsed < SLOW_WRITE {
-            (2 * self.extra + 1).min(WINDOW_MAX - 1)
-        } else {
-            self.extra / 2
-        };
+    pub(super) fn remove_first(&mut self) {
+        self.blocks.pop_front();
+    }
+
+    /// Drops everything after the first block.
+    pub(super) fn keep_first(&mut self) {
+        self.blocks.truncate(1);
+        self.following = None;
     }
 
     /// Removes the first block, and returns its rows.
     pub(super) fn expand_first(&mut self) -> Result<Option<SinkWork>, StopReason> {
-        self.extra = 0;
-        self.offered = 0;
         let Some(SinkRecord {
             seq: first,
             message,

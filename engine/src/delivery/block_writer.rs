@@ -5,74 +5,93 @@
 
 use std::sync::atomic::Ordering;
 
-use hermod_sdk::{Batch, BlockWriteResult, ConnectorError, ErrorPolicy, Sink, SinkRecord};
+use hermod_sdk::{
+    Batch, BlockStream, BlockWriteResult, ConnectorError, ErrorPolicy, Sink, SinkRecord,
+};
 use tokio::time::Instant;
 
 use super::{
-    SinkDelivery, batcher::SinkBatcher, committed::CommittedFilter, pending_batch::PendingBatch,
+    SinkDelivery,
+    batcher::SinkBatcher,
+    block_stream::{BlockWindow, BufferedBlockStream},
+    committed::CommittedFilter,
 };
-use crate::{dead_letter::crash_guard::CrashEvidence, primitives::stop::StopReason};
+use crate::{
+    buffer::progress::ProgressMark, dead_letter::crash_guard::CrashEvidence,
+    primitives::stop::StopReason,
+};
 
 impl SinkDelivery {
-    /// Writes the blocks and advances the cursor, or has the batcher expand the first of them.
+    /// Writes blocks from `first` on and advances the cursor, or has the batcher expand `first`.
     pub(super) async fn offer_blocks(
         &self,
         sink: &mut dyn Sink,
-        blocks: Vec<SinkRecord>,
+        first: SinkRecord,
         batcher: &mut SinkBatcher,
         committed: &CommittedFilter,
+        window: &mut BlockWindow,
     ) -> Result<(), StopReason> {
-        let boundary = batcher.boundary_after(&blocks);
-        let mut pending = PendingBatch::new(blocks, boundary);
-        let oldest_ms = pending.oldest_ms();
+        let oldest_ms = Some(first.message.ingest_time_ms);
         self.status
             .set_oldest_in_flight(self.sink_lane(), oldest_ms);
 
-        let mut batch = pending.take_as_sink_batch(&self.context.stream, self.context.epoch);
-        self.fill_partitions(&mut batch.token);
         let is_probe = self.flow.admit().await.is_some();
-        if is_probe || committed.is_active() || self.needs_rows(&batch) {
+        if is_probe || committed.is_active() || self.needs_rows(first.seq) {
+            window.reset();
             return batcher.expand_block();
         }
 
-        // The next blocks are read meanwhile, so that the target does not have to wait for them.
         let started = Instant::now();
-        let (written, gathered) = tokio::join!(
-            biased;
-            self.write_blocks_guarded(sink, &batch),
-            Box::pin(batcher.gather_blocks()),
-        );
-        gathered?;
+        let mut stream = BufferedBlockStream::new(self, batcher, window);
+        let batch = stream.add(first);
+        let written = self.write_blocks_guarded(sink, &batch, &mut stream).await;
+        let BufferedBlockStream {
+            blocks,
+            boundary,
+            is_interrupted,
+            failure,
+            ..
+        } = stream;
 
-        match written {
-            Ok(BlockWriteResult::Written) => {}
-            Ok(_) => return batcher.expand_block(),
-            Err(error) => {
-                if error.kind().policy() != ErrorPolicy::DeadLetter {
-                    self.back_off(&error, "write", started, &mut self.backoff())
-                        .await?;
-                }
-                return batcher.expand_block();
+        if matches!(written, Ok(BlockWriteResult::Written)) {
+            let rows = (boundary.next - batch.token.first) as usize;
+            tracing::debug!(workflow = %self.workflow, sink = %self.id, rows, "loaded blocks");
+            self.record_confirmed(rows, oldest_ms);
+            self.status.set_oldest_in_flight(self.sink_lane(), None);
+            window.record(blocks, started.elapsed());
+
+            // I3: the sink has confirmed every row.
+            self.advance(ProgressMark {
+                next: boundary.next,
+                position: boundary.position.clone(),
+            });
+            if is_interrupted {
+                batcher.reread_from(boundary.next);
             }
+            batcher.confirm_blocks(boundary);
+        } else {
+            // I3: the blocks after the first have left the queue, but were not written.
+            if blocks > 1 || is_interrupted {
+                batcher.reread_from(batch.token.last + 1);
+            }
+            window.reset();
+            batcher.expand_block()?;
         }
 
-        let rows: usize = batch
-            .records
-            .iter()
-            .map(|block| block.message.row_count())
-            .sum();
-        tracing::debug!(workflow = %self.workflow, sink = %self.id, rows, "loaded blocks");
-        self.record_confirmed(rows, oldest_ms);
-        self.status.set_oldest_in_flight(self.sink_lane(), None);
-        batcher.confirm_blocks(&batch.records, started.elapsed());
-        // I3: the sink has confirmed every row.
-        self.advance(pending.mark());
-        Ok(())
+        if let Some(reason) = failure {
+            return Err(reason);
+        }
+        match written {
+            Err(error) if error.kind().policy() != ErrorPolicy::DeadLetter => {
+                self.back_off(&error, "write", started, &mut self.backoff())
+                    .await
+            }
+            _ => Ok(()),
+        }
     }
 
-    /// Returns whether some rows of the blocks may have to be skipped, held back or isolated.
-    fn needs_rows(&self, batch: &Batch) -> bool {
-        let first = batch.token.first;
+    /// Returns whether some rows from `first` on may have to be skipped, held back or isolated.
+    pub(super) fn needs_rows(&self, first: u64) -> bool {
         first < self.flow.skip_until()
             || self.is_unreachable.load(Ordering::Relaxed)
             || self
@@ -94,13 +113,14 @@ impl SinkDelivery {
         &self,
         sink: &mut dyn Sink,
         batch: &Batch,
+        more: &mut dyn BlockStream,
     ) -> Result<BlockWriteResult, ConnectorError> {
         let Some(watch) = self.crash_watch_for(&batch.records) else {
-            return sink.write_blocks(batch).await;
+            return sink.write_blocks(batch, more).await;
         };
         // The key of a batch, because the evidence must not count against the first row.
         let key = !self.crash_key(watch, &batch.records[0]);
         let attempt = watch.attempt(CrashEvidence::none(key)).await;
-        attempt.execute_async(sink.write_blocks(batch)).await
+        attempt.execute_async(sink.write_blocks(batch, more)).await
     }
 }

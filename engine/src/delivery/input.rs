@@ -54,8 +54,8 @@ impl WriterInput {
         }
     }
 
-    /// Rewinds to `cursor`. Lanes never rewind: only a sink with deferred confirmation needs to,
-    /// and it has a single writer.
+    /// Rewinds to `cursor`. Lanes never rewind: only a sink that confirms later or loads blocks
+    /// needs to, and it has a single writer.
     pub(super) fn restart(&mut self, cursor: u64) {
         if let Self::Whole(feed) = self {
             feed.restart(cursor);

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, ErrorPolicy, Sink,
-    SinkContext, SinkFactory, SinkHost, SinkWriteResult, TableNotice,
+    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, ErrorPolicy,
+    Sink, SinkContext, SinkFactory, SinkHost, SinkWriteResult, TableNotice,
 };
 
 /// Kind of a sink that an embedding application passes as an object. Such a sink cannot be
@@ -82,8 +82,12 @@ impl Sink for ReauthenticatingSink {
         self.observe(result)
     }
 
-    async fn write_blocks(&mut self, batch: &Batch) -> Result<BlockWriteResult, ConnectorError> {
-        let result = self.current().await?.write_blocks(batch).await;
+    async fn write_blocks(
+        &mut self,
+        batch: &Batch,
+        more: &mut dyn BlockStream,
+    ) -> Result<BlockWriteResult, ConnectorError> {
+        let result = self.current().await?.write_blocks(batch, more).await;
         self.observe(result)
     }
 

@@ -10,12 +10,8 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::buffer::{WorkflowBuffer, progress::DeliveryProgress};
 
-/// The backlog, in blocks, that is read without delay: a sink's current write and its next one.
-const BACKLOG_MIN: u64 = 48;
-
-/// That backlog builds up by one block in so many, or the start of the load would have to compete
-/// with a source at full speed.
-const RAMP_BLOCKS: u64 = 8;
+/// The backlog, in blocks, that is read without delay. It excludes blocks that a sink is writing.
+const BACKLOG_MIN: u64 = 8;
 
 /// Beyond this backlog, the sinks are down or very slow. The snapshot is then read at full speed,
 /// so that the source can release it.
@@ -27,7 +23,6 @@ const DELAY_STEP: Duration = Duration::from_millis(1);
 /// Delays the read that follows blocks, in proportion to the backlog.
 pub(crate) struct BlockPacer {
     progress: Arc<DeliveryProgress>,
-    blocks_read: u64,
     next_read: Option<Instant>,
 }
 
@@ -35,7 +30,6 @@ impl BlockPacer {
     pub(crate) fn new(progress: Arc<DeliveryProgress>) -> Self {
         Self {
             progress,
-            blocks_read: 0,
             next_read: None,
         }
     }
@@ -45,8 +39,7 @@ impl BlockPacer {
         let mut delay = Duration::ZERO;
         for block in messages.iter().filter_map(Message::block) {
             let backlog_blocks = self.backlog_rows(buffer) / u64::from(block.rows).max(1);
-            delay += delay_at(backlog_blocks, self.blocks_read);
-            self.blocks_read += 1;
+            delay += delay_at(backlog_blocks);
         }
         self.next_read = (!delay.is_zero()).then(|| Instant::now() + delay);
     }
@@ -63,37 +56,25 @@ impl BlockPacer {
 
     /// I13: the fastest sink sets the pace, so that a slow one holds up no other.
     fn backlog_rows(&self, buffer: &WorkflowBuffer) -> u64 {
-        let fastest = self.progress.cursors().into_iter().max();
-        fastest.map_or(0, |cursor| buffer.bounds().1.saturating_sub(cursor))
+        buffer.bounds().1.saturating_sub(self.progress.furthest())
     }
 }
 
-fn delay_at(backlog_blocks: u64, blocks_read: u64) -> Duration {
+fn delay_at(backlog_blocks: u64) -> Duration {
     if backlog_blocks > BACKLOG_MAX {
         return Duration::ZERO;
     }
-
-    let allowed = BACKLOG_MIN.min(blocks_read / RAMP_BLOCKS);
-    DELAY_STEP * backlog_blocks.saturating_sub(allowed) as u32
+    DELAY_STEP * backlog_blocks.saturating_sub(BACKLOG_MIN) as u32
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const LATE: u64 = 10_000;
-
     #[test]
     fn source_is_not_delayed_for_a_sink_that_keeps_up_or_is_down() {
-        assert_eq!(delay_at(BACKLOG_MIN, LATE), Duration::ZERO);
-        assert!(delay_at(BACKLOG_MIN + 1, LATE) < delay_at(BACKLOG_MAX, LATE));
-        assert_eq!(delay_at(BACKLOG_MAX + 1, LATE), Duration::ZERO);
-    }
-
-    #[test]
-    fn backlog_builds_up_gradually() {
-        assert_eq!(delay_at(0, 0), Duration::ZERO);
-        assert!(delay_at(20, 20) > Duration::ZERO);
-        assert_eq!(delay_at(20, 20 * RAMP_BLOCKS), Duration::ZERO);
+        assert_eq!(delay_at(BACKLOG_MIN), Duration::ZERO);
+        assert!(delay_at(BACKLOG_MIN + 1) < delay_at(BACKLOG_MAX));
+        assert_eq!(delay_at(BACKLOG_MAX + 1), Duration::ZERO);
     }
 }

@@ -11,10 +11,10 @@ use std::{
 use async_trait::async_trait;
 use hermod_formats::internal::block::expand;
 use hermod_sdk::{
-    Batch, BlockWriteResult, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
-    DeliveryGuarantee, ErrorKind, Message, Operation, ReadBack, ReadBackMessage, RecordOutcome,
-    Sink, SinkCapabilities, SinkContext, SinkDurability, SinkFactory, SinkWriteResult, TableNotice,
-    TargetScan,
+    Batch, BlockStream, BlockWriteResult, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, ErrorKind, Message, Operation, ReadBack,
+    ReadBackMessage, RecordOutcome, Sink, SinkCapabilities, SinkContext, SinkDurability,
+    SinkFactory, SinkWriteResult, TableNotice, TargetScan,
 };
 
 use super::OpenFuture;
@@ -43,6 +43,8 @@ pub(crate) struct MemorySinkState {
     pub(crate) batches: Mutex<Vec<usize>>,
     /// Number of the written rows that arrived in blocks.
     pub(crate) block_rows: Mutex<usize>,
+    /// Number of blocks in each write that was offered as blocks.
+    pub(crate) block_writes: Mutex<Vec<usize>>,
     pub(crate) offsets: Mutex<Vec<hermod_sdk::BatchToken>>,
     responder: Mutex<WriteResponder>,
     /// Errors that fail an entire batch. Each write consumes one.
@@ -65,6 +67,7 @@ impl MemorySink {
             written: Mutex::default(),
             batches: Mutex::default(),
             block_rows: Mutex::default(),
+            block_writes: Mutex::default(),
             offsets: Mutex::default(),
             responder: Mutex::new(Box::new(|_| WriteAction::Write)),
             failures: Mutex::default(),
@@ -213,7 +216,23 @@ impl Sink for OpenMemorySink {
         Ok(SinkWriteResult::Each(outcomes))
     }
 
-    async fn write_blocks(&mut self, batch: &Batch) -> Result<BlockWriteResult, ConnectorError> {
+    async fn write_blocks(
+        &mut self,
+        first: &Batch,
+        more: &mut dyn BlockStream,
+    ) -> Result<BlockWriteResult, ConnectorError> {
+        let mut batch = first.clone();
+        while let Some(next) = more.next_batch().await {
+            batch.records.extend(next.records);
+            batch.token.last = next.token.last;
+            batch.token.position = next.token.position;
+        }
+        self.state
+            .block_writes
+            .lock()
+            .unwrap()
+            .push(batch.records.len());
+
         let mut rows = Batch {
             records: Vec::new(),
             token: batch.token.clone(),

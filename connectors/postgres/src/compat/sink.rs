@@ -10,9 +10,9 @@ use hermod_connectors_sql::{
     tls_mode::PostgresTlsMode,
 };
 use hermod_sdk::{
-    Batch, BlockWriteResult, CommittedOffset, ConfigProblems, ConnectorConfig, ConnectorError,
-    ConnectorSpec, OutputFormat, ReadBack, Secret, Sink, SinkCapabilities, SinkConnector,
-    SinkContext, SinkWriteResult,
+    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConfigProblems, ConnectorConfig,
+    ConnectorError, ConnectorSpec, OutputFormat, ReadBack, Secret, Sink, SinkCapabilities,
+    SinkConnector, SinkContext, SinkWriteResult,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -185,8 +185,12 @@ impl Sink for PostgresSink {
         self.0.write(batch).await
     }
 
-    async fn write_blocks(&mut self, batch: &Batch) -> Result<BlockWriteResult, ConnectorError> {
-        self.0.write_blocks(batch).await
+    async fn write_blocks(
+        &mut self,
+        batch: &Batch,
+        more: &mut dyn BlockStream,
+    ) -> Result<BlockWriteResult, ConnectorError> {
+        self.0.write_blocks(batch, more).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

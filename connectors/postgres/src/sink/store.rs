@@ -8,16 +8,16 @@ mod ddl;
 pub(crate) mod describe;
 mod encoding;
 mod keyless;
+mod open_copy;
 pub(super) mod replica;
 mod sequence;
 mod statement;
 mod steps;
 mod wal_writer;
 
-use std::{collections::HashMap, pin::Pin, sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use bytes::Bytes;
 use hermod_connectors_kit::offset::LockedSqlOffset;
 use hermod_connectors_sql::{
     name::SqlTableName,
@@ -38,7 +38,7 @@ use hermod_sdk::{
     SinkContext,
 };
 use tokio::{task::JoinSet, time::timeout};
-use tokio_postgres::{Client, CopyInSink, Statement};
+use tokio_postgres::{Client, Statement};
 
 use super::{
     PostgresOptions,
@@ -52,13 +52,11 @@ use crate::{
     name::{check_length, quoted},
 };
 use ddl::run_ddl;
+use open_copy::OpenCopy;
 use wal_writer::WalWriterWaker;
 
 /// Timeout for closing a connection gracefully.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// A COPY that awaits more rows. Dropping it aborts it.
-type OpenCopy = Pin<Box<CopyInSink<Bytes>>>;
 
 /// Connection settings and the location of the offset table.
 pub(crate) struct PgSinkBackend {
@@ -474,12 +472,12 @@ impl SqlSinkConnection for PgStoreConnection {
         let commit = self
             .offset_statements
             .commit(&self.client, owner, batch, last, position);
-        let Some(mut copy) = self.open_copy.take() else {
+        let Some(copy) = self.open_copy.take() else {
             return commit.await;
         };
 
         // Pipelined. If the COPY fails, the commit becomes a rollback.
-        let (copied, committed) = tokio::join!(biased; copy.as_mut().finish(), commit);
+        let (copied, committed) = tokio::join!(biased; copy.finish(), commit);
         copied.map_err(transaction_error)?;
         committed
     }

@@ -7,10 +7,10 @@ use hermod_connectors_sql::sink::{
     SqlMapping, read_back::DocumentTableReader, table_sink::SqlTableSink,
 };
 use hermod_sdk::{
-    Batch, BatchSize, BlockWriteResult, CommittedOffset, ConnectorError, ConnectorLocality,
-    ConnectorSpec, ConnectorStability, Dataset, DeliveryGuarantee, PreflightFinding, ReadBack,
-    Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
-    TableNotice,
+    Batch, BatchSize, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError,
+    ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset, DeliveryGuarantee,
+    PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability,
+    SinkWriteResult, TableNotice,
 };
 
 use super::{PostgresOptions, check, store::PgSinkBackend};
@@ -34,8 +34,12 @@ impl Sink for PostgresTable {
         self.0.write(batch).await
     }
 
-    async fn write_blocks(&mut self, batch: &Batch) -> Result<BlockWriteResult, ConnectorError> {
-        self.0.write_blocks(batch).await
+    async fn write_blocks(
+        &mut self,
+        batch: &Batch,
+        more: &mut dyn BlockStream,
+    ) -> Result<BlockWriteResult, ConnectorError> {
+        self.0.write_blocks(batch, more).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

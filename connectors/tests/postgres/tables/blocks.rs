@@ -1,5 +1,7 @@
 //! Loading snapshot blocks without parsing them.
 
+use std::iter::empty;
+
 use hermod_sdk::{
     Batch, BlockColumn,
     BlockEncoding::{self, PostgresBinary, PostgresText},
@@ -53,12 +55,18 @@ async fn i3_blocks_create_their_table_and_commit_all_rows_or_none() {
         let schema = create_schema();
         let mut sink = open(&minimal_config(&schema, json!({}))).await;
         let first = blocks(encoding, 1, &[&[1, 2], &[3]]);
-        assert_eq!(sink.write_blocks(&first).await.unwrap(), Written);
+        assert_eq!(
+            sink.write_blocks(&first, &mut empty()).await.unwrap(),
+            Written
+        );
 
         select(&format!("ALTER TABLE {schema}.t ADD CHECK (id < 9)"));
         for violation in [9, 3] {
             let failing = blocks(encoding, 4, &[&[4], &[violation]]);
-            assert_eq!(sink.write_blocks(&failing).await.unwrap(), Declined);
+            assert_eq!(
+                sink.write_blocks(&failing, &mut empty()).await.unwrap(),
+                Declined
+            );
             assert_eq!(ids_and_offset(&schema), "{1,2,3}|3");
         }
 
@@ -68,12 +76,53 @@ async fn i3_blocks_create_their_table_and_commit_all_rows_or_none() {
             "ww"
         );
         assert_eq!(
-            sink.write_blocks(&blocks(encoding, 6, &[&[5]]))
+            sink.write_blocks(&blocks(encoding, 6, &[&[5]]), &mut empty())
                 .await
                 .unwrap(),
             Written
         );
         assert_eq!(ids_and_offset(&schema), "{1,2,3,4,5}|6");
+    }
+}
+
+#[tokio::test]
+async fn i3_streamed_blocks_commit_together_with_the_last_offset_or_not_at_all() {
+    for encoding in [PostgresText, PostgresBinary] {
+        let schema = create_schema();
+        select(&format!(
+            "CREATE TABLE {schema}.t (id bigint PRIMARY KEY CHECK (id < 9), note text)"
+        ));
+        let mut sink = open(&minimal_config(&schema, json!({}))).await;
+        let first = blocks(encoding, 1, &[&[1, 2]]);
+        let stream = |id| {
+            [
+                blocks(encoding, 3, &[&[id]]),
+                blocks(encoding, 4, &[&[4, 5]]),
+            ]
+            .into_iter()
+        };
+
+        let result = sink.write_blocks(&first, &mut stream(9)).await;
+        assert_eq!(result.unwrap(), Declined);
+        assert_eq!(ids_and_offset(&schema), "{}|");
+
+        let not_a_block = batch(3, [note_change("shop", "t", Operation::Snapshot, 3, "a ")]);
+        let result = sink
+            .write_blocks(&first, &mut [not_a_block].into_iter())
+            .await;
+        assert_eq!(result.unwrap(), Declined);
+        assert_eq!(ids_and_offset(&schema), "{}|");
+
+        let result = sink.write_blocks(&first, &mut stream(3)).await;
+        assert_eq!(result.unwrap(), Written);
+        assert_eq!(ids_and_offset(&schema), "{1,2,3,4,5}|5");
+        let transactions = format!("SELECT count(DISTINCT xmin::text) FROM {schema}.t");
+        assert_eq!(select(&transactions), "1");
+
+        // A row of the last block is known to be committed.
+        let repeated = batch(5, [note_change("shop", "t", Operation::Snapshot, 6, "a ")]);
+        write(&mut sink, &repeated).await;
+        assert_eq!(ids_and_offset(&schema), "{1,2,3,4,5}|5");
     }
 }
 
@@ -87,14 +136,20 @@ async fn i5_blocks_are_neither_repeated_nor_loaded_by_a_fenced_owner() {
     let mut sink = open(&config).await;
 
     let first = blocks(PostgresBinary, 1, &[&[1, 2]]);
-    assert_eq!(sink.write_blocks(&first).await.unwrap(), Written);
+    assert_eq!(
+        sink.write_blocks(&first, &mut empty()).await.unwrap(),
+        Written
+    );
     for repeated in [first, blocks(PostgresBinary, 2, &[&[2, 3]])] {
-        assert_eq!(sink.write_blocks(&repeated).await.unwrap(), Declined);
+        assert_eq!(
+            sink.write_blocks(&repeated, &mut empty()).await.unwrap(),
+            Declined
+        );
     }
 
     open_as(&config, context(2)).await.unwrap();
     let error = sink
-        .write_blocks(&blocks(PostgresBinary, 4, &[&[4]]))
+        .write_blocks(&blocks(PostgresBinary, 4, &[&[4]]), &mut empty())
         .await
         .unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Fenced);
@@ -116,7 +171,9 @@ async fn i12_blocks_are_declined_unless_the_table_stores_them_unchanged() {
         let mut sink = open(&minimal_config(&schema, overrides)).await;
 
         for encoding in [PostgresText, PostgresBinary] {
-            let result = sink.write_blocks(&blocks(encoding, 1, &[&[1]])).await;
+            let result = sink
+                .write_blocks(&blocks(encoding, 1, &[&[1]]), &mut empty())
+                .await;
             assert_eq!(result.unwrap(), Declined, "{columns}");
         }
     }
@@ -127,7 +184,7 @@ async fn i12_binary_block_is_not_loaded_into_a_column_whose_type_has_changed() {
     let schema = create_schema();
     let mut sink = open(&minimal_config(&schema, json!({}))).await;
     assert_eq!(
-        sink.write_blocks(&blocks(PostgresBinary, 1, &[&[1]]))
+        sink.write_blocks(&blocks(PostgresBinary, 1, &[&[1]]), &mut empty())
             .await
             .unwrap(),
         Written
@@ -137,7 +194,7 @@ async fn i12_binary_block_is_not_loaded_into_a_column_whose_type_has_changed() {
         "ALTER TABLE {schema}.t ALTER id TYPE double precision"
     ));
     assert_eq!(
-        sink.write_blocks(&blocks(PostgresBinary, 2, &[&[2]]))
+        sink.write_blocks(&blocks(PostgresBinary, 2, &[&[2]]), &mut empty())
             .await
             .unwrap(),
         Declined
@@ -156,7 +213,7 @@ async fn replica_loads_blocks_before_the_rows_that_they_reference() {
     for (mode, expected) in [("client", Declined), ("replica", Written)] {
         let mut sink = open(&minimal_config(&schema, json!({"apply_as": mode}))).await;
         assert_eq!(
-            sink.write_blocks(&blocks(PostgresBinary, 1, &[&[1]]))
+            sink.write_blocks(&blocks(PostgresBinary, 1, &[&[1]]), &mut empty())
                 .await
                 .unwrap(),
             expected
@@ -175,7 +232,10 @@ async fn second_session_lasts_only_while_blocks_load_and_is_dispensable() {
     let mut load = async || {
         let id = i64::from(next);
         let pair = blocks(PostgresBinary, next.into(), &[&[id], &[id + 1]]);
-        assert_eq!(sink.write_blocks(&pair).await.unwrap(), Written);
+        assert_eq!(
+            sink.write_blocks(&pair, &mut empty()).await.unwrap(),
+            Written
+        );
         next += 2;
         assert!(next < 500, "no second session has opened");
     };

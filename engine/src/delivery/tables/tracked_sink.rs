@@ -4,8 +4,9 @@ use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, MessageMetadata,
-    RecordOutcome, Sink, SinkWriteResult, TableEventKind, TableNotice, Text,
+    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind,
+    MessageMetadata, RecordOutcome, Sink, SinkRecord, SinkWriteResult, TableEventKind, TableNotice,
+    Text,
 };
 
 use super::SinkTables;
@@ -35,16 +36,19 @@ impl SinkTables {
         }))
     }
 
-    fn record_blocks(&self, batch: &Batch) {
+    fn record_blocks(&self, first: &Batch, tally: &TalliedBlocks<'_>) {
         let tracker = &self.store.tracker;
-        tracker.count_written(&self.sink, batch.records.iter().map(|block| &block.message));
+        if let Some(SinkRecord { message, .. }) = first.records.first()
+            && let Some(mut block) = message.block().cloned()
+        {
+            // All blocks are of one table, so they count like a single large one.
+            block.rows = tally.rows;
+            tracker.count_written(&self.sink, [message.clone().with_block(block)].iter());
+        }
         if self.commits_tables {
-            tracker.record_committed(&self.sink, &batch.token.stream, batch.token.last);
+            tracker.record_committed(&self.sink, &first.token.stream, tally.last_seq);
         }
-        if let Some(last) = batch.records.last() {
-            self.newest_ms
-                .store(last.message.ingest_time_ms, Ordering::Relaxed);
-        }
+        self.newest_ms.store(tally.newest_ms, Ordering::Relaxed);
     }
 
     /// Records the outcome of a write, and withdraws the rejections that it has made obsolete.
@@ -76,6 +80,44 @@ impl SinkTables {
                 }
             }
         }
+    }
+}
+
+/// Adds up the blocks that a sink takes, without keeping them in memory.
+struct TalliedBlocks<'a> {
+    stream: &'a mut dyn BlockStream,
+    rows: u32,
+    last_seq: u64,
+    newest_ms: i64,
+}
+
+impl<'a> TalliedBlocks<'a> {
+    fn after(first: &Batch, stream: &'a mut dyn BlockStream) -> Self {
+        let mut tally = Self {
+            stream,
+            rows: 0,
+            last_seq: 0,
+            newest_ms: 0,
+        };
+        tally.add(first);
+        tally
+    }
+
+    fn add(&mut self, batch: &Batch) {
+        self.last_seq = batch.token.last;
+        for block in &batch.records {
+            self.rows += block.message.row_count() as u32;
+            self.newest_ms = block.message.ingest_time_ms;
+        }
+    }
+}
+
+#[async_trait]
+impl BlockStream for TalliedBlocks<'_> {
+    async fn next_batch(&mut self) -> Option<Batch> {
+        let batch = self.stream.next_batch().await?;
+        self.add(&batch);
+        Some(batch)
     }
 }
 
@@ -121,15 +163,20 @@ impl Sink for TrackedSink {
         result
     }
 
-    async fn write_blocks(&mut self, batch: &Batch) -> Result<BlockWriteResult, ConnectorError> {
+    async fn write_blocks(
+        &mut self,
+        batch: &Batch,
+        more: &mut dyn BlockStream,
+    ) -> Result<BlockWriteResult, ConnectorError> {
         if self.tables.has_failed_rows().await.map_err(fatal)? {
             return Ok(BlockWriteResult::Declined);
         }
 
-        let result = self.inner.write_blocks(batch).await;
+        let mut more = TalliedBlocks::after(batch, more);
+        let result = self.inner.write_blocks(batch, &mut more).await;
         self.apply_notices();
         if matches!(result, Ok(BlockWriteResult::Written)) {
-            self.tables.record_blocks(batch);
+            self.tables.record_blocks(batch, &more);
         }
         self.tables.save_marks().await.map_err(fatal)?;
         result

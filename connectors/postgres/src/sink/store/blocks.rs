@@ -1,20 +1,13 @@
 //! Passes the COPY data of snapshot blocks to the server unparsed.
 
-use bytes::Bytes;
 use hermod_connectors_sql::sink::{
     block::SqlBlockLoad, error::SqlTransactionError, store::SqlSinkConnection as _,
 };
 use hermod_sdk::{BlockColumn, BlockEncoding};
 use tokio_postgres::types::Type;
 
-use super::{PgStoreConnection, replica::set_role_sql, steps::send_copy_data};
+use super::{PgStoreConnection, open_copy::OpenCopy, replica::set_role_sql};
 use crate::{error::transaction_error, name::quoted};
-
-/// The signature, no flags, and no header extension.
-///
-/// Source: PostgreSQL manual, COPY, "Binary Format".
-const BINARY_HEADER: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
-const BINARY_TRAILER: &[u8] = b"\xff\xff";
 
 /// Returns whether the table's columns, as they were described, read the blocks' encoding.
 pub(super) fn is_readable(load: &SqlBlockLoad<'_>) -> bool {
@@ -46,11 +39,35 @@ fn reads_binary(target: &str, source: BlockColumn) -> bool {
 }
 
 impl PgStoreConnection {
-    /// Sends all blocks in one COPY. Fails with `NeedsFallback` if a column's type has changed.
+    /// Adds blocks to the transaction's COPY, which the commit ends. Fails with `NeedsFallback` if a
+    /// column's type has changed.
     pub(super) async fn copy_blocks(
         &mut self,
         load: &SqlBlockLoad<'_>,
     ) -> Result<(), SqlTransactionError> {
+        // A small table, which is a single block, is not worth another session.
+        let is_bulk = self.open_copy.is_some() || load.blocks.len() > 1;
+        let mut copy = match self.open_copy.take() {
+            Some(copy) => copy,
+            None => self.start_block_copy(load).await?,
+        };
+
+        for block in &load.blocks {
+            if is_bulk {
+                self.wal_writer.keep_awake();
+            }
+            copy.send(block.data.clone())
+                .await
+                .map_err(transaction_error)?;
+        }
+        self.open_copy = Some(copy);
+        Ok(())
+    }
+
+    async fn start_block_copy(
+        &mut self,
+        load: &SqlBlockLoad<'_>,
+    ) -> Result<OpenCopy, SqlTransactionError> {
         if self.sets_role {
             self.execute(set_role_sql(load.as_replica)).await?;
         }
@@ -62,27 +79,17 @@ impl PgStoreConnection {
             .map(|index| quoted(&table.columns[*index].spec.name))
             .collect::<Vec<_>>()
             .join(", ");
-        let mut parts: Vec<_> = load.blocks.iter().map(|block| block.data.clone()).collect();
-        let mut sql = format!("COPY {} ({names}) FROM STDIN", table.sql);
-        if load.blocks[0].encoding == BlockEncoding::PostgresBinary {
-            self.lock_types(load, &names).await?;
-            sql.push_str(" (FORMAT binary)");
-            parts.insert(0, Bytes::from_static(BINARY_HEADER));
-            parts.push(Bytes::from_static(BINARY_TRAILER));
+        let sql = format!("COPY {} ({names}) FROM STDIN", table.sql);
+        if load.blocks[0].encoding != BlockEncoding::PostgresBinary {
+            return self.start_copy(&sql, table).await;
         }
 
-        let mut copy = self.start_copy(&sql, table).await?;
-        for part in parts {
-            // A small table, which is a single block, is not worth another session.
-            if load.blocks.len() > 1 {
-                self.wal_writer.keep_awake();
-            }
-            send_copy_data(&mut copy, part)
-                .await
-                .map_err(transaction_error)?;
-        }
-        self.open_copy = Some(copy);
-        Ok(())
+        self.lock_types(load, &names).await?;
+        let mut copy = self
+            .start_copy(&format!("{sql} (FORMAT binary)"), table)
+            .await?;
+        copy.start_binary().await.map_err(transaction_error)?;
+        Ok(copy)
     }
 
     /// I12: binary data names no types, so a column that has just become `double precision` would

@@ -1,7 +1,6 @@
 //! Runs write steps in the open transaction.
 
-use bytes::Bytes;
-use futures_util::{SinkExt as _, future::join_all};
+use futures_util::future::join_all;
 use hermod_connectors_sql::sink::{
     error::SqlTransactionError,
     step::{SqlStatementKind, SqlWriteStep},
@@ -9,20 +8,17 @@ use hermod_connectors_sql::sink::{
     table::SqlTargetTable,
 };
 use hermod_sdk::ConnectorError;
-use tokio::task::yield_now;
 use tokio_postgres::{Statement, error::SqlState};
 
 use super::{
-    OpenCopy, PgStoreConnection,
+    PgStoreConnection,
     ddl::lift_timeout_sql,
     encoding,
+    open_copy::OpenCopy,
     replica::set_role_sql,
     statement::{self, PgBoundStatement, sparse::needs_defaults},
 };
 use crate::error::{connector_error, transaction_error, write_error};
-
-/// Maximum size of a message of a COPY. The server reads all of one before it loads any row of it.
-const COPY_MESSAGE_BYTES: usize = 256 << 10;
 
 /// Number of rows of a COPY that are encoded at a time.
 const COPY_CHUNK_ROWS: usize = 500;
@@ -60,9 +56,8 @@ impl PgStoreConnection {
                 && !needs_defaults(step)
             {
                 self.run(&mut pending).await?;
-                let mut copy = self.copy(step).await?;
-                copy.as_mut()
-                    .finish()
+                let copy = self.copy(step).await?;
+                copy.finish()
                     .await
                     .map_err(|error| write_error(error, step.table, &step.columns))?;
             } else {
@@ -142,13 +137,9 @@ impl PgStoreConnection {
         };
 
         let failed = |error| write_error(error, step.table, &step.columns);
-        send_copy_data(&mut copy, first_chunk)
-            .await
-            .map_err(failed)?;
+        copy.send(first_chunk).await.map_err(failed)?;
         for first in (COPY_CHUNK_ROWS..step.rows.len()).step_by(COPY_CHUNK_ROWS) {
-            send_copy_data(&mut copy, encode(first)?)
-                .await
-                .map_err(failed)?;
+            copy.send(encode(first)?).await.map_err(failed)?;
         }
         Ok(copy)
     }
@@ -160,7 +151,7 @@ impl PgStoreConnection {
     ) -> Result<OpenCopy, SqlTransactionError> {
         let statement = self.prepared(sql).await?;
         match self.client.copy_in(&statement).await {
-            Ok(copy) => Ok(Box::pin(copy)),
+            Ok(copy) => Ok(OpenCopy::new(copy)),
             Err(error) => Err(self.copy_start_error(error, table).into()),
         }
     }
@@ -209,19 +200,6 @@ impl PgStoreConnection {
         }
         Ok(())
     }
-}
-
-pub(super) async fn send_copy_data(
-    copy: &mut OpenCopy,
-    mut data: Bytes,
-) -> Result<(), tokio_postgres::Error> {
-    while !data.is_empty() {
-        copy.send(data.split_to(data.len().min(COPY_MESSAGE_BYTES)))
-            .await?;
-    }
-    // Lets the driver send the data, so that the server loads it while more is encoded.
-    yield_now().await;
-    Ok(())
 }
 
 fn grant_sql(table: &SqlTargetTable, user: &str) -> String {

@@ -224,8 +224,8 @@ pub trait SqlSinkConnection: Send + 'static {
         false
     }
 
-    /// Inserts blocks in the open transaction. A rejection may be reported by the commit that must
-    /// follow.
+    /// Inserts blocks in the open transaction. Only more blocks of the same kind, the commit or
+    /// [`abort_stream`](Self::abort_stream) may follow. A rejection may be reported by the commit.
     async fn load_blocks(&mut self, _load: &SqlBlockLoad<'_>) -> Result<(), SqlTransactionError> {
         Err(SqlTransactionError::NeedsFallback)
     }

@@ -3,7 +3,7 @@
 use std::{borrow::Cow, time::Duration};
 
 use hermod_sdk::{
-    Batch, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, SinkContext,
+    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, SinkContext,
     SinkWriteResult, TableNotice,
 };
 use tokio::time::{Instant, timeout};
@@ -149,6 +149,7 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
     pub async fn write_blocks(
         &mut self,
         batch: &Batch,
+        more: &mut dyn BlockStream,
     ) -> Result<BlockWriteResult, ConnectorError> {
         let mut session = self.take_session().await?;
         session.catalog.expire();
@@ -158,7 +159,7 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         let limit = self.timeout;
         let write = Box::pin(
             self.start_write(&mut session, &deadline)
-                .write_blocks(batch),
+                .write_blocks(batch, more),
         );
         let result = deadline
             .run(limit, write)

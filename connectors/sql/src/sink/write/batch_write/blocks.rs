@@ -1,14 +1,15 @@
-//! Loads a batch of blocks in one transaction, or declines it.
+//! Loads a stream of blocks in one transaction, or declines it.
 //!
 //! Declined blocks come back as rows, so existing keys, rejected rows and columns that need altering
 //! are all left to the ordinary write.
 
-use hermod_sdk::{Batch, BlockWriteResult, ConnectorError, SinkWriteResult};
+use hermod_sdk::{Batch, BlockStream, BlockWriteResult, ConnectorError, SinkWriteResult};
 
 use super::{SqlBatchWrite, segment::resolve_tables};
 use crate::sink::{
     backend::store::SqlSinkConnection,
     model::{block::SqlBlockLoad, error::SqlTransactionError},
+    rows::mapping::SqlTableMapping,
     tables::target::end_transaction,
 };
 
@@ -16,6 +17,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
     pub(crate) async fn write_blocks(
         mut self,
         batch: &Batch,
+        more: &mut dyn BlockStream,
     ) -> Result<BlockWriteResult, ConnectorError> {
         let takes_blocks =
             self.settings.stores_rows_unchanged() && self.catalog.configured.is_none();
@@ -34,9 +36,9 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             return Ok(BlockWriteResult::Declined);
         }
 
-        match self.attempt_blocks(batch, &load).await {
-            Ok(()) => {
-                self.record_loaded(batch);
+        match self.attempt_blocks(batch, &load, more, mapping).await {
+            Ok(last) => {
+                self.record_loaded(batch, last);
                 return Ok(BlockWriteResult::Written);
             }
             Err(SqlTransactionError::Other(error)) => return Err(error),
@@ -48,15 +50,19 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 self.catalog.forget(&mapping.target_name);
             }
         }
+        self.store.abort_stream();
         end_transaction(&mut *self.store, "ROLLBACK").await?;
         Ok(BlockWriteResult::Declined)
     }
 
+    /// Loads the blocks of `batch` and `more`. Returns the committed sequence number.
     async fn attempt_blocks(
         &mut self,
         batch: &Batch,
         load: &SqlBlockLoad<'_>,
-    ) -> Result<(), SqlTransactionError> {
+        more: &mut dyn BlockStream,
+        mapping: &SqlTableMapping,
+    ) -> Result<u64, SqlTransactionError> {
         // I5: this fails for a fenced writer, and no other can commit until the transaction ends.
         let offset = self.store.begin(self.cx, batch).await?;
         if offset.unwritten(batch).len() < batch.records.len() {
@@ -64,17 +70,25 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         }
 
         self.store.load_blocks(load).await?;
+        let mut token = batch.token.clone();
+        // The write times out only if the server stops taking blocks.
+        while let Some(next) = self.deadline.suspend(more.next_batch()).await {
+            let load = mapping
+                .block_load(&next.records)
+                .ok_or(SqlTransactionError::NeedsFallback)?;
+            self.store.load_blocks(&load).await?;
+            token = next.token;
+        }
+
+        // Beforehand, because a commit can succeed without its response arriving.
+        *self.highest_seq = (*self.highest_seq).max(Some(token.last));
         self.store
-            .commit(
-                self.cx,
-                batch,
-                batch.token.last,
-                batch.token.position.as_ref(),
-            )
-            .await
+            .commit(self.cx, batch, token.last, token.position.as_ref())
+            .await?;
+        Ok(token.last)
     }
 
-    fn record_loaded(&mut self, batch: &Batch) {
+    fn record_loaded(&mut self, batch: &Batch, last: u64) {
         let state = &mut *self.state;
         state.fast_path.record_success();
         state.fault_attribution.record_success();
@@ -82,6 +96,6 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         state
             .streaks
             .end(&batch.records, &SinkWriteResult::All, &mut state.notices);
-        state.confirmed = state.confirmed.max(Some(batch.token.last));
+        state.confirmed = state.confirmed.max(Some(last));
     }
 }
