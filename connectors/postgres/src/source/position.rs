@@ -34,6 +34,9 @@ pub struct PostgresCdcPosition {
     /// Progress of the initial snapshot, until it completes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copy: Option<PostgresSnapshotState>,
+    /// The changes that a resumed initial snapshot has already seen, until the stream is past them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) overlap: Option<SnapshotOverlap>,
     /// Progress of the incremental snapshot that is running.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub again: Vec<PostgresResnapshotState>,
@@ -104,6 +107,25 @@ pub struct PostgresSnapshotState {
     /// are also in the stream.
     #[serde(default, skip_serializing_if = "is_blank")]
     pub seen: Text,
+}
+
+/// The part of the stream that preceded a resumed read of tables without a key.
+///
+/// That read lacks the rows that this part updates or deletes. A sink would not find them, or would
+/// change an equal row instead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SnapshotOverlap {
+    /// The lowest OID of those tables.
+    pub(crate) table: u32,
+    /// The read saw no transaction that committed at or after this LSN.
+    pub(crate) until: Lsn,
+}
+
+impl SnapshotOverlap {
+    /// Returns whether the read of a table may have seen the transaction that commits at `commit`.
+    pub(crate) fn contains(self, table: u32, commit: Lsn) -> bool {
+        table >= self.table && commit < self.until
+    }
 }
 
 /// Progress of a table's incremental snapshot.
@@ -222,6 +244,12 @@ impl PostgresCdcPosition {
         waiting.insert(table, true);
         self.waiting = pending::encode(&waiting);
         self.altered = pending::with(&self.altered, table);
+    }
+
+    /// Records that a table without a key is read with a snapshot that was taken before `until`.
+    pub(crate) fn extend_overlap(&mut self, table: u32, until: Lsn) {
+        let table = self.overlap.map_or(table, |it| it.table.min(table));
+        self.overlap = Some(SnapshotOverlap { table, until });
     }
 
     /// Returns the tables whose incremental snapshot is queued or running.

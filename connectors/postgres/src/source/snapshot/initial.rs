@@ -4,7 +4,9 @@
 //! physical order. A snapshot position is therefore the location of a row, and an interrupted
 //! snapshot resumes there. It resumes with a new exported snapshot while streaming still starts at
 //! the original LSN, so rows that changed in between are emitted twice and the stream's version
-//! wins. See [`visible_in_snapshot`].
+//! wins. That takes a key. Of a table without one, only the rows of the original snapshot are read
+//! (see [`visible_in_snapshot`]), and the stream has the table read again if some of them may be
+//! gone (see [`SnapshotOverlap`](crate::source::position::SnapshotOverlap)).
 
 mod session;
 
@@ -242,8 +244,13 @@ async fn is_reloaded_later(
         return Ok(true);
     }
     plan.schemas.check_snapshot(table, &mut base)?;
-    if plan.is_resumed && table.key.is_empty() && is_rewritten(catalog, unit, state).await? {
-        base.reload(table.id, |_| false);
+    if plan.is_resumed && table.key.is_empty() {
+        if is_rewritten(catalog, unit, state).await? {
+            base.reload(table.id, |_| false);
+        } else {
+            let now = catalog.current_lsn().await?.ok_or_else(session_lost)?;
+            base.extend_overlap(table.id, now);
+        }
     }
     let is_reloaded = pending::contains(&base.altered, table.id);
     output.set_base(base);

@@ -3,6 +3,7 @@
 mod deferrable;
 mod generated;
 mod incremental;
+mod overlap;
 mod schema;
 
 use std::{
@@ -219,6 +220,7 @@ impl PgoutputDecoder {
     /// tables.
     async fn emit_idle_position(&mut self) -> Result<(), CdcStopReason> {
         if let Some(end) = self.idle_lsn.take() {
+            self.forget_overlap(end);
             self.output
                 .send_position(PgCdcOffset::Stream(end, 0))
                 .await?;
@@ -430,6 +432,9 @@ impl PgoutputDecoder {
         fetched: &FetchedValues,
     ) -> Result<(), ConnectorError> {
         let (is_new, table) = (self.count_message()?, self.table(relation)?);
+        if operation == Operation::Update {
+            self.reload_if_row_was_missed(&table);
+        }
         let is_new = is_new && !self.is_withheld(&table);
         let transaction = self.transaction.as_mut().ok_or_else(out_of_order)?;
         if operation == Operation::Create {
@@ -447,6 +452,7 @@ impl PgoutputDecoder {
 
     fn emit_delete(&mut self, relation: u32, old: OldTuple<'_>) -> Result<(), ConnectorError> {
         let table = self.table(relation)?;
+        self.reload_if_row_was_missed(&table);
         if self.count_message()? && !self.is_withheld(&table) {
             let Some(transaction) = &self.transaction else {
                 return Err(out_of_order());

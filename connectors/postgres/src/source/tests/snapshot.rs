@@ -271,6 +271,93 @@ async fn keyless_table_rewritten_during_snapshot_is_read_again() {
     source.close().await.unwrap();
 }
 
+/// Interrupts the snapshot of a keyless table in which every row has a twin, and changes the table
+/// before it resumes. Returns the number of truncates, once the messages add up to the table.
+async fn resume_keyless_snapshot(change: &str) -> usize {
+    let fixture = CdcFixture::new(
+        shared(),
+        &["u", "marker"],
+        "CREATE TABLE u (n int); ALTER TABLE u REPLICA IDENTITY FULL; CREATE TABLE marker (id int PRIMARY KEY); \
+         INSERT INTO u SELECT i / 2 FROM generate_series(0, 99) i; INSERT INTO marker VALUES (0)",
+    );
+    let is_marker = |row: &Message| &*row.table == "marker" && row.table_event().is_none();
+    let mut source = fixture.open(None).await.unwrap();
+    let (mut messages, position) = read(&mut source, 50).await;
+    drop(source);
+
+    fixture.run(change);
+    let mut source = fixture.open(Some(position)).await.unwrap();
+    let (rows, position) = read(&mut source, 10).await;
+    messages.extend(rows);
+    drop(source);
+
+    // The rest of the snapshot, and the stream, are each read by a run of their own.
+    let mut source = fixture.open(Some(position)).await.unwrap();
+    let (rows, position) = read_until(&mut source, is_marker).await;
+    messages.extend(rows);
+    source.close().await.unwrap();
+
+    let mut source = fixture.open(Some(position)).await.unwrap();
+    fixture.run("DELETE FROM u WHERE n = 1");
+    for marker in 1.. {
+        fixture.run(&format!("INSERT INTO marker VALUES ({marker})"));
+        let (rows, position) = read_until(&mut source, is_marker).await;
+        messages.extend(rows);
+        if decode_position(&position).unfinished().is_empty() {
+            break;
+        }
+    }
+    source.close().await.unwrap();
+
+    let mut target = Vec::new();
+    let mut truncates = 0;
+    for message in messages.iter().filter(|message| &*message.table == "u") {
+        match message.table_event() {
+            Some(event) if *event == TableEvent::truncate_before_snapshot() => {
+                target.clear();
+                truncates += 1;
+            }
+            Some(_) => {}
+            None => apply_to_keyless(&mut target, message),
+        }
+    }
+    target.sort();
+    let expected = fixture.run("SELECT to_json(u) FROM u");
+    let mut expected: Vec<_> = expected.lines().collect();
+    expected.sort_unstable();
+    assert_eq!(target, expected, "{change}");
+    truncates
+}
+
+fn apply_to_keyless(target: &mut Vec<String>, message: &Message) {
+    if matches!(message.operation, Operation::Update | Operation::Delete) {
+        let before = String::from_utf8(message.before.clone().unwrap().to_vec()).unwrap();
+        let index = target.iter().position(|row| *row == before);
+        target.remove(index.unwrap_or_else(|| panic!("the target lacks {before}")));
+    }
+    if message.operation != Operation::Delete {
+        target.push(payload(message));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_keyless_table_that_loses_unread_rows_while_interrupted_is_read_again() {
+    for change in [
+        "DELETE FROM u WHERE ctid = '(0,91)'",
+        "UPDATE u SET n = -n WHERE n = 45",
+    ] {
+        assert_eq!(resume_keyless_snapshot(change).await, 1, "{change}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_keyless_table_that_only_grows_while_interrupted_resumes() {
+    assert_eq!(
+        resume_keyless_snapshot("INSERT INTO u VALUES (45)").await,
+        0
+    );
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn resnapshot_request_during_initial_snapshot_is_stored_with_next_position() {
     let fixture = CdcFixture::new(
