@@ -1,5 +1,7 @@
 //! Topic constraints, used to detect an invalid record before it aborts a transaction.
 
+use std::time::Duration;
+
 use hermod_sdk::{ConnectorError, ErrorKind};
 use krafka::{
     Kafka, KrafkaError,
@@ -9,8 +11,13 @@ use krafka::{
     },
     error::ErrorCode,
 };
+use tokio::time::{Instant, sleep};
 
 use super::{error::connector_error, record::OutgoingKafkaRecord};
+
+/// How long a new topic may take to appear on the brokers, and the delay between checks.
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(10);
+const PROPAGATION_DELAY: Duration = Duration::from_millis(50);
 
 /// The topic settings that can cause a record to be rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -134,6 +141,22 @@ pub(crate) async fn find(
         })) => Ok(None),
         Some(Err(error)) => Err(connector_error(&error)),
     }
+}
+
+/// Describes a topic that has just been created. The controller confirms a creation before the
+/// brokers have learned of it.
+pub(crate) async fn describe_created(
+    kafka: &Kafka,
+    name: &str,
+) -> Result<TopicDescription, ConnectorError> {
+    let deadline = Instant::now() + PROPAGATION_TIMEOUT;
+    while Instant::now() < deadline {
+        if let Some(topic) = find(kafka, name).await? {
+            return Ok(topic);
+        }
+        sleep(PROPAGATION_DELAY).await;
+    }
+    Err(missing_topic_error(name))
 }
 
 /// Creates a topic unless it already exists.

@@ -23,7 +23,7 @@ use crate::kafka::{
     error::{connector_error, fenced_as_retryable},
     record::OutgoingKafkaRecord,
     scanner::{KafkaTopicScanner, high_watermark},
-    topic::{KafkaTopicLimits, create_topic, describe},
+    topic::{KafkaTopicLimits, create_topic, describe, describe_created},
 };
 use reader::{KafkaBufferReader, entries};
 
@@ -75,7 +75,7 @@ impl KafkaRemoteBuffer {
                 .with_config("retention.ms", "-1")
                 .with_config("retention.bytes", "-1");
             create_topic(&kafka, new_topic).await?;
-            describe(&kafka, &topic).await?
+            describe_created(&kafka, &topic).await?
         };
         let replicas = description
             .partitions

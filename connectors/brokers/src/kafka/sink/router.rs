@@ -5,21 +5,19 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use hermod_connectors_kit::text::template::TopicNameTemplate;
 use hermod_sdk::{ConnectorError, ErrorKind, Message};
 use krafka::{Kafka, KrafkaError, admin::NewTopic, error::ErrorCode};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::KafkaSinkConfig;
 use crate::kafka::{
     client::BATCH_BYTES,
     error::connector_error,
-    topic::{KafkaTopicLimits, describe, find, try_create_topic},
+    topic::{KafkaTopicLimits, describe, describe_created, find, try_create_topic},
 };
 
 /// Maximum number of topics whose limits are cached (I9).
 const TOPICS_MAX: usize = 10_000;
 /// How long a topic is known to be unusable before the cluster is asked again.
 const UNUSABLE_TTL: Duration = Duration::from_secs(1);
-/// How long a new topic may take to appear on all brokers.
-const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Topics that only the brokers may write.
 const INTERNAL_TOPICS: [&str; 4] = [
@@ -167,10 +165,7 @@ impl KafkaTopicRouter {
                 }
                 created => created.map_err(|error| connector_error(&error))?,
             }
-            let deadline = Instant::now() + PROPAGATION_TIMEOUT;
-            while find(&self.kafka, name).await?.is_none() && Instant::now() < deadline {
-                sleep(Duration::from_millis(50)).await;
-            }
+            describe_created(&self.kafka, name).await?;
         }
         Ok(Ok(Arc::new(RoutedTopic {
             name: name.into(),
