@@ -23,25 +23,37 @@ const WRITE_TIME: Duration = Duration::from_secs(2);
 /// How long a write waits for a block that the source has not delivered yet.
 const BLOCK_WAIT: Duration = Duration::from_millis(100);
 
-/// The number of blocks that a write may take after its first.
-///
-/// It restarts at 0 after a refusal, so that a bad row wastes little work.
-#[derive(Default)]
-pub(super) struct BlockWindow(usize);
+/// The number of blocks that a write may take.
+pub(super) struct BlockWindow {
+    blocks: usize,
+    /// Restarts at 1 after a refusal and then doubles, so that bad rows waste little work.
+    ceiling: usize,
+}
+
+impl Default for BlockWindow {
+    /// The first write measures the target with one block.
+    fn default() -> Self {
+        Self {
+            blocks: 1,
+            ceiling: WINDOW_MAX,
+        }
+    }
+}
 
 impl BlockWindow {
-    /// Adapts to a successful write.
+    /// Adapts to a successful write. Blocks queue up on the connection, so the time limit alone
+    /// would not keep the writes to a slow target short.
     pub(super) fn record(&mut self, blocks: usize, elapsed: Duration) {
-        self.0 = if elapsed < 2 * WRITE_TIME {
-            (2 * self.0 + 1).min(WINDOW_MAX - 1)
-        } else {
-            // The target needed long for the blocks that were queued on its connection.
-            blocks / 2
-        };
+        let time_max = 2 * WRITE_TIME;
+        let loadable = blocks as f64 * time_max.div_duration_f64(elapsed);
+
+        self.ceiling = (2 * self.ceiling).min(WINDOW_MAX);
+        self.blocks = (loadable as usize).clamp(1, self.ceiling);
     }
 
     pub(super) fn reset(&mut self) {
-        self.0 = 0;
+        self.blocks = 1;
+        self.ceiling = 1;
     }
 }
 
@@ -69,7 +81,7 @@ impl<'a> BufferedBlockStream<'a> {
             delivery,
             boundary: batcher.boundary().clone(),
             batcher,
-            blocks_max: 1 + window.0,
+            blocks_max: window.blocks,
             ends_at: Instant::now() + WRITE_TIME,
             blocks: 0,
             is_interrupted: false,
@@ -122,15 +134,28 @@ impl BlockStream for BufferedBlockStream<'_> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn window_grows_to_its_limit_and_shrinks_for_a_slow_target() {
-        let mut window = BlockWindow::default();
-        for _ in 0..20 {
-            window.record(1 + window.0, WRITE_TIME);
-        }
-        assert_eq!(1 + window.0, WINDOW_MAX);
+    const FAST: Duration = Duration::from_millis(1);
 
-        window.record(10, 3 * WRITE_TIME);
-        assert_eq!(window.0, 5);
+    #[test]
+    fn window_follows_the_speed_of_the_target() {
+        let mut window = BlockWindow::default();
+        window.record(1, FAST);
+        assert_eq!(window.blocks, WINDOW_MAX);
+
+        window.record(10, 4 * WRITE_TIME);
+        assert_eq!(window.blocks, 5);
+
+        window.record(1, 4 * WRITE_TIME);
+        assert_eq!(window.blocks, 1);
+    }
+
+    #[test]
+    fn window_only_doubles_after_a_refusal() {
+        let mut window = BlockWindow::default();
+        window.reset();
+        for expected in [1, 2, 4, 8] {
+            assert_eq!(window.blocks, expected);
+            window.record(window.blocks, FAST);
+        }
     }
 }
