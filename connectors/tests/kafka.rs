@@ -24,10 +24,12 @@ use tokio::sync::{Mutex, MutexGuard};
 fn shared_with_certificate() -> &'static (KafkaTestBroker, String) {
     static SERVER: LazyLock<(KafkaTestBroker, String)> = LazyLock::new(|| {
         let (certificate, key) = auth::certificate();
-        (
-            KafkaTestBroker::start_with_tls(&certificate, &key),
-            certificate,
-        )
+        let server = KafkaTestBroker::start_with_tls(&certificate, &key);
+
+        // The first request for a group starts the coordinator. Until it runs, the client library
+        // retries a join even for a closed consumer, which then fences its successor once.
+        server.committed("start-coordinator");
+        (server, certificate)
     });
     &SERVER
 }
