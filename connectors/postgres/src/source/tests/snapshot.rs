@@ -359,6 +359,36 @@ async fn i12_keyless_table_that_only_grows_while_interrupted_resumes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn overlap_leaves_the_position_once_the_stream_is_past_it() {
+    let mut fixture = CdcFixture::new(
+        shared(),
+        &["u"],
+        "CREATE TABLE u (n int); ALTER TABLE u REPLICA IDENTITY FULL; \
+         INSERT INTO u SELECT generate_series(1, 100)",
+    );
+    fixture.config.heartbeat_ms = 100;
+    let mut source = fixture.open(None).await.unwrap();
+    let (_, position) = read(&mut source, 50).await;
+    drop(source);
+
+    let mut source = fixture.open(Some(position)).await.unwrap();
+    let (_, mut position) = read(&mut source, 50).await;
+    assert!(decode_position(&position).overlap.is_some());
+
+    let forgotten = timeout(TIMEOUT, async {
+        while decode_position(&position).overlap.is_some() {
+            let Ok(ReadOutcome::Batch(batch)) = source.read(LIMIT).await else {
+                panic!("the stream stopped");
+            };
+            assert!(batch.messages.is_empty());
+            position = batch.position;
+        }
+    });
+    forgotten.await.expect("the overlap stayed");
+    source.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn resnapshot_request_during_initial_snapshot_is_stored_with_next_position() {
     let fixture = CdcFixture::new(
         shared(),
