@@ -11,7 +11,7 @@ use anyhow::{Context as _, ensure};
 use hermod_testkit::DatabaseServer;
 use serde_json::{Value, json};
 
-use super::polling::{PolledServer, TIMEOUT, wait_for};
+use super::polling::{PolledServer, TIMEOUT, wait_for_each};
 
 /// The measurements of one repetition of a snapshot.
 pub(super) struct SnapshotResult {
@@ -66,7 +66,9 @@ impl RunningHermod {
         rows: u64,
         theirs: Duration,
     ) -> anyhow::Result<SnapshotResult> {
-        // Counting would slow the copy down, so it starts once a row in every percent has arrived.
+        // Queries slow the copy down, so each costlier one waits for a cheaper one: the last row,
+        // then a row in every percent, then the count.
+        let last_row = format!("SELECT count(*) FROM orders WHERE id = {rows}");
         let ids: Vec<_> = (1..=100)
             .map(|percent| (rows * percent / 100).to_string())
             .collect();
@@ -74,7 +76,7 @@ impl RunningHermod {
             "SELECT count(*) FROM orders WHERE id IN ({})",
             ids.join(",")
         );
-        wait_for(target, "ours", &samples, "100")?;
+        wait_for_each(target, "ours", &[(&last_row, "1"), (&samples, "100")])?;
 
         let mut ours = self.started.elapsed();
         while query(target, "ours", "SELECT count(*) FROM orders")? != rows.to_string() {

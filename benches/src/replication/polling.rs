@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, ensure};
 use hermod_testkit::{DatabaseServer, MariaDbTestServer, PostgresTestServer};
 
 pub(super) const TIMEOUT: Duration = Duration::from_mins(15);
@@ -52,28 +52,47 @@ pub(super) fn wait_for(
     sql: &str,
     expected: &str,
 ) -> anyhow::Result<()> {
+    wait_for_each(server, database, &[(sql, expected)])
+}
+
+/// Waits for one query after another, given each with its expected row.
+pub(super) fn wait_for_each(
+    server: &impl PolledServer,
+    database: &str,
+    queries: &[(&str, &str)],
+) -> anyhow::Result<()> {
     let mut client = server
         .client(database)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()?;
-    let result = poll(&mut client, sql, expected);
+    let result = poll(&mut client, queries);
     client.wait()?;
-    result.with_context(|| format!("`{sql}` never returned {expected} in `{database}`"))
+    result.with_context(|| format!("in the database `{database}`"))
 }
 
-fn poll(client: &mut Child, sql: &str, expected: &str) -> anyhow::Result<()> {
+fn poll(client: &mut Child, queries: &[(&str, &str)]) -> anyhow::Result<()> {
     let mut statements = client.stdin.take().context("the client has no input")?;
     let output = client.stdout.take().context("the client has no output")?;
     let mut rows = BufReader::new(output).lines();
 
     let started = Instant::now();
-    while started.elapsed() < TIMEOUT {
-        writeln!(statements, "{sql};")?;
-        if rows.next().context("the client has exited")?? == expected {
-            return Ok(());
+    for (sql, expected) in queries {
+        loop {
+            writeln!(statements, "{sql};")?;
+            let row = rows
+                .next()
+                .with_context(|| format!("the client exited at `{sql}`"))??;
+            if row == *expected {
+                break;
+            }
+
+            ensure!(
+                started.elapsed() < TIMEOUT,
+                "`{sql}` never returned {expected}"
+            );
+            std::thread::sleep(INTERVAL);
         }
-        std::thread::sleep(INTERVAL);
     }
-    bail!("timed out")
+    Ok(())
 }
