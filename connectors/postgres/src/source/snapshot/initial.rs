@@ -7,18 +7,22 @@
 //! wins. That takes a key. Of a table without one, only the rows of the original snapshot are read
 //! (see [`visible_in_snapshot`]), and the stream has the table read again if some of them may be
 //! gone (see [`SnapshotOverlap`](crate::source::position::SnapshotOverlap)).
+//!
+//! While the output is slower than one session, a large table is read in long ranges, one at a time.
+//! More sessions would only fill socket buffers in bursts, at a cost to the server and to Hermod.
 
+mod ordered_output;
+mod ranges;
 mod session;
 
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::HashMap,
     hash::{BuildHasher as _, RandomState},
-    mem::replace,
     sync::{Arc, OnceLock},
 };
 
 use hermod_connectors_kit::connection::message_queue::PositionedMessages;
-use hermod_sdk::{ConnectorError, ErrorKind, TableEvent, Text};
+use hermod_sdk::{ConnectorError, ErrorKind, TableEvent};
 use tokio::{
     sync::{
         Mutex,
@@ -28,27 +32,26 @@ use tokio::{
     task::JoinSet,
 };
 
-use self::session::PgSnapshotSession;
-use super::{blocks, lock_waits, tracker::PgSnapshotTracker};
-use crate::{
-    quote::literal,
-    source::{
-        catalog::{
-            PgCatalog,
-            tables::{PgSnapshotUnit, PublishedProjection, load_projection, snapshot_units},
-        },
-        client::connect::PgCdcEndpoint,
-        codec::{encoder::table_event_message, relation::PgTableSchema},
-        output::{CdcStopReason, PgCdcOutput},
-        position::{PgCdcOffset, PostgresSnapshotState, SnapshotRowOffset, lsn::Lsn, pending},
-        progress::SnapshotProgressChannel,
-        queue::{ByteQueueReceiver, ByteQueueSender, queue},
-        schema::SchemaTracker,
+use self::{
+    ordered_output::{Bottleneck, OrderedOutput, PendingOutput},
+    ranges::{RangeSelection, RemainingRanges, visible_in_snapshot},
+    session::PgSnapshotSession,
+};
+use super::{lock_waits, tracker::PgSnapshotTracker};
+use crate::source::{
+    catalog::{
+        PgCatalog,
+        tables::{PgSnapshotUnit, load_projection, snapshot_units},
     },
+    client::connect::PgCdcEndpoint,
+    codec::{encoder::table_event_message, relation::PgTableSchema},
+    output::{CdcStopReason, PgCdcOutput},
+    position::{PgCdcOffset, PostgresSnapshotState, SnapshotRowOffset, lsn::Lsn, pending},
+    progress::SnapshotProgressChannel,
+    queue::{ByteQueueReceiver, ByteQueueSender, queue},
+    schema::SchemaTracker,
 };
 
-/// Number of pages per range (8 MiB).
-const RANGE_PAGES: u32 = 1024;
 /// Maximum read-ahead of a session, in chunks and in bytes.
 const READ_AHEAD_CHUNKS: usize = 4;
 const READ_AHEAD_BYTES: u32 = 16 << 20;
@@ -62,22 +65,12 @@ struct SnapshotPageRange {
     leaf_name: String,
     /// The table's filenode, set on first read. It must be the same for all ranges of the table.
     filenode: Arc<OnceLock<u32>>,
-    /// The FROM and WHERE clauses that select the rows.
-    selection: String,
-    /// If set, the position assigned to every row of the range, instead of each row's own location.
-    fixed_position: Option<SnapshotRowOffset>,
+    selection: RangeSelection,
     rows: ByteQueueSender<SnapshotRowsResult>,
 }
 
 /// A chunk of rows in order. An empty chunk marks the end of a range.
 type SnapshotRowsResult = Result<PositionedMessages<PgCdcOffset>, ConnectorError>;
-
-/// Output that waits for its turn.
-enum PendingOutput {
-    Rows(ByteQueueReceiver<SnapshotRowsResult>),
-    /// A table has been read. If it had no rows, an event at this offset lets sinks create it.
-    TableEnd(Arc<PgTableSchema>, SnapshotRowOffset),
-}
 
 /// Parameters of an initial snapshot.
 pub(crate) struct InitialSnapshotPlan<'a> {
@@ -118,61 +111,70 @@ pub(crate) async fn run(
     };
     let last_leaves = leaves.iter().map(|unit| (unit.published.id, unit.leaf));
     let last_leaves: HashMap<u32, u32> = last_leaves.collect();
+
+    let tracker = PgSnapshotTracker::new(plan.progress, &plan.schemas.statuses, &leaves, &state);
+    let mut ordered = OrderedOutput::new(output, tracker);
     let mut truncated = Vec::new();
-    let mut pending = VecDeque::new();
-    let mut held_back = PositionedMessages::default();
-    let mut tracker =
-        PgSnapshotTracker::new(plan.progress, &plan.schemas.statuses, &leaves, &state);
+    let mut bottleneck = Bottleneck::Output;
     for unit in leaves.iter().filter(|unit| unit.leaf >= state.table) {
         let projection = load_projection(catalog, &unit.published, Some(plan.publication)).await?;
-        if is_reloaded_later(plan, catalog, output, (unit, &projection.table), &state).await? {
+        let table = &projection.table;
+        if is_reloaded_later(plan, catalog, ordered.output, (unit, table), &state).await? {
             continue;
         }
-        let start = start_of(unit, &projection.table, read_id);
+
+        let start = start_of(unit, table, read_id);
         let id = unit.published.id;
         if state.replaces && !is_started(id) && !truncated.contains(&id) {
             truncated.push(id);
-            let truncate = queue_truncate(plan, &projection.table, start).await;
-            pending.push_back(PendingOutput::Rows(truncate));
+            let truncate = queue_truncate(plan, table, start).await;
+            ordered.push(PendingOutput::Rows(truncate));
         }
+
         let filenode = Arc::new(OnceLock::new());
         if unit.leaf == state.table && (state.page, state.row) != (0, 0) {
             filenode.set(state.file).ok();
         }
-        for (selection, fixed_position) in
-            selections(unit, &projection, &state, start, plan.is_resumed)
-        {
+
+        let mut ranges = RemainingRanges::new(unit, &projection, &state, start, plan.is_resumed);
+        while let Some(selection) = ranges.take(bottleneck == Bottleneck::Output) {
+            let is_long = selection.is_long;
             let (rows, chunks) = queue(READ_AHEAD_CHUNKS, READ_AHEAD_BYTES);
             let range = SnapshotPageRange {
-                table: Arc::clone(&projection.table),
+                table: Arc::clone(table),
                 start,
                 leaf_name: unit.leaf_name.clone(),
                 filenode: Arc::clone(&filenode),
                 selection,
-                fixed_position,
                 rows,
             };
-            pending.push_back(PendingOutput::Rows(chunks));
+
+            ordered.push(PendingOutput::Rows(chunks));
             if range_tx.send(range).await.is_err() {
                 // All sessions have stopped; the oldest pending range has the error.
-                while !pending.is_empty() {
-                    drain(&mut pending, &mut held_back, (output, &mut tracker)).await?;
-                }
+                ordered.drain_to(0).await?;
                 return Err(session_lost().into());
             }
-            // Drain the oldest range, so that its session can take on another.
-            while pending.len() > plan.sessions {
-                drain(&mut pending, &mut held_back, (output, &mut tracker)).await?;
+
+            if is_long {
+                bottleneck = ordered.drain().await?;
+            } else {
+                // Drain the oldest range, so that its session can take on another.
+                ordered.drain_to(plan.sessions).await?;
             }
         }
+
         if last_leaves.get(&id) == Some(&unit.leaf) && !is_started(id) {
-            pending.push_back(PendingOutput::TableEnd(projection.table, start));
+            ordered.push(PendingOutput::TableEnd(projection.table, start));
         }
     }
-    while !pending.is_empty() {
-        drain(&mut pending, &mut held_back, (output, &mut tracker)).await?;
-    }
-    finish(plan, held_back, output).await
+
+    ordered.finish(plan.start_lsn).await?;
+    tracing::info!(
+        publication = plan.publication,
+        "initial snapshot read; streaming changes"
+    );
+    Ok(())
 }
 
 /// Returns the offset before a unit's first row.
@@ -279,142 +281,7 @@ async fn is_rewritten(
     Ok(!is_same_file || !is_unchanged)
 }
 
-/// Forwards all rows of the oldest pending range. The last chunk is held back, because it may end
-/// the snapshot.
-async fn drain(
-    pending: &mut VecDeque<PendingOutput>,
-    held_back: &mut PositionedMessages<PgCdcOffset>,
-    (output, tracker): (&mut PgCdcOutput, &mut PgSnapshotTracker<'_>),
-) -> Result<(), CdcStopReason> {
-    match pending.pop_front() {
-        Some(PendingOutput::Rows(mut chunks)) => loop {
-            // I6: an unfinished range must not be mistaken for an empty one.
-            let mut messages = chunks.recv().await.ok_or_else(session_lost)??;
-            if messages.is_empty() {
-                return Ok(());
-            }
-            let block_rows = messages.last_mut().map_or(0, |(last, _)| last.row_count());
-            tracker.count(messages.len().max(block_rows), messages.last_position());
-            output.forward(replace(held_back, messages)).await?;
-        },
-        Some(PendingOutput::TableEnd(table, offset)) if !tracker.has_rows(table.id) => {
-            let id = format!("{}/{}:schema", output.base().slot.since, table.id);
-            let event = TableEvent::schema_change(&table.row_schema);
-            let mut messages = PositionedMessages::default();
-            let message = table_event_message(&table, id.into(), event);
-            messages.push(message, PgCdcOffset::Snapshot(offset));
-            Ok(output.forward(replace(held_back, messages)).await?)
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Attaches the stream's start position to the last row.
-async fn finish(
-    plan: &InitialSnapshotPlan<'_>,
-    mut held_back: PositionedMessages<PgCdcOffset>,
-    output: &mut PgCdcOutput,
-) -> Result<(), CdcStopReason> {
-    let end = PgCdcOffset::Stream(plan.start_lsn, 0);
-    if held_back.is_empty() {
-        output.send_position(end).await?;
-    }
-    // The offsets of a block's rows derive from its own, which is about to be replaced.
-    blocks::expand(&mut held_back)?;
-    output.append(held_back);
-    output.mark_boundary(end);
-    output.send(false).await?;
-    let base = output.base().with_offset(end);
-    output.set_base(base);
-    tracing::info!(
-        publication = plan.publication,
-        "initial snapshot read; streaming changes"
-    );
-    Ok(())
-}
-
 fn session_lost() -> ConnectorError {
     let message = "a snapshot session ended unexpectedly";
     ConnectorError::new(ErrorKind::Unavailable, message)
-}
-
-/// Returns the clauses that select the rest of a unit, in order, each with the fixed position of
-/// its rows if there is one.
-fn selections(
-    unit: &PgSnapshotUnit,
-    projection: &PublishedProjection,
-    state: &PostgresSnapshotState,
-    start: SnapshotRowOffset,
-    is_resumed: bool,
-) -> Vec<(String, Option<SnapshotRowOffset>)> {
-    let visible_before = visible_in_snapshot(&state.seen).filter(|_| is_resumed);
-    let has_key = !projection.table.key.is_empty();
-    // Without a key, a row written since the original snapshot would be duplicated by the stream.
-    let keyless_filter = visible_before.clone().filter(|_| !has_key);
-    let mut lower_bound = "ctid >= '(0,0)'".to_owned();
-    let mut selections = Vec::new();
-    let mut page = 0;
-    if unit.leaf == state.table && (state.page, state.row) != (0, 0) {
-        let ctid = format!("'({},{})'", state.page, state.row);
-        if has_key {
-            // Rows that have moved here from unread pages. The stream has their changes, but not
-            // their unchanged TOAST values.
-            let moved_filter = visible_before.map_or(String::new(), |visible_before| {
-                format!(" AND NOT {visible_before}")
-            });
-            let condition = format!("ctid <= {ctid}{moved_filter}");
-            let row_position = SnapshotRowOffset {
-                page: state.page,
-                row: state.row,
-                ..start
-            };
-            selections.push((
-                selection(unit, projection, &[&condition]),
-                Some(row_position),
-            ));
-        }
-        lower_bound = format!("ctid > {ctid}");
-        page = state.page;
-    }
-    loop {
-        let next_page = (page / RANGE_PAGES + 1) * RANGE_PAGES;
-        let is_last = next_page >= unit.pages;
-        let upper_bound = format!("ctid < '({next_page},0)'");
-        let mut conditions = vec![&*lower_bound];
-        // The last range is unbounded, because the table may have grown since it was measured.
-        conditions.extend((!is_last).then_some(&*upper_bound));
-        conditions.extend(keyless_filter.as_deref());
-        selections.push((selection(unit, projection, &conditions), None));
-        if is_last {
-            return selections;
-        }
-        lower_bound = format!("ctid >= '({next_page},0)'");
-        page = next_page;
-    }
-}
-
-fn selection(
-    unit: &PgSnapshotUnit,
-    projection: &PublishedProjection,
-    conditions: &[&str],
-) -> String {
-    let mut condition = conditions.join(" AND ");
-    if let Some(filter) = &projection.filter {
-        condition = format!("{condition} AND ({filter})");
-    }
-    format!("FROM ONLY {} WHERE {condition}", unit.leaf_name)
-}
-
-/// Returns a SQL condition that holds for row versions visible in the given snapshot, or `None` if
-/// the snapshot is unknown.
-///
-/// Row versions store 32-bit transaction IDs. An ID that appears to be in the future has wrapped
-/// around, so it predates the snapshot.
-fn visible_in_snapshot(txid_snapshot: &Text) -> Option<String> {
-    let xmin: u64 = txid_snapshot.split(':').next()?.parse().ok()?;
-    let (xmin_low, txid_snapshot) = (xmin & 0xffff_ffff, literal(txid_snapshot));
-    let xid = format!("((xmin::text::bigint - {xmin_low} + 4294967296) % 4294967296 + {xmin})");
-    Some(format!(
-        "({xid} >= txid_snapshot_xmax(txid_current_snapshot()) OR txid_visible_in_snapshot({xid}, {txid_snapshot}))"
-    ))
 }

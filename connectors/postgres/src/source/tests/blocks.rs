@@ -112,6 +112,28 @@ async fn i2_snapshot_resumes_after_a_block_and_within_one() {
     assert!(rows.iter().map(key).eq((1..=9000).map(|id| id.to_string())));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn i2_snapshot_resumes_within_a_long_range() {
+    // With four rows per page, more than one long range remains after the interruption.
+    let setup = "CREATE TABLE t (id int PRIMARY KEY, note text) WITH (fillfactor = 10); \
+                 INSERT INTO t SELECT n, repeat('x', 150) FROM generate_series(1, 44000) n";
+    let fixture = CdcFixture::new(shared(), &["t"], setup);
+    assert_eq!(fixture.run("SELECT pg_relation_size('t') / 8192"), "11000");
+
+    let mut position = None;
+    let mut rows = Vec::new();
+    for count in [5001, 38_999] {
+        let mut source = fixture.open(position).await.unwrap();
+        let (received, end) = read(&mut source, count).await;
+        source.close().await.unwrap();
+        rows.extend(received);
+        position = Some(end);
+    }
+
+    let ids = (1..=44_000).map(|id| id.to_string());
+    assert!(rows.iter().map(key).eq(ids));
+}
+
 // On one thread, so that the copy cannot start before blocks are allowed.
 #[tokio::test]
 async fn i2_one_off_copy_resumes_after_the_last_key_of_a_block() {

@@ -111,8 +111,11 @@ impl PgSnapshotSession {
     }
 
     async fn read(&mut self, range: &SnapshotPageRange) -> Result<(), ConnectorError> {
-        let (statement, encoding) =
-            copy_statement(&range.table, &range.selection, self.connection.encoding());
+        let (statement, encoding) = copy_statement(
+            &range.table,
+            &range.selection.clauses,
+            self.connection.encoding(),
+        );
         let id = format!("{}/{}", self.id_prefix, range.start.table);
         let mut builder = BlockBuilder::new(&range.table, id.into(), encoding);
         loop {
@@ -141,13 +144,14 @@ impl PgSnapshotSession {
         builder: &mut BlockBuilder<'_>,
     ) -> Result<(PositionedMessages<PgCdcOffset>, bool), ConnectorError> {
         let filenode = self.lock_table(range).await?;
-        if range.fixed_position.is_some() {
+        let fixed_position = range.selection.fixed_position;
+        let is_fixed = fixed_position.is_some();
+        if is_fixed {
             self.connection.read_timeout = LONG_READ_TIMEOUT;
         }
-        let is_fixed = range.fixed_position.is_some();
         let offset = SnapshotRowOffset {
             filenode,
-            ..range.fixed_position.unwrap_or(range.start)
+            ..fixed_position.unwrap_or(range.start)
         };
 
         self.connection.copy_out(statement).await?;

@@ -1,0 +1,191 @@
+//! Divides a table into ranges of pages, each of which is read with one statement.
+
+use hermod_sdk::Text;
+
+use crate::{
+    quote::literal,
+    source::{
+        catalog::tables::{PgSnapshotUnit, PublishedProjection},
+        position::{PostgresSnapshotState, SnapshotRowOffset},
+    },
+};
+
+/// 8 MiB, most of which a session can read before its turn.
+const SHORT_RANGE_PAGES: u32 = 1024;
+
+/// 64 MiB, which is more than the queues and sockets up to a sink hold.
+const LONG_RANGE_PAGES: u32 = 8192;
+
+/// The rows of one range.
+pub(super) struct RangeSelection {
+    /// The FROM and WHERE clauses that select them.
+    pub(super) clauses: String,
+    /// If set, the position assigned to every row, instead of each row's own location.
+    pub(super) fixed_position: Option<SnapshotRowOffset>,
+    pub(super) is_long: bool,
+}
+
+/// The ranges of a unit that remain to be read, in physical order.
+pub(super) struct RemainingRanges<'a> {
+    unit: &'a PgSnapshotUnit,
+    /// The conditions that apply to all pages.
+    filters: Vec<String>,
+    /// The rows that have moved into pages which an earlier run has read.
+    moved_rows: Option<RangeSelection>,
+    /// The first page of the next range, and the condition for its lower bound.
+    next: Option<(u32, String)>,
+}
+
+impl<'a> RemainingRanges<'a> {
+    /// `start` is the offset before the unit's first row.
+    pub(super) fn new(
+        unit: &'a PgSnapshotUnit,
+        projection: &PublishedProjection,
+        state: &PostgresSnapshotState,
+        start: SnapshotRowOffset,
+        is_resumed: bool,
+    ) -> Self {
+        let visible_before = visible_in_snapshot(&state.seen).filter(|_| is_resumed);
+        let has_key = !projection.table.key.is_empty();
+
+        let mut filters = Vec::new();
+        filters.extend(projection.filter.iter().map(|filter| format!("({filter})")));
+        if !has_key {
+            // A row written since the original snapshot would be duplicated by the stream.
+            filters.extend(visible_before.clone());
+        }
+
+        let mut ranges = Self {
+            unit,
+            filters,
+            moved_rows: None,
+            next: Some(from_page(0)),
+        };
+        if unit.leaf != state.table || (state.page, state.row) == (0, 0) {
+            return ranges;
+        }
+
+        let ctid = format!("'({},{})'", state.page, state.row);
+        ranges.next = Some((state.page, format!("ctid > {ctid}")));
+        if has_key {
+            // The stream has the changes of moved rows, but not their unchanged TOAST values.
+            let mut conditions = vec![format!("ctid <= {ctid}")];
+            conditions.extend(visible_before.map(|visible| format!("NOT {visible}")));
+            ranges.moved_rows = Some(RangeSelection {
+                clauses: ranges.clauses(conditions),
+                fixed_position: Some(SnapshotRowOffset {
+                    page: state.page,
+                    row: state.row,
+                    ..start
+                }),
+                is_long: false,
+            });
+        }
+        ranges
+    }
+
+    /// Removes the next range. It is long if that is allowed and more pages than that remain.
+    pub(super) fn take(&mut self, allows_long: bool) -> Option<RangeSelection> {
+        if let Some(moved_rows) = self.moved_rows.take() {
+            return Some(moved_rows);
+        }
+
+        let (page, lower_bound) = self.next.take()?;
+        let remaining_pages = self.unit.pages.saturating_sub(page);
+        let is_long = allows_long && remaining_pages > LONG_RANGE_PAGES;
+        let pages = if is_long {
+            LONG_RANGE_PAGES
+        } else {
+            SHORT_RANGE_PAGES
+        };
+
+        // The last range is unbounded, because the table may have grown since it was measured.
+        let mut conditions = vec![lower_bound];
+        if remaining_pages > pages {
+            let end_page = page + pages;
+            conditions.push(format!("ctid < '({end_page},0)'"));
+            self.next = Some(from_page(end_page));
+        }
+
+        Some(RangeSelection {
+            clauses: self.clauses(conditions),
+            fixed_position: None,
+            is_long,
+        })
+    }
+
+    fn clauses(&self, mut conditions: Vec<String>) -> String {
+        conditions.extend_from_slice(&self.filters);
+        let condition = conditions.join(" AND ");
+        format!("FROM ONLY {} WHERE {condition}", self.unit.leaf_name)
+    }
+}
+
+fn from_page(page: u32) -> (u32, String) {
+    (page, format!("ctid >= '({page},0)'"))
+}
+
+/// Returns a SQL condition that holds for row versions visible in the given snapshot, or `None` if
+/// the snapshot is unknown.
+///
+/// Row versions store 32-bit transaction IDs. An ID that appears to be in the future has wrapped
+/// around, so it predates the snapshot.
+pub(super) fn visible_in_snapshot(txid_snapshot: &Text) -> Option<String> {
+    let xmin: u64 = txid_snapshot.split(':').next()?.parse().ok()?;
+    let (xmin_low, txid_snapshot) = (xmin & 0xffff_ffff, literal(txid_snapshot));
+    let xid = format!("((xmin::text::bigint - {xmin_low} + 4294967296) % 4294967296 + {xmin})");
+    Some(format!(
+        "({xid} >= txid_snapshot_xmax(txid_current_snapshot()) OR txid_visible_in_snapshot({xid}, {txid_snapshot}))"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::source::catalog::tables::PublishedTable;
+
+    /// Returns the conditions of a table's ranges, of which the first `long_max` may be long.
+    fn conditions(pages: u32, long_max: usize) -> Vec<String> {
+        let unit = PgSnapshotUnit {
+            leaf: 1,
+            leaf_name: "t".into(),
+            pages,
+            filenode: 1,
+            published: PublishedTable {
+                id: 1,
+                schema: "public".into(),
+                name: "t".into(),
+                identity: b'd',
+            },
+        };
+        let mut ranges = RemainingRanges {
+            unit: &unit,
+            filters: Vec::new(),
+            moved_rows: None,
+            next: Some(from_page(0)),
+        };
+
+        let mut conditions = Vec::new();
+        while let Some(range) = ranges.take(conditions.len() < long_max) {
+            conditions.push(range.clauses.replace("FROM ONLY t WHERE ", ""));
+        }
+        conditions
+    }
+
+    #[test]
+    fn ranges_of_different_lengths_adjoin_and_the_last_is_unbounded() {
+        let expected = [
+            "ctid >= '(0,0)' AND ctid < '(8192,0)'",
+            "ctid >= '(8192,0)' AND ctid < '(9216,0)'",
+            "ctid >= '(9216,0)'",
+        ];
+        assert_eq!(conditions(10_000, usize::MAX), expected);
+        assert_eq!(conditions(0, usize::MAX), ["ctid >= '(0,0)'"]);
+    }
+
+    #[test]
+    fn ranges_are_short_unless_long_ones_are_allowed() {
+        assert_eq!(conditions(3 * LONG_RANGE_PAGES, 0).len(), 24);
+        assert_eq!(conditions(3 * LONG_RANGE_PAGES, 1).len(), 1 + 16);
+    }
+}
