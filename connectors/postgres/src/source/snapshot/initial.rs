@@ -7,9 +7,6 @@
 //! wins. That takes a key. Of a table without one, only the rows of the original snapshot are read
 //! (see [`visible_in_snapshot`]), and the stream has the table read again if some of them may be
 //! gone (see [`SnapshotOverlap`](crate::source::position::SnapshotOverlap)).
-//!
-//! While the output is slower than one session, a large table is read in long ranges, one at a time.
-//! More sessions would only fill socket buffers in bursts, at a cost to the server and to Hermod.
 
 mod ordered_output;
 mod ranges;
@@ -33,7 +30,7 @@ use tokio::{
 };
 
 use self::{
-    ordered_output::{Bottleneck, OrderedOutput, PendingOutput},
+    ordered_output::{OrderedOutput, PendingOutput},
     ranges::{RangeSelection, RemainingRanges, visible_in_snapshot},
     session::PgSnapshotSession,
 };
@@ -115,7 +112,6 @@ pub(crate) async fn run(
     let tracker = PgSnapshotTracker::new(plan.progress, &plan.schemas.statuses, &leaves, &state);
     let mut ordered = OrderedOutput::new(output, tracker);
     let mut truncated = Vec::new();
-    let mut bottleneck = Bottleneck::Output;
     for unit in leaves.iter().filter(|unit| unit.leaf >= state.table) {
         let projection = load_projection(catalog, &unit.published, Some(plan.publication)).await?;
         let table = &projection.table;
@@ -136,9 +132,7 @@ pub(crate) async fn run(
             filenode.set(state.file).ok();
         }
 
-        let mut ranges = RemainingRanges::new(unit, &projection, &state, start, plan.is_resumed);
-        while let Some(selection) = ranges.take(bottleneck == Bottleneck::Output) {
-            let is_long = selection.is_long;
+        for selection in RemainingRanges::new(unit, &projection, &state, start, plan.is_resumed) {
             let (rows, chunks) = queue(READ_AHEAD_CHUNKS, READ_AHEAD_BYTES);
             let range = SnapshotPageRange {
                 table: Arc::clone(table),
@@ -156,12 +150,8 @@ pub(crate) async fn run(
                 return Err(session_lost().into());
             }
 
-            if is_long {
-                bottleneck = ordered.drain().await?;
-            } else {
-                // Drain the oldest range, so that its session can take on another.
-                ordered.drain_to(plan.sessions).await?;
-            }
+            // Drain the oldest range, so that its session can take on another.
+            ordered.drain_to(plan.sessions).await?;
         }
 
         if last_leaves.get(&id) == Some(&unit.leaf) && !is_started(id) {

@@ -113,16 +113,16 @@ async fn i2_snapshot_resumes_after_a_block_and_within_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i2_snapshot_resumes_within_a_long_range() {
-    // With four rows per page, more than one long range remains after the interruption.
+async fn i2_snapshot_resumes_within_one_of_several_ranges() {
+    // With four rows per page, the interruption is in the second range of four.
     let setup = "CREATE TABLE t (id int PRIMARY KEY, note text) WITH (fillfactor = 10); \
-                 INSERT INTO t SELECT n, repeat('x', 150) FROM generate_series(1, 44000) n";
+                 INSERT INTO t SELECT n, repeat('x', 150) FROM generate_series(1, 16000) n";
     let fixture = CdcFixture::new(shared(), &["t"], setup);
-    assert_eq!(fixture.run("SELECT pg_relation_size('t') / 8192"), "11000");
+    assert_eq!(fixture.run("SELECT pg_relation_size('t') / 8192"), "4000");
 
     let mut position = None;
     let mut rows = Vec::new();
-    for count in [5001, 38_999] {
+    for count in [5001, 10_999] {
         let mut source = fixture.open(position).await.unwrap();
         let (received, end) = read(&mut source, count).await;
         source.close().await.unwrap();
@@ -130,7 +130,7 @@ async fn i2_snapshot_resumes_within_a_long_range() {
         position = Some(end);
     }
 
-    let ids = (1..=44_000).map(|id| id.to_string());
+    let ids = (1..=16_000).map(|id| id.to_string());
     assert!(rows.iter().map(key).eq(ids));
 }
 

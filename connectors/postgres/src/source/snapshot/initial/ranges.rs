@@ -10,11 +10,8 @@ use crate::{
     },
 };
 
-/// 8 MiB, most of which a session can read before its turn.
-const SHORT_RANGE_PAGES: u32 = 1024;
-
-/// 64 MiB, which is more than the queues and sockets up to a sink hold.
-const LONG_RANGE_PAGES: u32 = 8192;
+/// Number of pages per range (8 MiB), most of which a session can read before its turn.
+const RANGE_PAGES: u32 = 1024;
 
 /// The rows of one range.
 pub(super) struct RangeSelection {
@@ -22,7 +19,6 @@ pub(super) struct RangeSelection {
     pub(super) clauses: String,
     /// If set, the position assigned to every row, instead of each row's own location.
     pub(super) fixed_position: Option<SnapshotRowOffset>,
-    pub(super) is_long: bool,
 }
 
 /// The ranges of a unit that remain to be read, in physical order.
@@ -78,31 +74,32 @@ impl<'a> RemainingRanges<'a> {
                     row: state.row,
                     ..start
                 }),
-                is_long: false,
             });
         }
         ranges
     }
 
-    /// Removes the next range. It is long if that is allowed and more pages than that remain.
-    pub(super) fn take(&mut self, allows_long: bool) -> Option<RangeSelection> {
+    fn clauses(&self, mut conditions: Vec<String>) -> String {
+        conditions.extend_from_slice(&self.filters);
+        let condition = conditions.join(" AND ");
+        format!("FROM ONLY {} WHERE {condition}", self.unit.leaf_name)
+    }
+}
+
+impl Iterator for RemainingRanges<'_> {
+    type Item = RangeSelection;
+
+    fn next(&mut self) -> Option<RangeSelection> {
         if let Some(moved_rows) = self.moved_rows.take() {
             return Some(moved_rows);
         }
 
         let (page, lower_bound) = self.next.take()?;
-        let remaining_pages = self.unit.pages.saturating_sub(page);
-        let is_long = allows_long && remaining_pages > LONG_RANGE_PAGES;
-        let pages = if is_long {
-            LONG_RANGE_PAGES
-        } else {
-            SHORT_RANGE_PAGES
-        };
+        let mut conditions = vec![lower_bound];
 
         // The last range is unbounded, because the table may have grown since it was measured.
-        let mut conditions = vec![lower_bound];
-        if remaining_pages > pages {
-            let end_page = page + pages;
+        let end_page = page.saturating_add(RANGE_PAGES);
+        if end_page < self.unit.pages {
             conditions.push(format!("ctid < '({end_page},0)'"));
             self.next = Some(from_page(end_page));
         }
@@ -110,14 +107,7 @@ impl<'a> RemainingRanges<'a> {
         Some(RangeSelection {
             clauses: self.clauses(conditions),
             fixed_position: None,
-            is_long,
         })
-    }
-
-    fn clauses(&self, mut conditions: Vec<String>) -> String {
-        conditions.extend_from_slice(&self.filters);
-        let condition = conditions.join(" AND ");
-        format!("FROM ONLY {} WHERE {condition}", self.unit.leaf_name)
     }
 }
 
@@ -137,55 +127,4 @@ pub(super) fn visible_in_snapshot(txid_snapshot: &Text) -> Option<String> {
     Some(format!(
         "({xid} >= txid_snapshot_xmax(txid_current_snapshot()) OR txid_visible_in_snapshot({xid}, {txid_snapshot}))"
     ))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::source::catalog::tables::PublishedTable;
-
-    /// Returns the conditions of a table's ranges, of which the first `long_max` may be long.
-    fn conditions(pages: u32, long_max: usize) -> Vec<String> {
-        let unit = PgSnapshotUnit {
-            leaf: 1,
-            leaf_name: "t".into(),
-            pages,
-            filenode: 1,
-            published: PublishedTable {
-                id: 1,
-                schema: "public".into(),
-                name: "t".into(),
-                identity: b'd',
-            },
-        };
-        let mut ranges = RemainingRanges {
-            unit: &unit,
-            filters: Vec::new(),
-            moved_rows: None,
-            next: Some(from_page(0)),
-        };
-
-        let mut conditions = Vec::new();
-        while let Some(range) = ranges.take(conditions.len() < long_max) {
-            conditions.push(range.clauses.replace("FROM ONLY t WHERE ", ""));
-        }
-        conditions
-    }
-
-    #[test]
-    fn ranges_of_different_lengths_adjoin_and_the_last_is_unbounded() {
-        let expected = [
-            "ctid >= '(0,0)' AND ctid < '(8192,0)'",
-            "ctid >= '(8192,0)' AND ctid < '(9216,0)'",
-            "ctid >= '(9216,0)'",
-        ];
-        assert_eq!(conditions(10_000, usize::MAX), expected);
-        assert_eq!(conditions(0, usize::MAX), ["ctid >= '(0,0)'"]);
-    }
-
-    #[test]
-    fn ranges_are_short_unless_long_ones_are_allowed() {
-        assert_eq!(conditions(3 * LONG_RANGE_PAGES, 0).len(), 24);
-        assert_eq!(conditions(3 * LONG_RANGE_PAGES, 1).len(), 1 + 16);
-    }
 }
