@@ -58,6 +58,9 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
             case.sample(reference, rows as f64 / result.theirs.as_secs_f64());
             case.sample("hermod", rows as f64 / result.ours.as_secs_f64());
             peak_mb = result.peak_mb.max(peak_mb);
+
+            let SnapshotResult { theirs, ours, .. } = result;
+            print_line(&format!("{reference} {theirs:.2?}, hermod {ours:.2?}"))?;
         }
         report.add(&case)?;
         print_line(&format!("peak memory of hermod: {peak_mb:.0} MB"))?;
