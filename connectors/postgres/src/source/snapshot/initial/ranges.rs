@@ -10,7 +10,7 @@ use crate::{
     },
 };
 
-/// Number of pages per range (8 MiB), most of which a session can read before its turn.
+/// Number of pages per range (8 MiB).
 const RANGE_PAGES: u32 = 1024;
 
 /// The rows of one range.
@@ -21,15 +21,31 @@ pub(super) struct RangeSelection {
     pub(super) fixed_position: Option<SnapshotRowOffset>,
 }
 
-/// The ranges of a unit that remain to be read, in physical order.
+/// Where a range starts.
+struct RangeStart {
+    page: u32,
+    /// The SQL condition that excludes earlier rows.
+    condition: String,
+}
+
+impl RangeStart {
+    fn at_page(page: u32) -> Self {
+        Self {
+            page,
+            condition: format!("ctid >= '({page},0)'"),
+        }
+    }
+}
+
+/// The ranges of a leaf table that remain to be read, in physical order.
 pub(super) struct RemainingRanges<'a> {
     unit: &'a PgSnapshotUnit,
     /// The conditions that apply to all pages.
     filters: Vec<String>,
     /// The rows that have moved into pages which an earlier run has read.
     moved_rows: Option<RangeSelection>,
-    /// The first page of the next range, and the condition for its lower bound.
-    next: Option<(u32, String)>,
+    /// `None` after the last range.
+    next_start: Option<RangeStart>,
 }
 
 impl<'a> RemainingRanges<'a> {
@@ -55,14 +71,17 @@ impl<'a> RemainingRanges<'a> {
             unit,
             filters,
             moved_rows: None,
-            next: Some(from_page(0)),
+            next_start: Some(RangeStart::at_page(0)),
         };
         if unit.leaf != state.table || (state.page, state.row) == (0, 0) {
             return ranges;
         }
 
         let ctid = format!("'({},{})'", state.page, state.row);
-        ranges.next = Some((state.page, format!("ctid > {ctid}")));
+        ranges.next_start = Some(RangeStart {
+            page: state.page,
+            condition: format!("ctid > {ctid}"),
+        });
         if has_key {
             // The stream has the changes of moved rows, but not their unchanged TOAST values.
             let mut conditions = vec![format!("ctid <= {ctid}")];
@@ -94,14 +113,14 @@ impl Iterator for RemainingRanges<'_> {
             return Some(moved_rows);
         }
 
-        let (page, lower_bound) = self.next.take()?;
-        let mut conditions = vec![lower_bound];
+        let start = self.next_start.take()?;
+        let mut conditions = vec![start.condition];
 
         // The last range is unbounded, because the table may have grown since it was measured.
-        let end_page = page.saturating_add(RANGE_PAGES);
+        let end_page = start.page.saturating_add(RANGE_PAGES);
         if end_page < self.unit.pages {
             conditions.push(format!("ctid < '({end_page},0)'"));
-            self.next = Some(from_page(end_page));
+            self.next_start = Some(RangeStart::at_page(end_page));
         }
 
         Some(RangeSelection {
@@ -111,10 +130,6 @@ impl Iterator for RemainingRanges<'_> {
     }
 }
 
-fn from_page(page: u32) -> (u32, String) {
-    (page, format!("ctid >= '({page},0)'"))
-}
-
 /// Returns a SQL condition that holds for row versions visible in the given snapshot, or `None` if
 /// the snapshot is unknown.
 ///
@@ -122,7 +137,9 @@ fn from_page(page: u32) -> (u32, String) {
 /// around, so it predates the snapshot.
 pub(super) fn visible_in_snapshot(txid_snapshot: &Text) -> Option<String> {
     let xmin: u64 = txid_snapshot.split(':').next()?.parse().ok()?;
-    let (xmin_low, txid_snapshot) = (xmin & 0xffff_ffff, literal(txid_snapshot));
+    let xmin_low = xmin & 0xffff_ffff;
+    let txid_snapshot = literal(txid_snapshot);
+
     let xid = format!("((xmin::text::bigint - {xmin_low} + 4294967296) % 4294967296 + {xmin})");
     Some(format!(
         "({xid} >= txid_snapshot_xmax(txid_current_snapshot()) OR txid_visible_in_snapshot({xid}, {txid_snapshot}))"
