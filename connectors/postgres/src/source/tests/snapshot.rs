@@ -373,18 +373,19 @@ async fn overlap_leaves_the_position_once_the_stream_is_past_it() {
 
     let mut source = fixture.open(Some(position)).await.unwrap();
     let (_, mut position) = read(&mut source, 50).await;
-    assert!(decode_position(&position).overlap.is_some());
+    let overlap = decode_position(&position).overlap.unwrap();
 
     let forgotten = timeout(TIMEOUT, async {
         while decode_position(&position).overlap.is_some() {
-            let Ok(ReadOutcome::Batch(batch)) = source.read(LIMIT).await else {
-                panic!("the stream stopped");
+            let ReadOutcome::Batch(batch) = source.read(LIMIT).await.unwrap() else {
+                panic!("CDC ended unexpectedly");
             };
             assert!(batch.messages.is_empty());
             position = batch.position;
         }
     });
     forgotten.await.expect("the overlap stayed");
+    assert!(decode_position(&position).lsn >= overlap.until);
     source.close().await.unwrap();
 }
 
