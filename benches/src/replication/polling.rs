@@ -55,7 +55,8 @@ pub(super) fn wait_for(
     wait_for_each(server, database, &[(sql, expected)])
 }
 
-/// Waits for one query after another, given each with its expected row.
+/// Waits for one query after another, given each with its expected row. They share a client, because
+/// starting a second one would count toward the time being measured.
 pub(super) fn wait_for_each(
     server: &impl PolledServer,
     database: &str,
