@@ -2,6 +2,7 @@
 
 mod contract;
 mod rejections;
+mod snapshots;
 mod tables;
 
 use std::sync::Arc;

@@ -8,6 +8,7 @@
 mod auth;
 mod counting;
 mod packets;
+mod prepared;
 mod rows;
 
 use std::{
@@ -19,7 +20,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use mysql_common::{constants::Command, io::ParseBuf, packets::Column};
+use mysql_common::constants::Command;
 use tokio::time::timeout;
 
 use super::error::MysqlSessionError;
@@ -27,6 +28,7 @@ use crate::config::MysqlConnectOptions;
 use counting::ByteCountingTransport;
 use packets::MysqlPacketStream;
 
+pub(crate) use prepared::{MysqlParameter, MysqlParameterList, MysqlPreparedStatement};
 pub(crate) use rows::{MysqlTextRow, quote_identifier, quote_literal, read_length_encoded};
 
 /// Results must not depend on the server's defaults. `sql_select_limit` would silently cut them
@@ -181,45 +183,6 @@ impl MysqlSession {
                 Ok(true)
             }
         }
-    }
-
-    /// Prepares a statement without executing it. Returns its parameter count and result columns.
-    pub(crate) async fn describe(
-        &mut self,
-        sql: &str,
-    ) -> Result<(u16, Vec<Column>), MysqlSessionError> {
-        self.packets
-            .command(Command::COM_STMT_PREPARE as u8, sql.as_bytes())
-            .await?;
-        let header = self.packets.receive().await?;
-        let Some(header) = header.first_chunk::<9>().filter(|header| header[0] == 0) else {
-            return Err(self
-                .packets
-                .protocol_error("an invalid response to a statement"));
-        };
-        let u16_at = |offset: usize| u16::from_le_bytes([header[offset], header[offset + 1]]);
-        let (column_count, parameter_count) = (u16_at(5), u16_at(7));
-        if parameter_count > 0 {
-            while !rows::is_eof(&self.packets.receive().await?) {}
-        }
-        let mut definitions = Vec::with_capacity(column_count.into());
-        if column_count > 0 {
-            loop {
-                let packet = self.packets.receive().await?;
-                if rows::is_eof(&packet) {
-                    break;
-                }
-                let column = ParseBuf(&packet).parse::<Column>(());
-                let column = column
-                    .map_err(|_| self.packets.protocol_error("a malformed column definition"));
-                definitions.push(column?);
-            }
-        }
-        // This command has no response.
-        self.packets
-            .command(Command::COM_STMT_CLOSE as u8, &header[1..5])
-            .await?;
-        Ok((parameter_count, definitions))
     }
 
     /// Reads the next row of the result of [`query`](Self::query), or returns `None` after the last

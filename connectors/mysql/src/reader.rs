@@ -245,8 +245,12 @@ impl SqlQueryReader for MysqlReader {
             }
             SqlQueryOrigin::Query(query) => query.clone(),
         };
-        let (placeholders, metadata) = self.session.describe(&sql).await.map_err(with_hint)?;
-        if placeholders > 0 {
+        let statement = self.session.prepare(&sql).await.map_err(with_hint)?;
+        self.session
+            .close_statement(&statement)
+            .await
+            .map_err(with_hint)?;
+        if statement.parameter_count > 0 {
             let message = "`query` contains parameter placeholders, which are not supported";
             return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                 .with_remedy("remove the `?`: Hermod wraps the query in its own filter to skip rows it has already read"));
@@ -265,7 +269,7 @@ impl SqlQueryReader for MysqlReader {
             catalogs.insert((schema, table.clone()), catalog);
         }
         self.columns.clear();
-        for metadata in &metadata {
+        for metadata in &statement.columns {
             let name = metadata.name_str().into_owned();
             let (source_table, original_name) = match origin {
                 SqlQueryOrigin::Table(_) => {

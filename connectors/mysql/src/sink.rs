@@ -3,20 +3,21 @@
 //!
 //! [`config`] holds the configuration and [`check`] the preflight checks. [`store`] implements the
 //! backend for the generic SQL sink: [`describe`] inspects tables, [`column_type`] maps types,
-//! [`literal`] formats values, [`statement`] and [`alter`] build statements, and [`error`] classifies server
-//! errors.
+//! [`value`] converts values, [`statement`], [`bound_insert`] and [`alter`] build statements, and
+//! [`error`] classifies server errors.
 
 mod alter;
 mod auto_increment;
+mod bound_insert;
 mod check;
 mod column_type;
 mod config;
 mod describe;
 mod error;
-mod literal;
 mod side_effects;
 mod statement;
 pub(crate) mod store;
+mod value;
 
 use std::time::Duration;
 
@@ -87,7 +88,7 @@ impl SinkConnector for MysqlSink {
         partial: false,
     };
     const VERIFIED: Option<&'static str> = Some("MySQL 8.4 and 9.6, and MariaDB 10.11");
-    const BATCH: Option<BatchSize> = Some(BatchSize::new(4096, 4 << 20));
+    const BATCH: Option<BatchSize> = Some(BatchSize::new(8192, 8 << 20));
     type Config = MysqlOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {

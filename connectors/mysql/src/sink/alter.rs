@@ -6,7 +6,7 @@ use hermod_connectors_sql::sink::{
 };
 use hermod_sdk::{Column, ColumnDefault, ColumnKind, ConnectorError, ErrorKind};
 
-use super::{column_type::mysql_types, literal::literal};
+use super::{column_type::mysql_types, value::literal};
 use crate::client::quote_identifier;
 
 /// The primary key that a keyless table gets if the server requires one.

@@ -64,10 +64,15 @@ pub(crate) fn classify_error(
         }
     });
     SqlTransactionError::Rejected(SqlRowRejection {
-        is_unique_violation: matches!(code, 1062 | 1586),
+        is_unique_violation: is_duplicate_key(&error),
         reason: rejection_reason((*code, *state), text, column, table),
         ambiguous: ambiguous.map(Box::new),
     })
+}
+
+/// Returns whether a row violates a unique index.
+pub(crate) fn is_duplicate_key(error: &MysqlSessionError) -> bool {
+    matches!(error.code(), Some(1062 | 1586))
 }
 
 /// Converts the error of a DDL statement. It is `Rejected` if the table or its rows are the cause.

@@ -8,12 +8,12 @@ use hermod_connectors_sql::sink::{
 };
 use hermod_sdk::ColumnKind;
 
-use super::literal::literal;
+use super::value::literal;
 use crate::client::quote_identifier;
 
 /// Maximum size of a multi-row statement regardless of the server's limit, since the server holds
 /// it in memory.
-const MAX_STATEMENT_BYTES: usize = 8 << 20;
+pub(super) const MAX_STATEMENT_BYTES: usize = 8 << 20;
 
 /// Builds the sequence of statements for one step.
 pub(crate) struct MysqlStatementBuilder<'s, 'a> {

@@ -5,7 +5,11 @@ mod offsets;
 mod steps;
 mod stream;
 
-use std::{collections::HashSet, time::Duration};
+use std::{
+    collections::HashSet,
+    sync::{Arc, atomic::AtomicBool},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use hermod_connectors_kit::offset::LockedSqlOffset;
@@ -27,7 +31,10 @@ use hermod_sdk::{
     SinkContext, fingerprint,
 };
 
-use self::{hidden_triggers::TriggerWatch, stream::StreamedInsert};
+use self::{
+    hidden_triggers::TriggerWatch,
+    stream::{PreparedInsert, StreamedInsert},
+};
 use super::{
     MysqlOptions,
     alter::{MysqlAlterBuilder, SURROGATE_KEY, SURROGATE_KEY_TYPE},
@@ -57,6 +64,9 @@ pub(crate) struct MysqlSinkTarget {
     refuses_triggers: bool,
     /// Maximum time to wait for a lock on a table, in seconds.
     lock_timeout_seconds: u64,
+    /// False once a prepared statement has failed. It outlives a connection, because a proxy may
+    /// answer such a statement by disconnecting.
+    can_prepare: Arc<AtomicBool>,
 }
 
 impl MysqlSinkTarget {
@@ -66,6 +76,7 @@ impl MysqlSinkTarget {
             creates_tables: options.create_table,
             refuses_triggers: options.write_settings()?.forbids_triggers(),
             lock_timeout_seconds: options.timeout_ms.div_ceil(1000),
+            can_prepare: Arc::new(AtomicBool::new(true)),
         })
     }
 }
@@ -84,6 +95,8 @@ pub(crate) struct MysqlSinkConnection {
     staging: HashSet<String>,
     trigger_watch: Option<TriggerWatch>,
     stream: Option<StreamedInsert>,
+    prepared_insert: Option<PreparedInsert>,
+    can_prepare: Arc<AtomicBool>,
     is_broken: bool,
 }
 
@@ -157,6 +170,8 @@ impl SqlSinkDatabase for MysqlSinkTarget {
             staging: HashSet::new(),
             trigger_watch: None,
             stream: None,
+            prepared_insert: None,
+            can_prepare: self.can_prepare.clone(),
             is_broken: false,
         };
         connection.ensure_offset_table(self.creates_tables).await?;
@@ -427,6 +442,7 @@ impl SqlSinkConnection for MysqlSinkConnection {
     }
 
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
+        self.close_prepared_insert().await?;
         for run in steps
             .chunk_by(|one, next| one.as_replica == next.as_replica)
             .collect::<Vec<_>>()
