@@ -122,6 +122,31 @@ async fn unreachable_sink_lags_alone_and_catches_up_in_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_sink_lags_after_a_second_without_progress_and_catches_up_in_order() {
+    const COUNT: usize = 40_000;
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let messages = numbered_messages(COUNT);
+    let expected: Vec<_> = messages
+        .iter()
+        .map(|message| message.id.to_string())
+        .collect();
+    let source = MemorySource::new(messages).finite();
+    let sink = MemorySink::new();
+    sink.set_paused(true);
+
+    let started = std::time::Instant::now();
+    let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
+    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+    wait_until("the sink lags", || workflow.status().sinks[0].lagging).await;
+    assert!(started.elapsed() >= Duration::from_secs(1));
+
+    sink.set_paused(false);
+    workflow.ended().await;
+    assert_eq!(sink.ids(), expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn blocking_sink_slows_others_and_loses_nothing() {
     let (fast, slow) = (MemorySink::new(), MemorySink::new());
     slow.set_paused(true);

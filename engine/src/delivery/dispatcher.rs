@@ -47,8 +47,12 @@ pub(crate) const CHUNK_LIMIT: ChunkLimit = ChunkLimit {
 pub(crate) const SINK_QUEUE_CAPACITY: usize = 4;
 
 /// How long the dispatcher waits for its only attached sink: longer than an fsync, but short
-/// compared with an outage.
-const SOLE_SINK_WAIT: Duration = Duration::from_millis(250);
+/// compared with an outage. I13: a lagging sink that catches up meanwhile waits too.
+const LAST_ATTACHED_SINK_WAIT: Duration = Duration::from_millis(250);
+
+/// The same for a workflow with one sink, where waiting delays no delivery. A sink that detaches
+/// from a backlog reads it a second time, between its writes, so one slow commit must not detach it.
+const ONLY_SINK_WAIT: Duration = Duration::from_secs(1);
 
 /// The next unit of work for a sink.
 #[derive(Debug, Default)]
@@ -182,7 +186,7 @@ impl Dispatcher {
                 // A closed queue means that the sink's writer has stopped, which ends the pipeline.
                 OnSlowSink::Block => drop(queue.send(work).await),
                 OnSlowSink::Lag => {
-                    if let Some(work) = offer(queue, work, sinks.is_only(sink)).await {
+                    if let Some(work) = offer(queue, work, self.grace_period(sink, sinks)).await {
                         self.status.set_lagging(sink, true);
                         self.membership.detach(sink, work);
                         detached.insert(sink);
@@ -192,22 +196,32 @@ impl Dispatcher {
         }
         detached
     }
+
+    /// Returns how long to wait for room in a sink's queue, if no other sink is attached.
+    fn grace_period(&self, sink: usize, attached: SinkSet) -> Option<Duration> {
+        if self.queues.len() == 1 {
+            return Some(ONLY_SINK_WAIT);
+        }
+        attached.is_only(sink).then_some(LAST_ATTACHED_SINK_WAIT)
+    }
 }
 
-/// Queues work for a sink, or returns it if the queue is full.
+/// Queues work for a sink, or returns it if the queue is still full after the grace period.
 ///
-/// A sink that is the only one attached gets a grace period: it delays no other sink, and detaching
-/// would make it read and evaluate everything again. A closed queue means that the sink's writer
-/// has stopped, which ends the pipeline.
-async fn offer(queue: &mpsc::Sender<SinkWork>, work: SinkWork, is_alone: bool) -> Option<SinkWork> {
-    match queue.try_send(work) {
-        Err(mpsc::error::TrySendError::Full(work)) if is_alone => {
-            match queue.send_timeout(work, SOLE_SINK_WAIT).await {
-                Err(mpsc::error::SendTimeoutError::Timeout(work)) => Some(work),
-                _ => None,
-            }
-        }
-        Err(mpsc::error::TrySendError::Full(work)) => Some(work),
+/// A closed queue means that the sink's writer has stopped, which ends the pipeline.
+async fn offer(
+    queue: &mpsc::Sender<SinkWork>,
+    work: SinkWork,
+    grace_period: Option<Duration>,
+) -> Option<SinkWork> {
+    let Err(mpsc::error::TrySendError::Full(work)) = queue.try_send(work) else {
+        return None;
+    };
+    let Some(grace_period) = grace_period else {
+        return Some(work);
+    };
+    match queue.send_timeout(work, grace_period).await {
+        Err(mpsc::error::SendTimeoutError::Timeout(work)) => Some(work),
         _ => None,
     }
 }
