@@ -8,7 +8,10 @@ use std::{sync::Arc, time::Duration};
 use hermod_sdk::Message;
 use tokio::time::{Instant, sleep_until};
 
-use crate::buffer::{WorkflowBuffer, progress::DeliveryProgress};
+use crate::{
+    buffer::{WorkflowBuffer, progress::DeliveryProgress},
+    plan::SinkPlan,
+};
 
 /// The backlog, in blocks, that is read without delay. It excludes blocks that a sink is writing.
 const BACKLOG_MIN: u64 = 8;
@@ -23,19 +26,25 @@ const DELAY_STEP: Duration = Duration::from_millis(1);
 /// Delays the read that follows blocks, in proportion to the backlog.
 pub(crate) struct BlockPacer {
     progress: Arc<DeliveryProgress>,
+    is_enabled: bool,
     next_read: Option<Instant>,
 }
 
 impl BlockPacer {
-    pub(crate) fn new(progress: Arc<DeliveryProgress>) -> Self {
+    pub(crate) fn new(progress: Arc<DeliveryProgress>, sinks: &[SinkPlan]) -> Self {
         Self {
             progress,
+            is_enabled: !sinks.iter().any(accumulates_rows),
             next_read: None,
         }
     }
 
     /// Schedules the read after the one that returned these messages.
     pub(super) fn record(&mut self, messages: &[Message], buffer: &WorkflowBuffer) {
+        if !self.is_enabled {
+            return;
+        }
+
         let mut delay = Duration::ZERO;
         for block in messages.iter().filter_map(Message::block) {
             let backlog_blocks = self.backlog_rows(buffer) / u64::from(block.rows).max(1);
@@ -58,6 +67,12 @@ impl BlockPacer {
     fn backlog_rows(&self, buffer: &WorkflowBuffer) -> u64 {
         buffer.bounds().1.saturating_sub(self.progress.furthest())
     }
+}
+
+/// Returns whether a sink leaves a backlog however fast it is, because it collects rows before it
+/// writes or confirms them. Slower reading would only keep it waiting.
+fn accumulates_rows(sink: &SinkPlan) -> bool {
+    sink.factory.terms().confirms_later.is_some() || sink.delivery.batch.wait_ms > 0
 }
 
 fn delay_at(backlog_blocks: u64) -> Duration {
