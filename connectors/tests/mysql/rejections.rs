@@ -5,11 +5,13 @@ use std::{
     process::{Command, Stdio},
 };
 
-use hermod_sdk::{ErrorKind, Operation, SinkWriteResult};
+use hermod_sdk::{ColumnKind, ErrorKind, Operation, RowSchema, SinkWriteResult};
 use hermod_testkit::{MariaDbTestServer, wait_for};
 use serde_json::json;
 
-use super::{batch, config, factory, note_change, open, outcome_codes, rows, write};
+use super::{
+    batch, change, column, config, factory, key, note_change, open, outcome_codes, rows, write,
+};
 
 const CREATE: Operation = Operation::Create;
 
@@ -86,6 +88,53 @@ async fn narrow_column_error_includes_alter_statement() {
         "w"
     );
     assert_eq!(rows(&database, "SELECT * FROM t ORDER BY id"), "1|abc 3|😀");
+}
+
+#[tokio::test]
+async fn i12_digits_are_not_taken_for_the_position_of_a_label() {
+    for labels in ["enum('a','b','7')", "set('a','b','7')"] {
+        let database = MariaDbTestServer::shared().database();
+        database.sql(&format!(
+            "CREATE TABLE t (id bigint PRIMARY KEY, note {labels})"
+        ));
+        let mut sink = open(&database, json!({"on_schema_change": "ignore"})).await;
+        let changes = [
+            note_change("t", CREATE, 1, "7"),
+            note_change("t", CREATE, 2, "2"),
+        ];
+
+        let outcomes = write(&mut sink, &batch(1, changes)).await;
+
+        assert_eq!(outcome_codes(&outcomes), "wx", "{labels}");
+        assert_eq!(rows(&database, "SELECT * FROM t"), "1|7");
+    }
+}
+
+#[tokio::test]
+async fn i12_null_does_not_become_the_current_time() {
+    let database = MariaDbTestServer::shared().database();
+    database.sql("CREATE TABLE t (id bigint PRIMARY KEY, at timestamp NOT NULL DEFAULT now())");
+    let mut sink = open(&database, json!({"on_schema_change": "ignore"})).await;
+    let at = column("at", ColumnKind::DateTime, "datetime", Some(0));
+    let schema = RowSchema::new(vec![key("id"), at]);
+    let changes = [
+        change(
+            "t",
+            CREATE,
+            &schema,
+            &json!({"id": 1, "at": "2026-01-31 12:00:00"}),
+        ),
+        change("t", CREATE, &schema, &json!({"id": 2, "at": null})),
+    ];
+
+    let outcomes = write(&mut sink, &batch(1, changes)).await;
+
+    assert_eq!(outcome_codes(&outcomes), "wx");
+    assert!(
+        format!("{outcomes:?}").contains("cannot hold NULL"),
+        "{outcomes:?}"
+    );
+    assert_eq!(rows(&database, "SELECT id FROM t"), "1");
 }
 
 #[tokio::test]

@@ -51,12 +51,12 @@ fn i12_hazards_of_a_postgres_table_are_reported() {
     let source = PostgresTestServer::shared().database();
     let target = PostgresTestServer::shared().database();
     source.sql(
-        "CREATE TABLE t (k text PRIMARY KEY, doc text, n int, twice int); \
-         INSERT INTO t VALUES ('a', '{}', 1, 5)",
+        "CREATE TABLE t (k text PRIMARY KEY, doc text, n int, twice int, raw bytea); \
+         INSERT INTO t VALUES ('a', '{}', 1, 5, 'a')",
     );
     target.sql(
         "CREATE EXTENSION citext; CREATE TABLE t (k citext PRIMARY KEY, doc jsonb, \
-         n int UNIQUE DEFERRABLE, twice int GENERATED ALWAYS AS (2 * n) STORED)",
+         n int UNIQUE DEFERRABLE, twice int GENERATED ALWAYS AS (2 * n) STORED, raw text)",
     );
 
     let log = copy_log(&source.url(), &target.url(), 0);
@@ -66,6 +66,7 @@ fn i12_hazards_of_a_postgres_table_are_reported() {
         "as JSON strings",
         "`t_n_key`",
         "are discarded",
+        "as base64",
     ] {
         assert!(log.contains(warning), "{warning}: {log}");
     }

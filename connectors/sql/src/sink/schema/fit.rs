@@ -25,7 +25,8 @@ pub(crate) enum Misfit {
     Kind,
     /// The value exceeds a limit that the database enforces with an error that names the column.
     Limit,
-    /// The value has too many digits before the decimal point.
+    /// The value exceeds a limit, as with too many digits before the decimal point, and the
+    /// database would not say so clearly.
     Overflow,
     /// The database would round or trim the value.
     Precision,
@@ -103,6 +104,11 @@ impl ColumnCheck {
             || !self.is_covered
             || self.lossy_type.is_some()
             || self.lacks_null(target)
+    }
+
+    /// Returns whether the server may store the current time for a NULL, instead of rejecting it.
+    pub(crate) fn replaces_null(&self, target: &Column) -> bool {
+        self.dialect == SqlDialect::Mysql && target.kind == ColumnKind::Instant
     }
 
     fn lacks_null(&self, target: &Column) -> bool {
@@ -381,7 +387,16 @@ fn text_misfit(text: &str, target: &Column, is_typed: bool) -> Option<Misfit> {
             let quoted = format!("'{}'", label.replace('\'', "''"));
             label.is_empty() || target.native.contains(&quoted)
         };
-        return (!is_label(&value) && !value.split(',').all(is_label)).then_some(Misfit::Limit);
+        if is_label(&value) || value.split(',').all(is_label) {
+            return None;
+        }
+        // The server takes a number for the position of a label, instead of rejecting it.
+        let is_position = value.trim().parse::<i128>().is_ok();
+        return Some(if is_position {
+            Misfit::Overflow
+        } else {
+            Misfit::Limit
+        });
     }
     let limit = target.size? as usize;
     if text.len() <= limit {

@@ -41,6 +41,10 @@ impl SqlTableMapping {
             let is_rounded = self.on_unsupported_value == SqlUnsupportedValue::Coerce
                 && misfit == Misfit::Precision;
             let outcome = match misfit {
+                Misfit::Null if check.replaces_null(column) => {
+                    let problem = self.problem(column, misfit);
+                    return Err(format!("{problem}; allow NULL, or set a value in a step"));
+                }
                 // The database rejects these, and its error is more specific.
                 Misfit::Null => continue,
                 Misfit::Limit if is_rejected && self.failure(&column.name).is_none() => continue,
