@@ -136,6 +136,11 @@ impl MysqlSinkConnection {
     /// number or a stricter conversion. It may have ended the transaction, so the batch starts
     /// over. Any other cause recurs with literals.
     fn stop_preparing(&self, error: MysqlSessionError) -> SqlTransactionError {
+        // I10: the server's message may quote a row, so only its code is logged.
+        tracing::info!(
+            error_code = error.code(),
+            "a prepared insert failed; the sink continues with plain statements"
+        );
         self.can_prepare.store(false, Ordering::Relaxed);
         match error {
             MysqlSessionError::Server { .. } => SqlTransactionError::NeedsFallback,
