@@ -1,10 +1,12 @@
 //! Snapshots that are large enough for a prepared statement.
 
-use hermod_sdk::{Batch, Operation};
+use hermod_sdk::{Batch, ColumnKind, Operation, RowSchema};
 use hermod_testkit::{MariaDbTestServer, ScopedTestDatabase};
 use serde_json::json;
 
-use super::{batch, change, note_change, notes_schema, open, outcome_codes, rows, write};
+use super::{
+    batch, change, column, key, note_change, notes_schema, open, outcome_codes, rows, write,
+};
 
 /// Two full parts and a short one.
 const ROWS: u64 = 2100;
@@ -59,6 +61,41 @@ async fn full_parts_share_a_statement_that_is_freed_after_the_snapshot() {
     let update = note_change("t", Operation::Update, 1, "new");
     write(&mut sink, &batch(ROWS + 1, [update])).await;
     assert_eq!(status(&server, "Prepared_stmt_count"), 0);
+}
+
+#[tokio::test]
+async fn table_of_32_columns_is_loaded_through_a_prepared_statement() {
+    const VALUE_COLUMNS: u64 = 31;
+    let server = MariaDbTestServer::start_mariadb(&[]);
+    let database = server.database();
+    let mut columns = vec![key("id")];
+    let mut conditions = Vec::new();
+    for n in 0..VALUE_COLUMNS {
+        columns.push(column(
+            &format!("c{n}"),
+            ColumnKind::Integer,
+            "bigint",
+            Some(64),
+        ));
+        conditions.push(format!(
+            "c{n} <=> IF((id + {n}) % 7 = 0, NULL, 100 * id + {n})"
+        ));
+    }
+    let schema = RowSchema::new(columns);
+    let row = |id: u64| {
+        let mut values = json!({"id": id});
+        for n in 0..VALUE_COLUMNS {
+            values[format!("c{n}")] = (!(id + n).is_multiple_of(7)).then_some(100 * id + n).into();
+        }
+        change("t", Operation::Snapshot, &schema, &values)
+    };
+    let mut sink = open(&database, json!({})).await;
+
+    write(&mut sink, &batch(1, (1..=ROWS).map(row))).await;
+
+    let count = format!("SELECT count(*), sum({}) FROM t", conditions.join(" AND "));
+    assert_eq!(rows(&database, &count), format!("{ROWS}|{ROWS}"));
+    assert_eq!(status(&server, "Com_stmt_execute"), 2);
 }
 
 #[tokio::test]

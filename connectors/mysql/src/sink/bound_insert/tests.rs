@@ -158,7 +158,7 @@ async fn find_differences(
     session.run("BEGIN").await.unwrap();
 
     let mut differences = Vec::new();
-    let mut compared = 0;
+    let mut compared_values = 0;
     for cell in cells {
         let Ok(value) = MysqlValue::from_cell(*cell, &table, column) else {
             continue;
@@ -170,10 +170,14 @@ async fn find_differences(
         parameters.push(parameter);
         session.send_execute(&statement, &parameters).await.unwrap();
         // The sink tries rejected parameters again as literals.
-        if session.read_response().await.is_err() {
+        if let Err(error) = session.read_response().await {
+            assert!(error.code().is_some(), "{error}");
             continue;
         }
         let bound = take_stored(session, column).await;
+        if !matches!(parameter, MysqlParameter::Null) {
+            compared_values += 1;
+        }
 
         let insert = format!("INSERT INTO t VALUES ({})", value.into_literal());
         let expected = match session.run(&insert).await {
@@ -185,10 +189,9 @@ async fn find_differences(
                 "{column_type}, {cell:?}: {bound:?}, not {expected:?}"
             ));
         }
-        compared += 1;
     }
 
-    assert!(compared > 1, "only NULL was bound for {column_type}");
+    assert!(compared_values > 0, "only NULL was bound for {column_type}");
     session.run("DROP TABLE t").await.unwrap();
     differences
 }
