@@ -74,9 +74,9 @@ outside: ## Builds external programs and runs `cargo install` against HEAD with 
 	@scripts/servers test
 	@CARGO=$(CARGO) scripts/outside
 
-mixed-cluster: ## Builds each release from source and performs a rolling upgrade from it under load
+mixed-cluster: ## Builds each release from the git history and performs a rolling upgrade from it under load
 	@scripts/servers test
-	@set -e; for source in tests/released/*/source.tar.gz; do tests/released/build $$(basename $$(dirname $$source)); done
+	@set -e; for release in tests/released/*/; do tests/released/build $$(basename $$release); done
 	$(CARGO) test --workspace --test main -- --ignored cluster::versions
 
 # `make test` tries 20,000. A failure prints how to reproduce it and keeps the disk image.

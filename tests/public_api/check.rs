@@ -25,3 +25,14 @@ mod f3fb254 {
 mod release_333a044 {
     include!("releases/333a044.rs");
 }
+
+#[allow(
+    warnings,
+    clippy::all,
+    clippy::pedantic,
+    clippy::let_underscore_must_use,
+    reason = "generated code that is never run"
+)]
+mod release_1c3eaaa {
+    include!("releases/1c3eaaa.rs");
+}

@@ -11,6 +11,7 @@
 //! `tests/released/make PROGRAM COMMIT` generates such a directory using that commit's binary.
 //! These directories are never edited.
 
+mod clock;
 mod cluster;
 mod public_interface;
 mod state;
@@ -23,7 +24,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use self::public_interface::PublicInterface;
+use self::{clock::FixtureClock, public_interface::PublicInterface};
 use crate::{
     checkout::root,
     documents::lines,
@@ -67,7 +68,7 @@ fn start_node(directory: &Path, store: &str) -> NodeProcess {
         "--db-type",
         store,
     ];
-    NodeProcess::start(directory, &arguments)
+    FixtureClock::of(&directory.join("data")).start_node(directory, &arguments)
 }
 
 /// Signature of `{"n":21}` under the stored webhook's secret.

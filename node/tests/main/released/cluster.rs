@@ -1,15 +1,15 @@
 //! `cluster.tar.gz`: three killed nodes whose cluster buffer holds a backlog of 300 messages with
 //! their idempotency keys, and 10 dead letters.
 
-use std::{path::Path, process::Command, thread};
+use std::{path::Path, thread};
 
 use serde_json::Value;
 
-use super::{extract_archive, releases};
+use super::{clock::FixtureClock, extract_archive, releases};
 use crate::{
     cluster::MockHttpService,
     http::TestHttpClient,
-    process::{NodeProcess, hermod, prioritize_cluster_nodes, run, run_json, text, wait_for},
+    process::{NodeProcess, prioritize_cluster_nodes, run, run_json, wait_for},
 };
 
 // These ports are stored in the archive. `free_port` never returns them.
@@ -17,29 +17,7 @@ const PEERS: &str = "n1=127.0.0.1:19471,n2=127.0.0.1:19472,n3=127.0.0.1:19473";
 const BACKLOG_PORT: u16 = 19461;
 const REPLAY_PORT: u16 = 19462;
 
-/// Returns the `FAKETIME` offset to an hour after the archive was made. Its keys expire after a day.
-fn clock_offset(directory: &Path) -> String {
-    let metadata = directory.join("n1/FORMAT").metadata().unwrap();
-    let age = metadata.modified().unwrap().elapsed().unwrap_or_default();
-    format!("-{}", age.as_secs().saturating_sub(3600))
-}
-
-fn hermod_with_clock(directory: &Path, offset: &str) -> Command {
-    let library = Command::new("faketime")
-        .args(["-m", "now", "printenv", "LD_PRELOAD"])
-        .output()
-        .unwrap();
-
-    let mut command = hermod(directory);
-    command
-        .env("LD_PRELOAD", text(&library.stdout).trim())
-        .env("FAKETIME", offset)
-        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
-        .env("FAKETIME_FORCE_MONOTONIC_FIX", "0");
-    command
-}
-
-fn start_member(directory: &Path, peer: &str, offset: &str) -> NodeProcess {
+fn start_member(directory: &Path, peer: &str, clock: &FixtureClock) -> NodeProcess {
     let (name, address) = peer.split_once('=').unwrap();
     let logs = directory.join(format!("{name}-logs"));
     std::fs::create_dir(&logs).unwrap();
@@ -54,15 +32,15 @@ fn start_member(directory: &Path, peer: &str, offset: &str) -> NodeProcess {
         &format!("--peers={PEERS}"),
     ];
     prioritize_cluster_nodes();
-    NodeProcess::start_with_command(hermod_with_clock(&logs, offset), &logs, &arguments)
+    clock.start_node(&logs, &arguments)
 }
 
 fn start_cluster(directory: &Path) -> Vec<NodeProcess> {
-    let offset = &clock_offset(directory);
+    let clock = &FixtureClock::of(&directory.join("n1"));
     thread::scope(|scope| {
         let starting: Vec<_> = PEERS
             .split(',')
-            .map(|peer| scope.spawn(move || start_member(directory, peer, offset)))
+            .map(|peer| scope.spawn(move || start_member(directory, peer, clock)))
             .collect();
         starting
             .into_iter()

@@ -4,11 +4,11 @@ use std::{fs, path::Path};
 
 use serde_json::{Value, json};
 
-use super::{extract_archive, releases};
+use super::{clock::FixtureClock, extract_archive, releases};
 use crate::{
     documents::lines,
     platform::{call, post},
-    process::{NodeProcess, run, text, wait_for},
+    process::{text, wait_for},
 };
 
 fn rows(file: &Path) -> Vec<Value> {
@@ -26,7 +26,7 @@ fn assert_state_intact(directory: &Path, data_dir: &str) {
         "--data-dir",
         data_dir,
     ];
-    let node = NodeProcess::start(directory, &arguments);
+    let node = FixtureClock::of(&directory.join("data")).start_node(directory, &arguments);
     let token = expected["token"].as_str().unwrap();
     let workflow = call(
         node.address,
@@ -70,10 +70,11 @@ fn operator_state_tokens_and_backups_of_every_release_open_intact() {
     for release in releases {
         assert_state_intact(extract_archive(&release, "state").path(), "data");
         let directory = extract_archive(&release, "state");
-        let restored = run(
-            directory.path(),
-            &["restore", "backup", "--data-dir", "restored"],
-        );
+        let restored = FixtureClock::of(&directory.path().join("data"))
+            .hermod(directory.path())
+            .args(["restore", "backup", "--data-dir", "restored"])
+            .output()
+            .unwrap();
         assert!(restored.status.success(), "{}", text(&restored.stderr));
         assert_state_intact(directory.path(), "restored");
     }
