@@ -16,6 +16,19 @@ pub enum ResumeMode {
     Never,
 }
 
+/// Whether a source's input ends.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SourceBoundedness {
+    /// The source waits for new messages, like a topic.
+    #[default]
+    Unbounded,
+    /// The source reads existing data once and then ends, like a file or a snapshot.
+    Bounded,
+    /// The source cannot tell, like a pipe.
+    Unknown,
+}
+
 /// Capabilities of a source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -29,6 +42,9 @@ pub struct SourceCapabilities {
     /// own watermark. Such a source should announce its partitions in a batch without messages, and
     /// name only a message's own partition in the message's position.
     pub partitions: bool,
+    /// Whether the input ends. Event-time windows stay open until the end of a bounded source,
+    /// because stored data is often not sorted by time.
+    pub boundedness: SourceBoundedness,
 }
 
 /// Maximum size of a transaction that is written as one batch, in bytes. Larger transactions are
@@ -46,6 +62,7 @@ impl SourceCapabilities {
             },
             transactions: false,
             partitions: false,
+            boundedness: SourceBoundedness::Unbounded,
         }
     }
 
@@ -56,6 +73,7 @@ impl SourceCapabilities {
             resumes: ResumeMode::Anywhere,
             transactions: false,
             partitions: false,
+            boundedness: SourceBoundedness::Unbounded,
         }
     }
 
@@ -63,6 +81,17 @@ impl SourceCapabilities {
     #[must_use]
     pub const fn with_partitions(mut self) -> Self {
         self.partitions = true;
+        self
+    }
+
+    /// Sets whether the source reads existing data once and then ends.
+    #[must_use]
+    pub const fn bounded(mut self, is_bounded: bool) -> Self {
+        self.boundedness = if is_bounded {
+            SourceBoundedness::Bounded
+        } else {
+            SourceBoundedness::Unbounded
+        };
         self
     }
 

@@ -83,8 +83,8 @@ pub use broadcast::{
 };
 pub use bytestring::ByteString as Text;
 pub use capabilities::{
-    ResumeMode, SinkCapabilities, SinkOrdering, SourceCapabilities, TRANSACTION_BYTES_MAX,
-    UnflushedLimits,
+    ResumeMode, SinkCapabilities, SinkOrdering, SourceBoundedness, SourceCapabilities,
+    TRANSACTION_BYTES_MAX, UnflushedLimits,
 };
 pub use cause::cause_of_request;
 #[doc(hidden)]

@@ -17,7 +17,8 @@ use hermod_formats::{
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
     ConnectorStability, DeliveryGuarantee, ErrorKind, Message, Position, ReadLimit, ReadOutcome,
-    SinkDurability, Source, SourceBatch, SourceConnector, SourceContext, TypedPosition,
+    SinkDurability, Source, SourceBatch, SourceBoundedness, SourceCapabilities, SourceConnector,
+    SourceContext, TypedPosition,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -169,6 +170,17 @@ impl SourceConnector for StdinSource {
             input,
             generation: cx.generation,
         })
+    }
+
+    fn terms(_config: &Self::Config) -> SourceCapabilities {
+        let is_file = std::fs::metadata("/dev/stdin").is_ok_and(|input| input.is_file());
+        let mut capabilities = SourceCapabilities::of(&Self::SPEC);
+        capabilities.boundedness = if is_file {
+            SourceBoundedness::Bounded
+        } else {
+            SourceBoundedness::Unknown
+        };
+        capabilities
     }
 
     async fn probe(_config: &Self::Config) -> Result<(), ConnectorError> {

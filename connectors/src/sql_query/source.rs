@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use hermod_sdk::{
     ConfigProblems, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
     DeliveryGuarantee, ErrorKind, Lookup, LookupQuery, Message, Position, PreflightFinding,
-    ReadLimit, ReadOutcome, SinkDurability, Source, SourceBatch, SourceConnector, SourceContext,
-    SourceReport,
+    ReadLimit, ReadOutcome, SinkDurability, Source, SourceBatch, SourceCapabilities,
+    SourceConnector, SourceContext, SourceReport,
 };
 use tokio::{
     sync::{
@@ -139,6 +139,10 @@ impl SourceConnector for SqlQuerySource {
         query: &LookupQuery,
     ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
         Ok(Arc::new(SqlLookup::new(config, query)?))
+    }
+
+    fn terms(config: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).bounded(config.once)
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

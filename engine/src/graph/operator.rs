@@ -24,7 +24,7 @@ pub(crate) use decimal::ExactDecimal;
 pub(crate) use input::{OperatorInput, OutputProgress, branch_name, label_side};
 pub(crate) use simulator::OperatorSimulator;
 pub(crate) use store::{OperatorStateStore, StateDelta};
-pub(crate) use watermark::{ChannelClock, EventTimeClock};
+pub(crate) use watermark::{ChannelClock, EventTimeClock, HELD_STATE_BYTES_MAX};
 
 /// Serializes a message for storage in operator state.
 pub(crate) fn encode_message(message: &Message) -> Vec<u8> {

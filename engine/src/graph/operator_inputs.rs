@@ -70,6 +70,7 @@ impl CompiledGraph {
                     .map(id)
                     .collect(),
                 partitions: None,
+                boundedness: hermod_sdk::SourceBoundedness::Unbounded,
                 is_finished: false,
                 paused_at_ms: i64::MIN,
             })

@@ -9,7 +9,7 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use hermod_sdk::{Position, Text};
+use hermod_sdk::{Position, SourceBoundedness, Text};
 use tokio::sync::watch;
 
 use crate::{graph::operator::OutputProgress, primitives::clock};
@@ -26,6 +26,7 @@ pub(crate) struct SourceAlignment {
 pub(crate) struct SourceActivity {
     /// The partitions seen so far, if the source has partitions.
     pub(crate) partitions: Option<BTreeSet<Text>>,
+    pub(crate) boundedness: SourceBoundedness,
     /// Whether all of its messages are in the buffer.
     pub(crate) has_ended: bool,
     /// The last time at which it was paused.
@@ -68,6 +69,14 @@ impl SourceAlignment {
             .partitions
             .get_or_insert_default()
             .extend(position.into_iter().flat_map(Position::parts).cloned());
+    }
+
+    pub(crate) fn set_boundedness(&self, source: &Text, boundedness: SourceBoundedness) {
+        self.lock()
+            .sources
+            .entry(source.clone())
+            .or_default()
+            .boundedness = boundedness;
     }
 
     pub(crate) fn set_ended(&self, source: &Text, has_ended: bool) {

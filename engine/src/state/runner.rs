@@ -6,7 +6,7 @@ mod processing;
 mod sink;
 mod timer;
 
-use std::sync::{Arc, Mutex as StdMutex, PoisonError};
+use std::sync::{Arc, Mutex as StdMutex, Once, PoisonError};
 
 use hermod_sdk::{ConnectorError, Message, Text};
 use hermod_wal::StreamId;
@@ -64,6 +64,7 @@ struct OperatorRunnerInner {
     state: StdMutex<Option<Arc<Mutex<OperatorRuntimeState>>>>,
     /// Set if its timer task has panicked.
     timer_panic: watch::Sender<Option<CaughtPanic>>,
+    early_windows_warning: Once,
 }
 
 /// Runtime state of an open operator.
@@ -110,6 +111,7 @@ impl OperatorRunner {
             stream,
             state: StdMutex::default(),
             timer_panic: watch::Sender::new(None),
+            early_windows_warning: Once::new(),
         })))
     }
 

@@ -106,4 +106,6 @@ mod test_message;
 mod tls;
 mod tracing;
 #[cfg(test)]
+mod unsorted_input;
+#[cfg(test)]
 mod verify;

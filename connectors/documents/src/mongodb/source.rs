@@ -20,8 +20,8 @@ use futures_util::future::BoxFuture;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
     DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
-    SinkDurability, Source, SourceCommand, SourceConnector, SourceContext, SourceReport,
-    TableNotice,
+    SinkDurability, Source, SourceCapabilities, SourceCommand, SourceConnector, SourceContext,
+    SourceReport, TableNotice,
 };
 
 use reader::MongodbReader;
@@ -154,6 +154,10 @@ impl SourceConnector for MongodbSource {
             generation: cx.generation,
             position_every_message: true,
         })
+    }
+
+    fn terms(config: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).bounded(config.snapshot == MongodbSnapshot::Only)
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -4,7 +4,7 @@
 use async_trait::async_trait;
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorSpec, Position, ReadLimit,
-    ReadOutcome, Source, SourceConnector, SourceContext,
+    ReadOutcome, Source, SourceCapabilities, SourceConnector, SourceContext,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -236,6 +236,10 @@ impl SourceConnector for FileSource {
             inner: files,
             last_position: None,
         })
+    }
+
+    fn terms(config: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).bounded(config.mode == ReadMode::Once)
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -126,7 +126,7 @@ impl SourceConnector for MysqlCdcSource {
 
     fn terms(config: &Self::Config) -> SourceCapabilities {
         if config.snapshot == MysqlSnapshot::Only {
-            return SourceCapabilities::of(&Self::SPEC);
+            return SourceCapabilities::of(&Self::SPEC).bounded(true);
         }
         SourceCapabilities::of(&Self::SPEC).with_transactions()
     }

@@ -3,7 +3,7 @@
 //! A relay such as `deduplicate` interleaves its inputs. So that a later operator can tell them apart,
 //! it appends each message's origin and partition to the branch of the resume point.
 
-use hermod_sdk::{Message, StepOutput, Text};
+use hermod_sdk::{Message, SourceBoundedness, StepOutput, Text};
 
 /// Separates a branch, an origin and a partition.
 const SEPARATOR: char = '\u{1f}';
@@ -49,6 +49,8 @@ pub(crate) struct OperatorInput {
     pub(crate) sources: Vec<Text>,
     /// The partitions that are known so far, if the origin has partitions.
     pub(crate) partitions: Option<Vec<Text>>,
+    /// Whether the origin is a source that ends.
+    pub(crate) boundedness: SourceBoundedness,
     /// Whether the origin has ended, and the operator has processed all of its messages.
     pub(crate) is_finished: bool,
     /// The last time at which backpressure kept one of the sources from being read.

@@ -8,8 +8,11 @@
 //!
 //! Whether a message is late is judged against the earlier messages of its own channel. The verdict
 //! then depends neither on how channels are interleaved nor on where batches end.
+//!
+//! Stored data is often not sorted by time. Unless `wait` is set, a source that is read once therefore
+//! holds the watermark back until it ends, as far as [`HELD_STATE_BYTES_MAX`] allows.
 
-use hermod_sdk::{Message, TransformError};
+use hermod_sdk::{Message, SourceBoundedness, TransformError};
 use jiff::tz::TimeZone;
 
 use super::{OperatorContext, OperatorInput, OperatorStateStore, StateDecoder, StateEncoder};
@@ -25,6 +28,18 @@ const CLOCK_SKEW_MAX_MS: i64 = 300_000;
 /// Event times below this, which have up to eight digits in seconds, are taken for offsets from zero.
 const RELATIVE_TIME_MAX_MS: i64 = 100_000_000_000;
 
+/// The allowed lateness if `wait` is not set.
+const DEFAULT_WAIT_MS: i64 = 10_000;
+
+/// State size up to which windows stay open for the end of a source (I9). Above it they close as in a
+/// stream, so that sorted input of any size still passes.
+pub(crate) const HELD_STATE_BYTES_MAX: usize = 128 << 20;
+
+/// A pipe can carry a file or a live stream. It counts as a stream while it pauses for this long, and
+/// after it has been open for this long.
+const PIPE_PAUSE_MS: i64 = 2_000;
+const PIPE_HOLD_MS: i64 = 60_000;
+
 /// Event-time settings of a stateful operator.
 #[derive(Clone, Debug)]
 pub(crate) struct EventTimeClock {
@@ -37,7 +52,8 @@ pub(crate) struct EventTimeClock {
     pub(crate) idle_ms: i64,
     /// The length of the operator's windows.
     pub(crate) window_ms: i64,
-    pub(crate) allowed_lateness_ms: i64,
+    /// The allowed lateness, if the user chose one.
+    pub(crate) wait_ms: Option<i64>,
 }
 
 /// The stored progress of a channel.
@@ -79,7 +95,11 @@ pub(crate) struct ChannelClock<'a> {
 
 impl<'a> ChannelClock<'a> {
     /// Loads the channel of a message, if it arrived on one of the operator's inputs.
-    pub(crate) fn load(message: &'a Message, cx: &OperatorContext<'_>) -> Option<Self> {
+    pub(crate) fn load(
+        clock: &EventTimeClock,
+        message: &'a Message,
+        cx: &OperatorContext<'_>,
+    ) -> Option<Self> {
         let input_index = cx.inputs.iter().position(|input| input.carries(message))?;
         let input = &cx.inputs[input_index];
         let partition = input.partition_of(message);
@@ -95,6 +115,7 @@ impl<'a> ChannelClock<'a> {
             operator_watermark: EventTimeClock::watermark(cx.store),
             // Any other channel may interleave several partitions, so its order means nothing.
             has_source_order: input.is_direct()
+                && !clock.awaits_end_of(input, cx)
                 && (input.partitions.is_none() || partition.is_some()),
         })
     }
@@ -155,19 +176,54 @@ impl EventTimeClock {
         Ok(time.as_millisecond())
     }
 
+    pub(crate) fn allowed_lateness_ms(&self) -> i64 {
+        self.wait_ms.unwrap_or(DEFAULT_WAIT_MS)
+    }
+
+    /// Returns whether windows should stay open until an input ends.
+    fn awaits_end_of(&self, input: &OperatorInput, cx: &OperatorContext<'_>) -> bool {
+        if self.wait_ms.is_some() {
+            return false;
+        }
+        match input.boundedness {
+            SourceBoundedness::Bounded => true,
+            SourceBoundedness::Unknown => {
+                let open_ms = cx
+                    .timing
+                    .input_time_ms()
+                    .saturating_sub(cx.timing.opened_at);
+                let is_flowing = cx.idle_ms().is_none_or(|idle_ms| idle_ms < PIPE_PAUSE_MS);
+                self.time_path.is_some() && is_flowing && open_ms < PIPE_HOLD_MS
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns whether windows should stay open for an input that has not ended yet.
+    pub(crate) fn awaits_end(&self, cx: &OperatorContext<'_>) -> bool {
+        cx.inputs
+            .iter()
+            .any(|input| !input.is_finished && self.awaits_end_of(input, cx))
+    }
+
     /// Returns the watermark at which a window that ends at `end_ms` closes.
     pub(crate) fn deadline(&self, end_ms: i64) -> i64 {
-        end_ms.saturating_add(self.allowed_lateness_ms)
+        end_ms.saturating_add(self.allowed_lateness_ms())
     }
 
     /// Returns for how much event time a window is open.
     pub(crate) fn span_ms(&self) -> i64 {
-        self.window_ms + self.allowed_lateness_ms
+        self.window_ms + self.allowed_lateness_ms()
     }
 
     /// Records a message's event time, and returns the watermark that decides whether it is late.
-    pub(crate) fn observe(message: &Message, time_ms: i64, cx: &mut OperatorContext<'_>) -> i64 {
-        let Some(mut channel) = ChannelClock::load(message, cx) else {
+    pub(crate) fn observe(
+        &self,
+        message: &Message,
+        time_ms: i64,
+        cx: &mut OperatorContext<'_>,
+    ) -> i64 {
+        let Some(mut channel) = ChannelClock::load(self, message, cx) else {
             // The message was buffered under an earlier version of the graph.
             return Self::watermark(cx.store);
         };
@@ -182,7 +238,7 @@ impl EventTimeClock {
     pub(crate) fn observe_upcoming(&self, message: &Message, cx: &mut OperatorContext<'_>) {
         let mut next = message.clone();
         if let Ok(time_ms) = self.event_time(&mut next, cx) {
-            Self::observe(&next, time_ms.saturating_sub(1), cx);
+            self.observe(&next, time_ms.saturating_sub(1), cx);
         }
     }
 
@@ -238,6 +294,10 @@ impl EventTimeClock {
 
     /// Advances the watermark and returns it.
     pub(crate) fn advance(&self, cx: &mut OperatorContext<'_>) -> i64 {
+        if self.awaits_end(cx) && cx.store.bytes() <= HELD_STATE_BYTES_MAX {
+            return Self::watermark(cx.store);
+        }
+
         let by_events = cx
             .inputs
             .iter()
@@ -253,7 +313,7 @@ impl EventTimeClock {
             .fold(cx.now_ms(), i64::min);
         let by_clock = is_quiet.then_some(clock_ms - self.idle_ms);
 
-        if let Some(time_ms) = by_events.or(by_clock) {
+        if let Some(time_ms) = by_events.or(by_clock).or_else(|| final_event_time(cx)) {
             Self::close_until(time_ms, cx);
         }
         Self::watermark(cx.store)
@@ -266,6 +326,17 @@ impl EventTimeClock {
             cx.put(&[WATERMARK], &value);
         }
     }
+}
+
+/// Returns the latest event time once every input has ended. Other sources may keep the workflow
+/// running, and the windows that waited for the end must not wait for those.
+fn final_event_time(cx: &OperatorContext<'_>) -> Option<i64> {
+    if !cx.inputs.iter().all(|input| input.is_finished) {
+        return None;
+    }
+    cx.with_prefix(&[CHANNEL])
+        .map(|(_, progress)| StateDecoder::new(progress).time())
+        .max()
 }
 
 /// Returns whether the operator has already seen times that are offsets from zero.

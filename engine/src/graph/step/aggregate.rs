@@ -101,7 +101,7 @@ impl TypedOperator for AggregateOperator {
                 zone: zone.unwrap_or(TimeZone::UTC),
                 idle_ms: config.idle as i64,
                 window_ms: config.gap.map_or(size, |gap| gap as i64),
-                allowed_lateness_ms: config.wait as i64,
+                wait_ms: config.wait.map(|wait| wait as i64),
             },
         }
     }
@@ -253,7 +253,7 @@ impl StatefulOperator for AggregateOperator {
         self.aggregations
             .accumulate(MessageFields::Parsed(root), &input, &mut accumulators)?;
         let contents = WindowContents::new(&group, input.mark, accumulators);
-        let watermark = EventTimeClock::observe(&message, time_ms, cx);
+        let watermark = self.clock.observe(&message, time_ms, cx);
 
         let is_on_time = match &self.windowing {
             WindowStrategy::Fixed(grid) => {

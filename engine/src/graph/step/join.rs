@@ -141,7 +141,7 @@ impl TypedOperator for JoinOperator {
                 zone: TimeZone::UTC,
                 idle_ms: config.idle as i64,
                 window_ms: config.within as i64,
-                allowed_lateness_ms: config.wait as i64,
+                wait_ms: config.wait.map(|wait| wait as i64),
             },
         }
     }
@@ -301,7 +301,7 @@ impl JoinOperator {
     /// remain.
     fn expire(&self, watermark: i64, cx: &mut OperatorContext<'_>) -> bool {
         // The bounds are exclusive, because an event exactly at the end of a window still matches.
-        let closed = watermark.saturating_sub(self.clock.allowed_lateness_ms);
+        let closed = watermark.saturating_sub(self.clock.allowed_lateness_ms());
         let unreachable = closed.saturating_sub(self.within);
         for _ in 0..EXPIRE_BATCH {
             if let Some((end, key)) = first_before(DUE, closed, cx) {
@@ -358,7 +358,7 @@ impl StatefulOperator for JoinOperator {
         let time_ms = self.clock.event_time(&mut message, cx)?;
         let group = self.groupings[side as usize].value_key(&mut message)?;
 
-        let watermark = EventTimeClock::observe(&message, time_ms, cx);
+        let watermark = self.clock.observe(&message, time_ms, cx);
         if self.clock.deadline(self.window_end(time_ms)) <= watermark {
             return cx.reject_late(message, time_ms);
         }

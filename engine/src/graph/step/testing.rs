@@ -1,6 +1,6 @@
 //! Test fixtures for stateful operators.
 
-use hermod_sdk::{Message, Text};
+use hermod_sdk::{Message, SourceBoundedness, Text};
 use serde_json::{Value, json};
 
 use crate::graph::{
@@ -49,6 +49,20 @@ impl OperatorFixture {
         let graph = graph.unwrap_or_else(|problems| panic!("{problems}"));
         let (_, operator) = graph.stateful_operators().remove(0);
         Self(operator)
+    }
+
+    pub(super) fn with_boundedness(mut self, boundedness: SourceBoundedness) -> Self {
+        for input in &mut self.0.inputs {
+            input.boundedness = boundedness;
+        }
+        self
+    }
+
+    pub(super) fn with_finished_inputs(mut self) -> Self {
+        for input in &mut self.0.inputs {
+            input.is_finished = true;
+        }
+        self
     }
 
     /// Switches a running operator to this fixture's configuration, keeping its state.

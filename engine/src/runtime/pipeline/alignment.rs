@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{SourceFactory, Text};
+use hermod_sdk::{SourceFactory, SourceOpener, Text};
 
 use super::Pipeline;
 use crate::{
@@ -17,6 +17,8 @@ impl Pipeline {
     /// Returns the source to read. Call it before the operators start, so that they know the
     /// partitions of their backlog.
     pub(super) fn aligned_source(&self) -> Option<Arc<dyn SourceFactory>> {
+        self.announce_boundedness();
+
         let factory = self.source.clone()?;
         if let Some((alignment, step)) = self.partition_observer(&*factory) {
             alignment.add_partitions(&step, self.position.as_ref());
@@ -40,6 +42,21 @@ impl Pipeline {
         let shared = &self.shared;
         (factory.terms().partitions && self.uses_event_time())
             .then(|| (shared.alignment.clone(), shared.plan.source.node.clone()))
+    }
+
+    /// Tells the operators which sources end. This reads the plan, because a source that ended before
+    /// a restart is not opened again, while its messages may still be in the buffer.
+    fn announce_boundedness(&self) {
+        let source = &self.shared.plan.source;
+        let SourceOpener::Pull(factory) = &source.opener else {
+            return;
+        };
+
+        let alignment = &self.shared.alignment;
+        alignment.set_boundedness(&source.node, factory.terms().boundedness);
+        for member in self.members_of(&**factory).unwrap_or_default() {
+            alignment.set_boundedness(&member.source_step, member.factory.terms().boundedness);
+        }
     }
 
     fn uses_event_time(&self) -> bool {

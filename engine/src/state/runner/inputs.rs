@@ -116,6 +116,7 @@ impl InputTracker {
                 .unwrap_or(i64::MIN);
 
             let origin = alignment.activity(&input.origin);
+            input.boundedness = origin.boundedness;
             input.partitions = origin.partitions.map(Vec::from_iter);
             if let Some(step) = &input.upstream {
                 let reports = self.reports.entry(step.clone()).or_default();

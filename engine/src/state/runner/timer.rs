@@ -10,7 +10,7 @@ use super::{
     inputs::{alignment_request, output_progress},
 };
 use crate::{
-    graph::operator::{EventTimeClock, OperatorContext, OperatorTiming},
+    graph::operator::{EventTimeClock, HELD_STATE_BYTES_MAX, OperatorContext, OperatorTiming},
     ingest::alignment::OutputReport,
     observe::operators::OperatorStatus,
     primitives::panics,
@@ -26,7 +26,30 @@ impl OperatorRunnerInner {
     ) -> Result<(), ConnectorError> {
         let logic = self.setup.operator.logic.clone();
         self.refresh_inputs(state);
+        self.warn_of_early_windows(state);
         self.drain(state, |cx| logic.advance_time(cx)).await
+    }
+
+    /// Warns, once per run, when the state is too large to keep windows open until a source ends.
+    fn warn_of_early_windows(&self, state: &mut OperatorRuntimeState) {
+        let Some(clock) = self.setup.operator.logic.clock() else {
+            return;
+        };
+        if state.store.bytes() <= HELD_STATE_BYTES_MAX {
+            return;
+        }
+
+        let timing = self.timing(state);
+        if self.with_context(state, timing, |cx| clock.awaits_end(cx)) {
+            self.early_windows_warning.call_once(|| {
+                tracing::warn!(
+                    workflow = %self.setup.workflow, node = %self.setup.operator.step_id,
+                    "the state exceeds {} MiB, so windows close before the source ends; unless the \
+                     input is sorted by time, set a `wait` that covers its disorder",
+                    HELD_STATE_BYTES_MAX >> 20
+                );
+            });
+        }
     }
 
     /// Returns the sequence number before which the operator has processed every message.

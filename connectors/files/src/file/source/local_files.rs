@@ -14,8 +14,8 @@ use hermod_formats::records::{
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
     ConnectorStability, Dataset, DeliveryGuarantee, Lookup, LookupQuery, Position, ReadLimit,
-    ReadOutcome, SinkDurability, Source, SourceBatch, SourceConnector, SourceContext, SourceReport,
-    TablePhase,
+    ReadOutcome, SinkDurability, Source, SourceBatch, SourceCapabilities, SourceConnector,
+    SourceContext, SourceReport, TablePhase,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -486,6 +486,10 @@ impl SourceConnector for LocalFilesSource {
             wait_max,
             position_per_message: true,
         })
+    }
+
+    fn terms(config: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).bounded(config.mode == ReadMode::Once)
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -11,7 +11,7 @@ use hermod_formats::records::{
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec, Dataset,
     DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit, ReadOutcome, SinkDurability,
-    Source, SourceConnector, SourceContext, SourceReport,
+    Source, SourceCapabilities, SourceConnector, SourceContext, SourceReport,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -305,6 +305,10 @@ impl<S: ObjectService> SourceConnector for ObjectSource<S> {
         let reader =
             ObjectSourceReader::new(bucket, config.settings(), position.as_ref(), cx.generation)?;
         Ok(Self(reader, PhantomData))
+    }
+
+    fn terms(config: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).bounded(config.mode == ReadMode::Once)
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -131,7 +131,7 @@ impl SourceConnector for PostgresCdcSource {
 
     fn terms(config: &Self::Config) -> SourceCapabilities {
         if config.snapshot == PostgresSnapshot::Only {
-            return SourceCapabilities::of(&Self::SPEC);
+            return SourceCapabilities::of(&Self::SPEC).bounded(true);
         }
         SourceCapabilities::of(&Self::SPEC).with_transactions()
     }

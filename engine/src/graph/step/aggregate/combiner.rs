@@ -38,7 +38,8 @@ impl AggregateOperator {
         cx: &mut OperatorContext<'_>,
     ) -> usize {
         let first = records.first().map(|record| &record.message);
-        let Some(channel) = first.and_then(|message| ChannelClock::load(message, cx)) else {
+        let Some(channel) = first.and_then(|message| ChannelClock::load(&self.clock, message, cx))
+        else {
             return 0;
         };
 

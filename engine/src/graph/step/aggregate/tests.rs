@@ -1,3 +1,5 @@
+mod bounded;
+
 use hermod_sdk::Message;
 use serde_json::{Value, json};
 

@@ -50,18 +50,15 @@ pub(in crate::graph::step) struct JoinConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) time: Option<String>,
     /// Allowed lateness: how much longer to wait for matches that arrive out of order.
-    #[serde(default = "default_wait")]
+    /// Defaults to 10 seconds or, for a source that is read once, to the end of that source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = 31_622_400_000_u64), extend("x-unit" = "ms"))]
-    pub(super) wait: u64,
+    pub(super) wait: Option<u64>,
     /// How long the input may be idle before time advances with the system clock. A side that is
     /// idle for this long no longer holds back the join.
     #[serde(default = "default_idle")]
     #[schemars(range(max = 31_622_400_000_u64), extend("x-unit" = "ms"))]
     pub(super) idle: u64,
-}
-
-fn default_wait() -> u64 {
-    10_000
 }
 
 fn default_idle() -> u64 {
