@@ -133,8 +133,8 @@ pub use hermod_connectors_web::http::{
     HttpMethod, HttpMode, HttpOptions, HttpSink, HttpSinkConfig, HttpSinkConnector,
 };
 pub use hermod_connectors_web::push::{
-    GraphqlConfig, GraphqlSource, GrpcConfig, GrpcSource, WebhookConfig, WebhookEndpoint,
-    WebhookOptions, WebhookProvider,
+    GraphqlConfig, GraphqlSource, GrpcConfig, GrpcSource, WebhookAuthentication, WebhookConfig,
+    WebhookEndpoint, WebhookOptions, WebhookProvider,
 };
 pub use hermod_connectors_web::sse::{
     SsePosition, SseSink, SseSinkConfig, SseSource, SseSourceConfig,

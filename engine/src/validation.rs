@@ -12,6 +12,7 @@ mod connector;
 mod definition;
 mod delivery;
 mod dry_run;
+pub(crate) mod edition;
 mod editor_schema;
 mod graph;
 mod group;

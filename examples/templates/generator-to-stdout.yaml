@@ -1,4 +1,5 @@
 # Generates 100 messages, ten a second, and prints them. No setup is required.
+edition: 2
 id: generator-to-stdout
 name: Generator to standard output
 source:

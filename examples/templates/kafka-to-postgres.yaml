@@ -1,4 +1,5 @@
 # Writes every record of a Kafka topic to a PostgreSQL table, starting with the oldest. Edit `brokers`, and set SHOP_DB.
+edition: 2
 id: kafka-to-postgres
 name: Kafka to PostgreSQL
 source:

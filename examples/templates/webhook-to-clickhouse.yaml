@@ -1,5 +1,6 @@
 # Appends requests posted to /api/webhooks/events to a ClickHouse table, exactly once. Create the table first to get a
 # column per field; otherwise each request is stored as JSON. Edit `url`, and set CLICKHOUSE_PASSWORD.
+edition: 2
 id: webhook-to-clickhouse
 name: Webhook to ClickHouse
 source:

@@ -1,4 +1,5 @@
 # Syncs each request posted to /api/webhooks/orders to disk before responding, then appends it to data/orders.ndjson.
+edition: 2
 id: orders
 name: Orders to a file
 acknowledge: durable

@@ -1,6 +1,7 @@
 //! Reads and validates workflow files in JSON or YAML, tracking the line of each value.
 
 pub(crate) mod defaults;
+pub(crate) mod edition;
 mod json;
 mod schema_files;
 mod yaml;
@@ -15,7 +16,7 @@ use std::{
 use hermod_api::ErrorCode;
 use hermod_engine::{
     ConnectorCatalog, ValidatedWorkflow, WorkflowPlan, WorkflowTestResults, check,
-    internal::{PointerMap, expand_connections, expand_short_form, is_short_form},
+    internal::{Edition, PointerMap, expand_connections, expand_short_form, is_short_form},
     run_tests,
 };
 use hermod_sdk::{ConfigProblem, ConfigProblems};
@@ -438,12 +439,18 @@ pub(crate) fn parse_yaml(text: &str) -> Result<(Value, LineIndex), DocumentSynta
     yaml::parse(text)
 }
 
-/// Reads a file, with a workflow in the long form and its schema files inlined.
+/// Reads a file, with a workflow in the long form that includes its edition and its schema files.
 pub(crate) fn read(file: &Path) -> Result<ParsedDocument, Vec<FileFinding>> {
     let mut document = parse(file)
         .map_err(|finding| vec![finding])?
         .into_long_form()?;
     schema_files::inline(&mut document).map_err(|finding| vec![finding])?;
+
+    // A workflow that is not wrapped in a bundle already has its edition in place.
+    if document.value.get("nodes").is_none() {
+        Edition::move_into_workflow(&mut document.value)
+            .map_err(|problem| vec![document.finding(FileFindingSeverity::Error, &problem)])?;
+    }
     Ok(document)
 }
 

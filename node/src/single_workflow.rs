@@ -120,8 +120,8 @@ fn never_started(id: &str, reason: &str) -> CommandError {
     .with_hint("fix the cause and run it again")
 }
 
-/// Returns the plan to run. The document is not stored anywhere, so the log determines whether the
-/// workflow is new.
+/// Returns the plan to run. The document is not stored anywhere, so in edition 1 the log determines
+/// whether the workflow is new.
 fn plan(bundle: ValidatedBundle, log: &Log) -> WorkflowPlan {
     let version = hermod_engine::internal::defaults_version(log, &bundle.checked.plan.id);
     let mut plan = bundle.plan_with_defaults(version);

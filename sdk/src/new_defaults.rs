@@ -5,6 +5,9 @@
 //! value, the key's schema sets `x-new`: that value is filled in when a document is created without
 //! the key. Stored documents keep omitting the key and behave as before.
 //!
+//! A workflow with `edition: 2` or later has these defaults whenever it was created. Built-in connectors
+//! therefore add no further `x-new` keys, and tie a new default to an edition with `x-edition`.
+//!
 //! ```
 //! # use schemars::JsonSchema;
 //! # #[derive(JsonSchema)]

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use hermod_engine::internal::Edition;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition,
     internal::{attach_connections, connection_key, object_name},
@@ -19,7 +20,7 @@ use super::{
     request::{ApiRequest, ApiResponse},
     schema::ensure_cluster_support,
     secret,
-    workflow::{self, strip_read_only, workflow_write},
+    workflow::{self, edition, strip_read_only, workflow_write},
 };
 use crate::{
     diagnostic::DocumentDiagnostic, http::problem::HttpProblem, platform::ConnectorDirection,
@@ -32,13 +33,18 @@ pub(crate) async fn export(
 ) -> Result<ApiResponse, HttpProblem> {
     let mut bundle = context.registry.bundle(request.id()).await?;
     authorize_export(&request, &bundle)?;
+    Edition::move_to_top_level(&mut bundle);
+
+    let is_first_edition = Edition::of(&bundle) == Ok(Edition::FIRST);
     for (name, direction) in CONNECTION_LISTS {
         let items = bundle.get_mut(name).and_then(Value::as_array_mut);
         for item in items.into_iter().flatten() {
             if let Value::Object(document) = item {
                 // Make defaults explicit: the importing installation treats the document as new,
-                // and it must behave the same there.
-                if let Some(schema) = config_schema(&context, direction, document) {
+                // and it must behave the same there. A later edition says so itself.
+                if is_first_edition
+                    && let Some(schema) = config_schema(&context, direction, document)
+                {
                     hermod_sdk::pin_original_defaults(document, schema);
                 }
                 // I10: secrets are never exported, not even to the user who set them.
@@ -155,14 +161,9 @@ pub(super) async fn save(
     mut request: ApiRequest,
     operation: BundleOperation,
 ) -> Result<ApiResponse, HttpProblem> {
+    edition::move_into_workflow(&mut request.body)?;
     let mut bundle = request.take_object();
-    let workflow = match bundle.remove("workflow") {
-        Some(Value::Object(workflow)) => workflow,
-        _ => Map::new(),
-    };
-    let mut workflow = strip_read_only(workflow);
-    let id = new_id(&workflow)?;
-    workflow.insert("id".to_owned(), id.as_str().into());
+    let (id, mut workflow) = take_workflow(&context, &mut bundle).await?;
     let precondition = operation.precondition(&context, &request, &id).await?;
     let schemas = match bundle.remove("schemas") {
         Some(Value::Array(schemas)) => schemas,
@@ -220,6 +221,21 @@ pub(super) async fn save(
         return Ok(response);
     }
     Ok(response.mark_created())
+}
+
+/// Removes a bundle's workflow, and returns its ID and the document to store.
+async fn take_workflow(
+    context: &ApiContext,
+    bundle: &mut Map<String, Value>,
+) -> Result<(String, Map<String, Value>), HttpProblem> {
+    let mut workflow = match bundle.remove("workflow") {
+        Some(Value::Object(workflow)) => strip_read_only(workflow),
+        _ => Map::new(),
+    };
+    let id = new_id(&workflow)?;
+    workflow.insert("id".to_owned(), id.as_str().into());
+    edition::keep_stored(context, &id, &mut workflow).await?;
+    Ok((id, workflow))
 }
 
 /// Checks the other dependents of the sources and sinks that an import changes.

@@ -102,10 +102,13 @@ impl<'a> Publication<'a> {
         workflow.entry("id").or_insert_with(|| request.id().into());
         resources::authorize_workflow(context, request, &workflow, "").await?;
 
+        let id = new_id(&workflow)?;
+        workflow::edition::keep_stored(context, &id, &mut workflow).await?;
+
         let mut publication = Self {
             context,
             request,
-            id: new_id(&workflow)?,
+            id,
             workflow,
             connectors: Vec::new(),
             errors: Vec::new(),

@@ -2,6 +2,7 @@
 
 pub(super) mod buffer;
 pub(super) mod checks;
+pub(super) mod edition;
 pub(super) mod redact;
 
 use std::{
@@ -278,6 +279,7 @@ pub(crate) async fn update(
     context.registry.get(ObjectKind::Workflow, &id).await?;
     let mut document = strip_read_only(request.take_object());
     ensure_same_id(&document, &id)?;
+    edition::keep_stored(&context, &id, &mut document).await?;
     document.insert("id".to_owned(), id.as_str().into());
     let _claim = validate_and_claim(&context, &request, &document).await?;
     let write = workflow_write(
@@ -416,10 +418,7 @@ pub(crate) async fn stop(
 }
 
 pub(super) fn validation_response(diagnostics: Vec<DocumentDiagnostic>) -> ApiResponse {
-    ApiResponse::json(&ValidationResponse {
-        valid: diagnostics.iter().all(|diagnostic| diagnostic.warning),
-        problems: diagnostics,
-    })
+    ApiResponse::json(&ValidationResponse::new(diagnostics))
 }
 
 pub(crate) async fn validate_saved(
@@ -432,7 +431,12 @@ pub(crate) async fn validate_saved(
         .await?;
     let mut diagnostics = stored_findings(&context, &entity.document).await?;
     diagnostics.extend(endpoint_conflicts(&context, &entity.document).await?);
-    Ok(validation_response(diagnostics))
+
+    let bundle = context.registry.bundle_of(&entity.document).await?;
+    Ok(ApiResponse::json(&ValidationResponse {
+        edition_changes: edition::describe_changes(&context, &bundle),
+        ..ValidationResponse::new(diagnostics)
+    }))
 }
 
 /// Validates a bundle. If it contains only a workflow, the saved sources and sinks are used.
@@ -446,8 +450,12 @@ pub(crate) async fn validate(
 /// Returns the errors and warnings of the bundle in a request.
 pub(super) async fn diagnose(
     context: &ApiContext,
-    request: ApiRequest,
+    mut request: ApiRequest,
 ) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
+    if let Err(problem) = edition::move_into_workflow(&mut request.body) {
+        return problem.into_prefixed_errors("");
+    }
+
     // Authorize first, because validation resolves the references in step configurations.
     let violations = resources::bundle_violations(context, &request, &request.body).await?;
     if !violations.is_empty() {

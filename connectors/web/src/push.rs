@@ -14,7 +14,9 @@ use body::{PushBody, check_nesting};
 
 pub use graphql::{GraphqlConfig, GraphqlSource};
 pub use grpc::{GrpcConfig, GrpcSource};
-pub use webhook::{WebhookConfig, WebhookEndpoint, WebhookOptions, WebhookProvider};
+pub use webhook::{
+    WebhookAuthentication, WebhookConfig, WebhookEndpoint, WebhookOptions, WebhookProvider,
+};
 
 /// Maximum length of a message ID, in bytes. IDs appear in logs, keys and columns.
 const ID_BYTES_MAX: usize = 255;

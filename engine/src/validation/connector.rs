@@ -3,7 +3,9 @@
 use hermod_sdk::{ConfigProblems, SinkEntry, SourceOpener, Text, nearest};
 use serde_json::{Map, Value};
 
-use super::{delivery::delivery, keys, lanes, pitfalls, short_form::misspelled_setting};
+use super::{
+    delivery::delivery, edition::Edition, keys, lanes, pitfalls, short_form::misspelled_setting,
+};
 use crate::{
     graph::{DECODE, ENCODE},
     plan::{
@@ -48,6 +50,42 @@ pub(super) struct ConnectorSettings {
 }
 
 impl ConnectorSettings {
+    fn of_source(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Self {
+        Self {
+            format: read_format(
+                section,
+                DECODE,
+                |settings| hermod_formats::decoder(settings).map(drop),
+                report,
+            ),
+            stops_at_oversized: section.one_of(
+                "on_oversized",
+                &[("dead_letter", false), ("stop", true)],
+                report,
+            ),
+            ..Self::default()
+        }
+    }
+
+    fn of_sink(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Self {
+        Self {
+            format: read_format(
+                section,
+                ENCODE,
+                |settings| hermod_formats::encoder(settings).map(drop),
+                report,
+            ),
+            stops_at_oversized: None,
+            ignores_table_events: section.one_of(
+                "on_table_event",
+                &[("stop", false), ("ignore", true)],
+                report,
+            ),
+            rate_limit: section.number("rate_limit", RATE_LIMIT_RANGE, report),
+            lanes: section.number("lanes", lanes::COUNT_RANGE, report),
+        }
+    }
+
     /// Returns the first key that a sink sets.
     pub(super) fn first_key(&self) -> Option<&'static str> {
         [
@@ -65,6 +103,7 @@ impl ConnectorSettings {
 pub(super) fn sources(
     root: &mut DocumentSection<'_>,
     catalog: &ConnectorCatalog,
+    edition: Edition,
     report: &mut ValidationReport,
 ) -> Vec<DeclaredConnector<SourcePlan>> {
     let kinds = catalog.sources.iter();
@@ -86,25 +125,17 @@ pub(super) fn sources(
         if entry.is_some_and(|entry| entry.push.is_some()) {
             warn_of_push_state(&mut section, report);
         }
-        let format = read_format(
-            &mut section,
-            DECODE,
-            |settings| hermod_formats::decoder(settings).map(drop),
-            report,
-        );
-        let settings = ConnectorSettings {
-            format,
-            stops_at_oversized: section.one_of(
-                "on_oversized",
-                &[("dead_letter", false), ("stop", true)],
-                report,
-            ),
-            ..ConnectorSettings::default()
-        };
+        let settings = ConnectorSettings::of_source(&mut section, report);
         section.check_unread_keys(&keys::SOURCE, report);
         let Some(mut fields) = fields else { continue };
         if let Some(entry) = entry {
-            clean_config(&mut fields.config, &entry.schema(), &section, report);
+            prepare_config(
+                &mut fields.config,
+                &entry.schema(),
+                edition,
+                &section,
+                report,
+            );
         }
         let config = Value::Object(fields.config);
         let opener = entry.and_then(|entry| {
@@ -144,6 +175,7 @@ const RATE_LIMIT_RANGE: std::ops::RangeInclusive<u64> = 1..=10_000_000;
 pub(super) fn sinks(
     root: &mut DocumentSection<'_>,
     catalog: &ConnectorCatalog,
+    edition: Edition,
     defaults: &DeliveryPlan,
     report: &mut ValidationReport,
 ) -> Vec<DeclaredConnector<SinkPlan>> {
@@ -165,23 +197,7 @@ pub(super) fn sinks(
         });
         let defaults = defaults_for(entry, defaults);
         let mut delivery = delivery(&mut section, &defaults, report);
-        let format = read_format(
-            &mut section,
-            ENCODE,
-            |settings| hermod_formats::encoder(settings).map(drop),
-            report,
-        );
-        let settings = ConnectorSettings {
-            format,
-            stops_at_oversized: None,
-            ignores_table_events: section.one_of(
-                "on_table_event",
-                &[("stop", false), ("ignore", true)],
-                report,
-            ),
-            rate_limit: section.number("rate_limit", RATE_LIMIT_RANGE, report),
-            lanes: section.number("lanes", lanes::COUNT_RANGE, report),
-        };
+        let settings = ConnectorSettings::of_sink(&mut section, report);
         if let Some(limit) = settings.rate_limit {
             // A batch never exceeds one second's worth of messages.
             let max = usize::try_from(limit).unwrap_or(usize::MAX);
@@ -191,7 +207,13 @@ pub(super) fn sinks(
         let Some(mut fields) = fields else { continue };
         let factory = entry.and_then(|entry| {
             let is_valid = reject_misplaced_keys(&mut fields.config, entry, &section, report);
-            clean_config(&mut fields.config, &entry.schema(), &section, report);
+            prepare_config(
+                &mut fields.config,
+                &entry.schema(),
+                edition,
+                &section,
+                report,
+            );
             let config = Value::Object(fields.config);
             let factory =
                 report_config_problems(entry.configure(&config), &config, &section, report);
@@ -258,11 +280,12 @@ fn warn_of_push_state(section: &mut DocumentSection<'_>, report: &mut Validation
     }
 }
 
-/// Removes empty secrets and misspelled settings, and warns about references that will not be
-/// resolved.
-fn clean_config(
+/// Removes empty secrets and misspelled settings, adds the edition's defaults, and warns about
+/// references that will not be resolved.
+fn prepare_config(
     config: &mut Map<String, Value>,
     schema: &Value,
+    edition: Edition,
     section: &DocumentSection<'_>,
     report: &mut ValidationReport,
 ) {
@@ -279,6 +302,10 @@ fn clean_config(
     });
 
     remove_empty_secrets(config, schema);
+    let problems = edition.apply_defaults(config, schema);
+    report
+        .problems
+        .add_nested(&section.pointer_to("config"), problems);
     pitfalls::warn_of_literal_references(config, schema, &section.pointer_to("config"), report);
 }
 

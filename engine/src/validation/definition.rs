@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::{
     connection,
     connector::{self, DeclaredConnector},
+    edition::{self, Edition},
     graph::DraftGraph,
     group,
     lanes::ShardingSettings,
@@ -104,6 +105,12 @@ fn build_plan(
     report: &mut ValidationReport,
 ) -> Option<ExecutionPlan> {
     let mut root = DocumentSection::new(bundle, "", report)?;
+    root.value(edition::KEY);
+    let edition = Edition::of(bundle).unwrap_or_else(|problem| {
+        report.error(problem.pointer, problem.message);
+        Edition::LATEST
+    });
+
     let workflow = root.value("workflow");
     if workflow.is_none() {
         let message = "`workflow` is missing; a document has the form `{workflow, sources, sinks}`, \
@@ -116,8 +123,8 @@ fn build_plan(
     let defaults = settings
         .as_ref()
         .map_or_else(DeliveryPlan::default, |settings| settings.delivery.clone());
-    let sources = connector::sources(&mut root, catalog, report);
-    let sinks = connector::sinks(&mut root, catalog, &defaults, report);
+    let sources = connector::sources(&mut root, catalog, edition, report);
+    let sinks = connector::sinks(&mut root, catalog, edition, &defaults, report);
     root.check_unread_keys(&UnparsedKeys::NONE, report);
     pitfalls::warn_of_unwritable_deletes(bundle, report);
     assemble(settings?, &sources, sinks, report)

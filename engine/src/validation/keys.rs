@@ -38,6 +38,7 @@ pub(crate) const WORKFLOW: UnparsedKeys = UnparsedKeys {
     ],
     silent: &[
         "description",
+        super::edition::KEY,
         "icon",
         "color",
         TAGS,

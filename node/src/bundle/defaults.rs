@@ -30,6 +30,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn edition_2_has_the_same_defaults_on_every_data_directory() {
+        let guards_formulas = |edition: u8, first_run: u8| {
+            let sink = json!({"type": "file", "filename": "out.csv"});
+            let document = json!({"edition": edition, "source": "generator", "sink": sink});
+            let valid = crate::bundle::validate_value("w".as_ref(), document).unwrap();
+            let settings = valid.plan_with_defaults(first_run).sinks[0]
+                .factory
+                .settings();
+            settings.get("guard_formulas") == Some(&Value::Bool(true))
+        };
+
+        assert!(!guards_formulas(1, 0));
+        assert!(guards_formulas(1, DEFAULTS_VERSION));
+        assert!(guards_formulas(2, 0));
+    }
+
+    #[test]
     fn a_workflow_keeps_the_defaults_of_its_first_run() {
         let postgres = SINKS
             .iter()

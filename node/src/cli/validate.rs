@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::OutputArgs;
 use crate::{
-    bundle::{self, BundleValidationReport, FileFindingSeverity, ValidatedBundle},
+    bundle::{self, BundleValidationReport, FileFindingSeverity, ValidatedBundle, edition},
     console::output::{self, CliOutputFormat},
     error::ProcessExit,
 };
@@ -18,7 +18,7 @@ const AFTER_HELP: &str = "Each line has the form FILE:LINE: POINTER: MESSAGE. No
  made. Files that a source\n\
  reads are inspected, and their detected format is reported. Workflow tests are run: a failing \
  test is a warning, or an\n\
- error if the workflow sets `tests_must_pass`.\n\
+ error if the workflow sets `tests_must_pass`. A note says what moving to the latest edition would change.\n\
  Exit code: 0 if all documents are valid (even with warnings), 2 otherwise.\n\n\
  Examples:\n  \
  hermod validate workflows/*.yaml\n  \
@@ -82,6 +82,9 @@ fn print_lines(report: &BundleValidationReport) {
                 plan.source.id
             ));
         }
+        for note in edition::notes(edition::describe_changes(&valid.bundle)) {
+            output::line(format!("{}: note: {note}", file.display()));
+        }
     }
 }
 
@@ -113,6 +116,7 @@ fn print_json(report: &BundleValidationReport) {
         .map(|(file, valid)| {
             json!({
                 "file": file, "workflow": &*valid.checked.plan.id, "findings": source_findings(valid),
+                "edition_changes": edition::describe_changes(&valid.bundle),
             })
         })
         .collect();

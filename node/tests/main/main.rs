@@ -40,6 +40,8 @@ mod documents;
 #[cfg(test)]
 mod draining;
 #[cfg(test)]
+mod editions;
+#[cfg(test)]
 mod error_messages;
 #[cfg(test)]
 mod examples;

@@ -2,6 +2,7 @@ import { optionText as text } from "../text/editor";
 import { withMember, type Schema } from "../forms/schema";
 import { member, type JsonObject } from "../format/exact";
 import { nodes as describedSteps } from "./described.json";
+import { LATEST_EDITION } from "./edition";
 import { isStateful, type GraphNode } from "./graph";
 
 const OPERATORS = {
@@ -208,6 +209,13 @@ const WORKFLOW: Schema = {
     },
     dead_letter_sink_id: { description: text.deadLetterSink },
     prioritize_dlq: { type: "boolean", default: false, description: text.prioritizeDlq },
+    edition: {
+      type: "integer",
+      minimum: 1,
+      maximum: LATEST_EDITION,
+      description: text.edition,
+      "x-advanced": true,
+    },
     max_retries: { type: "integer", description: text.retries, "x-advanced": true },
     retry_interval: { type: "string", default: "100ms", description: text.interval, "x-advanced": true },
     idempotency: {

@@ -96,6 +96,7 @@ export const optionText = {
     "Whether a sink must have stored a message durably, or only accepted it, before it confirms.",
   require: "Minimum guarantee for every sink. Validation fails if a sink provides less.",
   deadLetterSink: "A sink that receives a copy of each open dead letter. It must not be used in the graph.",
+  edition: "The set of defaults. In edition 2, a signed webhook does not accept the secret itself.",
   prioritizeDlq: "Whether to replay open dead letters on every start, before new messages.",
   retries: "Number of retries before a rejected message becomes a dead letter. Defaults to 0.",
   interval: "Initial retry backoff. Doubles on each retry.",

@@ -181,6 +181,10 @@ pub(crate) struct WorkflowOverviewEntry {
     reason = "used only for its schema; stored documents keep unknown fields"
 )]
 pub(crate) struct WorkflowDraft {
+    /// The edition, 1 or 2, which selects the defaults. If omitted, a new workflow has edition 1, and
+    /// an existing one keeps its edition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    edition: Option<Value>,
     /// Workflow ID. Generated if omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = ID_PATTERN))]
@@ -224,6 +228,10 @@ pub(crate) struct WorkflowDraft {
     reason = "used only for its schema; stored documents keep unknown fields"
 )]
 pub(crate) struct BundleDraft {
+    /// The edition, 1 or 2, which selects the defaults. If omitted, a new workflow has edition 1, and
+    /// an existing one keeps its edition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    edition: Option<Value>,
     /// The workflow.
     workflow: WorkflowDraft,
     /// Named connections to save with the workflow. Saved ones need not be listed.
@@ -249,6 +257,9 @@ pub(crate) struct BundleDraft {
 #[derive(JsonSchema)]
 #[expect(dead_code, reason = "only its schema is used")]
 pub(crate) struct BundleView {
+    /// The edition, if the workflow states one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    edition: Option<Value>,
     /// The workflow.
     workflow: Map<String, Value>,
     /// The workflow's sources.
@@ -271,6 +282,20 @@ pub(crate) struct ValidationResponse {
     pub(crate) valid: bool,
     /// Errors and warnings.
     pub(crate) problems: Vec<DocumentDiagnostic>,
+    /// What moving to the latest edition would change. Present for a saved workflow of an earlier
+    /// edition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) edition_changes: Option<Vec<String>>,
+}
+
+impl ValidationResponse {
+    pub(crate) fn new(problems: Vec<DocumentDiagnostic>) -> Self {
+        Self {
+            valid: problems.iter().all(|problem| problem.warning),
+            problems,
+            edition_changes: None,
+        }
+    }
 }
 
 /// A version of a workflow.

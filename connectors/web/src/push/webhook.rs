@@ -26,7 +26,7 @@ use crate::push::{self, PushBody};
 use auth::{TokenMatcher, WebhookAuthenticator, token_in_parameter};
 use handshake::WebhookHandshake;
 
-pub use config::{WebhookConfig, WebhookOptions};
+pub use config::{WebhookAuthentication, WebhookConfig, WebhookOptions};
 pub use provider::WebhookProvider;
 
 /// An open webhook endpoint. It authenticates and parses requests; the engine appends the messages

@@ -24,7 +24,7 @@ pub(super) const SECTION_SYNONYMS: &[(&str, &str)] = &[
 ];
 
 /// Top-level keys that stay at the top level. All others are workflow options.
-pub(super) const BUNDLE: &[&str] = &["schemas", "connections"];
+pub(super) const BUNDLE: &[&str] = &["edition", "schemas", "connections"];
 
 /// Overrides the ID of a source's step in the graph, to which operator state can refer.
 pub(super) const STEP_ID: &str = "step_id";

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use hermod_api::ErrorCode;
+use hermod_engine::internal::Edition;
 use reqwest::Method;
 use serde_json::{Map, Value, json};
 
@@ -226,6 +227,9 @@ impl ApplyObject<'_> {
     ) -> Map<String, Value> {
         let mut desired = strip_server_fields(&Value::Object(self.members.clone()));
         if self.kind == ApplyObjectKind::Workflow {
+            if let Some(stored) = existing.and_then(|existing| existing.body.as_object()) {
+                Edition::inherit(&mut desired, stored);
+            }
             return desired;
         }
         desired.entry("config").or_insert_with(|| json!({}));

@@ -250,7 +250,7 @@ fn split_bundle(document: &ParsedDocument) -> Result<Vec<ApplyObject<'_>>, Comma
             "sources" => ApplyObjectKind::Source,
             "sinks" => ApplyObjectKind::Sink,
             _ => {
-                let message = "unknown key; a bundle contains only `workflow`, `connections`, `sources` and `sinks`";
+                let message = "unknown key; a bundle contains only `edition`, `workflow`, `connections`, `sources` and `sinks`";
                 details
                     .extend(document::invalid_at(document, &format!("/{name}"), message).details);
                 continue;

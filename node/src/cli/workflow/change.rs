@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{super::document, ClientArgs, WorkflowFileArg};
 use crate::{
-    bundle::{FileFindingSeverity, ParsedDocument},
+    bundle::{FileFindingSeverity, ParsedDocument, edition},
     client::{ApiClient, RequestBodyOrigin},
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
@@ -188,8 +188,13 @@ impl WorkflowValidateArgs {
         client_args: &ClientArgs,
         client: &ApiClient,
     ) -> Result<ProcessExit, CommandError> {
+        let mut edition_changes: Option<Vec<String>> = None;
         let findings = match (&self.id, &self.file) {
-            (Some(id), _) => validate_saved(client, id)?,
+            (Some(id), _) => {
+                let response = client.get(&["workflows", id, "validate"])?.body;
+                edition_changes = serde_json::from_value(response["edition_changes"].clone()).ok();
+                saved_findings(&response)
+            }
             (None, Some(file)) => {
                 let document = document::read(file)?;
                 let pointer = workflow_pointer(&document);
@@ -200,6 +205,9 @@ impl WorkflowValidateArgs {
                     ),
                     _ => (document.value.clone(), RequestBodyOrigin::at(&document, "")),
                 };
+                if has_connections(&document) {
+                    edition_changes = edition::describe_changes(&body);
+                }
                 let diagnostics = validate_bundle(client, &body, &origin)?;
                 diagnostics
                     .iter()
@@ -211,12 +219,17 @@ impl WorkflowValidateArgs {
         let is_error =
             |finding: &&Value| finding["severity"] != json!(FileFindingSeverity::Warning);
         let valid = findings.iter().find(is_error).is_none();
-        client_args.print(&json!({"valid": valid, "problems": findings}), |_| {
+        let report =
+            json!({"valid": valid, "problems": findings, "edition_changes": edition_changes});
+        client_args.print(&report, |_| {
             for finding in &findings {
                 output::line(format_finding(finding));
             }
             if valid {
                 output::line("valid");
+                for note in edition::notes(edition_changes) {
+                    output::error_line(format!("note: {note}"));
+                }
             }
         });
         Ok(if valid {
@@ -241,9 +254,8 @@ pub(in crate::cli) fn validate_bundle(
     Ok(problems(&response.body))
 }
 
-fn validate_saved(client: &ApiClient, id: &str) -> Result<Vec<Value>, CommandError> {
-    let response = client.get(&["workflows", id, "validate"])?;
-    let diagnostics = problems(&response.body).into_iter();
+fn saved_findings(response: &Value) -> Vec<Value> {
+    let diagnostics = problems(response).into_iter();
     let finding = |problem: DocumentDiagnostic| {
         let severity = if problem.warning {
             FileFindingSeverity::Warning
@@ -252,7 +264,7 @@ fn validate_saved(client: &ApiClient, id: &str) -> Result<Vec<Value>, CommandErr
         };
         json!({"pointer": problem.pointer, "message": problem.message, "severity": severity})
     };
-    Ok(diagnostics.map(finding).collect())
+    diagnostics.map(finding).collect()
 }
 
 fn problems(response: &Value) -> Vec<DocumentDiagnostic> {

@@ -15,6 +15,7 @@
 //! | 6 | `allowed_domains` and `ignore_unverified_email` in the `oidc` setting; the `file_buffer` buffer type | `333a044` |
 //! | 7 | the cluster buffer, `idempotency`, `buffer.failover`, `verify`, the `outbox` step, table status, `envelope`, `include_schema`, and the source, sink and format keys missing from `f3fb254` | `333a044` |
 //! | 8 | Kafka topic templates, snapshot blocks, and the keys missing from `333a044` | 0.3.0 |
+//! | 9 | `edition`, tombstones of deleted workflows, and the keys missing from `1c3eaaa` | 0.4.0 |
 
 mod checks;
 
@@ -33,7 +34,10 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) const REPORT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The level of this build.
-pub(crate) const NEWEST: u32 = 8;
+pub(crate) const NEWEST: u32 = 9;
+
+/// First level that supports `edition`, and the connector keys that came with it.
+const EDITIONS: u32 = 9;
 
 /// First level that supports the current source, sink and condition keys.
 pub(crate) const CONNECTORS: u32 = 2;

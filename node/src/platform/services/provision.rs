@@ -18,6 +18,7 @@ use std::{
 };
 
 use hermod_api::{ErrorCode, SchemaError, import_schemas, platform::EndpointClaim};
+use hermod_engine::internal::Edition;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, StoreErrorKind, StoreKey,
     internal::object_name,
@@ -370,6 +371,9 @@ impl DocumentProvisioner<'_> {
     ) -> Result<ProvisionChanges, ProvisionError> {
         let declared = object(self.bundle.get(WORKFLOW));
         let mut workflow = declared.clone();
+        if let Some(current) = current {
+            Edition::inherit(&mut workflow, current);
+        }
         let connections =
             connection::read(self.context, self.bundle, &mut workflow, current).await?;
         let fingerprints = PartFingerprints {

@@ -5,6 +5,7 @@ import { asProblem } from "../../api/problem";
 import { versionQuery, workflowQuery, type LoadedWorkflow } from "../../api/workflows";
 import { useCan, useMe } from "../../app/session";
 import { fromBackup } from "../../editor/backup";
+import { LATEST_EDITION } from "../../editor/edition";
 import { printExact, type JsonObject } from "../../format/exact";
 import { startSession, localBackupOf, activeSession, type EditSession } from "./session";
 
@@ -15,7 +16,7 @@ export interface OpenedWorkflow {
   readonly error: unknown;
 }
 
-const empty = (id: string): JsonObject => ({ id, nodes: [], edges: [] });
+const empty = (id: string): JsonObject => ({ edition: LATEST_EDITION, id, nodes: [], edges: [] });
 
 /** Opens the user's draft, or else the published version, or else a new workflow. */
 export function useOpened(id: string): OpenedWorkflow {

@@ -1,3 +1,4 @@
+import { LATEST_EDITION } from "../../editor/edition";
 import { workflowText } from "../../text/workflows";
 
 const strings = workflowText.template;
@@ -38,6 +39,7 @@ export function bundle(
   ];
   return {
     workflow: {
+      edition: LATEST_EDITION,
       id,
       ...(name === id ? {} : { name }),
       nodes,

@@ -11,7 +11,7 @@ use percent_encoding::percent_decode_str;
 use ring::hmac;
 
 use super::{
-    WebhookOptions,
+    WebhookAuthentication, WebhookOptions,
     provider::WebhookScheme,
     signature::{WebhookSignatureError, WebhookSignatureVerifier},
     twilio::TwilioVerifier,
@@ -71,7 +71,8 @@ impl WebhookAuthenticator {
         })
     }
 
-    /// Accepts a request that passes its provider's scheme or, without a provider, any scheme.
+    /// Accepts a request that passes its provider's scheme or, without a provider, any scheme that
+    /// `authentication` allows.
     pub(super) fn verify(
         &self,
         options: &WebhookOptions,
@@ -94,6 +95,9 @@ impl WebhookAuthenticator {
             Some(WebhookScheme::Token) => self
                 .verify_token(request)
                 .map_err(|error| error.expecting("authorization")),
+            None if options.authentication == Some(WebhookAuthentication::Signature) => {
+                signature(None).or_else(|first| twilio().map_err(|error| error.max(first)))
+            }
             None => signature(None)
                 .or_else(|first| twilio().map_err(|error| error.max(first)))
                 .or_else(|first| self.verify_token(request).map_err(|error| error.max(first))),

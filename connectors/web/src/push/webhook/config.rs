@@ -16,8 +16,8 @@ pub struct WebhookConfig {
     #[schemars(length(min = 1, max = 200), example = &"orders")]
     pub path: String,
     /// The shared secret. Each request must carry a signature made with it, such as the HMAC-SHA256
-    /// of the raw body in `X-Hub-Signature-256: sha256=HEX`, or the secret itself as a token. If
-    /// unset, requests are not authenticated.
+    /// of the raw body in `X-Hub-Signature-256: sha256=HEX`. For senders that do not sign, see
+    /// `authentication`. If unset, requests are not authenticated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<Secret>,
     /// Maximum size of a request body, both before and after decompression. Larger requests are
@@ -81,9 +81,21 @@ pub struct WebhookOptions {
     #[serde(flatten)]
     pub endpoint: WebhookConfig,
     /// The service that sends the requests. It determines the signature scheme, and where the event
-    /// name and the idempotency key come from. If unset, any supported scheme is accepted.
+    /// name and the idempotency key come from. If unset, `authentication` applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider: Option<WebhookProvider>,
+    /// What proves that a sender knows `secret`, if there is no `provider`: `signature` accepts only
+    /// signatures, and `signature_or_token` also the secret itself. Defaults to `signature` since
+    /// edition 2, and to `signature_or_token` in edition 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-edition" = {
+        "since": 2,
+        "default": "signature",
+        "with": "secret",
+        "without": "provider",
+        "effect": "a request that carries the secret itself instead of a signature is refused"
+    }))]
+    pub authentication: Option<WebhookAuthentication>,
     /// Further headers to store in the message's metadata, as `header_NAME`. A trailing `*` matches
     /// any suffix. Headers that carry credentials are never stored.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -100,11 +112,23 @@ pub struct WebhookOptions {
     pub public_url: Option<String>,
 }
 
+/// How senders prove that they know a webhook's secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum WebhookAuthentication {
+    /// A signature of the request, in any supported scheme.
+    Signature,
+    /// A signature, or the secret itself in a header or the query.
+    SignatureOrToken,
+}
+
 impl From<WebhookConfig> for WebhookOptions {
     fn from(endpoint: WebhookConfig) -> Self {
         Self {
             endpoint,
             provider: None,
+            authentication: None,
             include_headers: Vec::new(),
             verify_token: None,
             public_url: None,
@@ -115,6 +139,16 @@ impl From<WebhookConfig> for WebhookOptions {
 impl ConnectorConfig for WebhookOptions {
     fn check(&self, problems: &mut ConfigProblems) {
         self.endpoint.check(problems);
+        if self.authentication.is_some() && self.provider.is_some() {
+            problems.add(
+                "/authentication",
+                "cannot be combined with `provider`, which determines it",
+            );
+        }
+        if self.authentication.is_some() && self.endpoint.secret.is_none() {
+            problems.add("/authentication", "requires `secret`");
+        }
+
         for (index, pattern) in self.include_headers.iter().enumerate() {
             let pointer = format!("/include_headers/{index}");
             push::check_header(&pointer, Some(pattern), problems);

@@ -11,18 +11,21 @@ use hermod_storage::internal::connection_key;
 use serde_json::Value;
 
 use super::{
-    CLUSTER_BUFFER, CONNECTORS, ClusterCompatibility, FILE_BUFFER_ALIAS, INTEGRITY_ALERTS,
-    MANAGED_SERVICES, NAMED_CONNECTIONS, OIDC_EMAIL_RULES, OutdatedMember, RETENTION, SCHEMAS,
-    STEP_SETTINGS, STEPS,
+    CLUSTER_BUFFER, CONNECTORS, ClusterCompatibility, EDITIONS, FILE_BUFFER_ALIAS,
+    INTEGRITY_ALERTS, MANAGED_SERVICES, NAMED_CONNECTIONS, OIDC_EMAIL_RULES, OutdatedMember,
+    RETENTION, SCHEMAS, STEP_SETTINGS, STEPS,
 };
 use connectors::{
-    config_unsupported_at_level_6, config_unsupported_at_level_7, unsupported_at_level_1,
-    unsupported_format_keys,
+    config_unsupported_at_level_6, config_unsupported_at_level_7, config_unsupported_at_level_8,
+    unsupported_at_level_1, unsupported_format_keys,
 };
 use workflow::{
     check_conditions, steps_unsupported_at_level_7, unsupported_at_level_3,
     workflow_unsupported_at_level_6,
 };
+
+/// JSON pointer to the edition in a bundle that is about to be stored.
+const EDITION: &str = "/workflow/edition";
 
 /// JSON pointer to a bundle's buffer type.
 const BUFFER_TYPE: &str = "/workflow/buffer/type";
@@ -73,6 +76,8 @@ impl ClusterCompatibility {
             problems.extend(config_unsupported_at_level_6(&member, direction, document));
         } else if let Some(member) = self.member_below(MANAGED_SERVICES) {
             problems.extend(config_unsupported_at_level_7(&member, direction, document));
+        } else if let Some(member) = self.member_below(EDITIONS) {
+            problems.extend(config_unsupported_at_level_8(&member, direction, document));
         }
         problems
     }
@@ -80,6 +85,11 @@ impl ClusterCompatibility {
     /// Returns the parts of a bundle that an older member would reject.
     pub(crate) fn check_bundle(&self, bundle: &Value) -> Vec<DocumentDiagnostic> {
         let mut found = Vec::new();
+        if let Some(member) = self.member_below(EDITIONS)
+            && bundle.pointer(EDITION).is_some()
+        {
+            found.push(problem(&member, EDITION, "edition"));
+        }
         if let Some(member) = self.member_below(SCHEMAS) {
             let workflow = bundle.get("workflow");
             let used = SCHEMA_KEYS.iter().filter(|name| {

@@ -50,6 +50,12 @@ static LEVEL_7: LazyLock<ReleasePromises> = LazyLock::new(|| {
     ))
 });
 
+static LEVEL_8: LazyLock<ReleasePromises> = LazyLock::new(|| {
+    ReleasePromises::parse(include_str!(
+        "../../../../../../tests/released/1c3eaaa/promises.json"
+    ))
+});
+
 impl ReleasePromises {
     /// An unparsable file would reject every connector, which the tests would notice.
     fn parse(text: &str) -> Self {
@@ -170,6 +176,15 @@ pub(super) fn config_unsupported_at_level_7(
         problems.extend(topic_template_problem(member, &document["config"]));
     }
     problems
+}
+
+/// Returns the parts of a source's or sink's `config` that level 8 does not support.
+pub(super) fn config_unsupported_at_level_8(
+    member: &OutdatedMember,
+    direction: ConnectorDirection,
+    document: &Value,
+) -> Vec<DocumentDiagnostic> {
+    LEVEL_8.unsupported(member, direction, document)
 }
 
 /// Detects a Kafka topic with placeholders, which levels up to 7 would treat as part of its name.

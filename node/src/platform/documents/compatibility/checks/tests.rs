@@ -231,3 +231,15 @@ fn managed_service_settings_require_level_8() {
         [""; 0]
     );
 }
+
+#[test]
+fn edition_and_its_keys_require_level_9() {
+    let source =
+        json!({"type": "webhook", "config": {"path": "in", "authentication": "signature"}});
+    let bundle = json!({"workflow": {"edition": 2}, "sources": [source]});
+    assert_eq!(
+        pointers(&with_member_at_level(8).check_bundle(&bundle)),
+        ["/workflow/edition", "/sources/0/config/authentication"]
+    );
+    assert!(with_member_at_level(9).check_bundle(&bundle).is_empty());
+}
