@@ -25,6 +25,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-alerts",
             "hermod-api",
             "hermod-chaos",
+            "hermod-connection",
             "hermod-connectors",
             "hermod-engine",
             "hermod-formats",

@@ -238,7 +238,11 @@ pub(crate) async fn check(
         Err(error) => return Err(error.into()),
     };
     let valid = problems.is_empty();
-    Ok(ApiResponse::json(&ValidationResponse { valid, problems }))
+    Ok(ApiResponse::json(&ValidationResponse {
+        valid,
+        problems,
+        edition_changes: None,
+    }))
 }
 
 pub(crate) async fn update(

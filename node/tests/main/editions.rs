@@ -168,16 +168,12 @@ fn conversion_keeps_the_edition_at_the_top_level() {
 
 #[test]
 fn templates_and_examples_have_the_latest_edition() {
-    let line = format!("\nedition: {}\n", hermod_engine::internal::Edition::LATEST);
+    let line = format!("edition: {}", hermod_engine::internal::Edition::LATEST);
     for folder in ["examples/templates", "examples/workflows"] {
         for entry in fs::read_dir(root().join(folder)).unwrap() {
             let path = entry.unwrap().path();
-            if path.extension().unwrap() == "yaml" {
-                assert!(
-                    fs::read_to_string(&path).unwrap().contains(&line),
-                    "{path:?}"
-                );
-            }
+            let document = fs::read_to_string(&path).unwrap().replace('"', "");
+            assert!(document.contains(&line), "{path:?}");
         }
     }
 }
