@@ -150,7 +150,7 @@ pub use sql_query::{SqlDriver, SqlQueryConfig, SqlQueryPosition, SqlQuerySource}
 #[doc(hidden)]
 pub mod internal {
     pub use hermod_connectors_files::file::TablePreview;
-    pub use hermod_connectors_kit::offset::OFFSET_TABLE;
+    pub use hermod_connectors_kit::{block::expand as expand_block, offset::OFFSET_TABLE};
     pub use hermod_connectors_sql::{filter::TablePattern, sink::origins::COPY_SINK_ID};
     pub use hermod_connectors_warehouses::clickhouse::COPY_REPLACE_STREAM;
 }

@@ -113,7 +113,10 @@ pub mod internal {
         stored_outcomes,
     };
     pub use crate::runtime::pipeline::{
-        cutover::{CutoverError, advance_sequences, copies_alike, finish_copy, wait_for_cutover},
+        cutover::{
+            CutoverError, advance_sequences, copies_alike, finish_copy, wait_for_cutover,
+            wait_for_sources,
+        },
         tables::{has_unsaved_marks, is_reading_snapshot},
     };
     pub use crate::runtime::resend_job::{

@@ -52,7 +52,7 @@ pub(crate) struct SingleWorkflowNode {
     engine: Engine,
     backend: Arc<ServerBackend>,
     tasks: TaskGroup,
-    drain_timeout: Duration,
+    pub(crate) drain_timeout: Duration,
 }
 
 /// Runs a workflow until it ends or a signal arrives, and returns the exit status.

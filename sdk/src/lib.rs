@@ -20,6 +20,7 @@ mod block;
 mod broadcast;
 mod capabilities;
 mod cause;
+mod claim_store;
 mod compat;
 mod config;
 mod date;
@@ -73,6 +74,7 @@ pub mod testkit;
 /// Items for Hermod's own crates, which no release promises.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::claim_store::{ClaimStore, TableSample};
     pub use crate::flat_object::scan_flat_object;
 }
 

@@ -262,6 +262,20 @@ pub trait TableTarget: Send + Sync {
     /// `Invalid` if the sink does not store these rows column by column.
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError>;
 
+    /// Connects to the place where `hermod copy` records its tables. No release promises this.
+    #[doc(hidden)]
+    async fn claim_store(
+        &self,
+        workflow: &str,
+        sink: &str,
+    ) -> Result<Box<dyn crate::claim_store::ClaimStore>, ConnectorError> {
+        let _ = (workflow, sink);
+        Err(ConnectorError::new(
+            crate::ErrorKind::Invalid,
+            "the sink cannot be the target of a copy",
+        ))
+    }
+
     /// Returns the server and database, without credentials, if a secret such as a URI names them.
     fn address(&self) -> Option<String> {
         None

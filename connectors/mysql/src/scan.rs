@@ -7,13 +7,14 @@ use hermod_connectors_sql::{
     name::SqlTableName,
     query::{config::SqlReaderConfig, reader::SqlQueryOrigin},
     scan::{
-        STATEMENT_TIMEOUT_MS, sequences::advance_sequences, table::SqlTableScan,
-        target::open_target,
+        STATEMENT_TIMEOUT_MS, claims::open_claim_store, sequences::advance_sequences,
+        table::SqlTableScan, target::open_target,
     },
     tls_mode::PostgresTlsMode,
 };
 use hermod_sdk::{
     ConnectorError, Dataset, Position, SourceContext, SourceSequence,
+    internal::ClaimStore,
     scan::{
         SourceWatermark, TableScan, TableSource, TableTarget, TargetRequest, TargetTable,
         VerifiableSink, VerifiableSource,
@@ -149,6 +150,17 @@ impl TableTarget for MysqlTableTarget {
         let database = MysqlSinkTarget::new(&self.0)?;
         let settings = self.0.write_settings()?;
         advance_sequences(&database, &settings, workflow, sink, sequences).await
+    }
+
+    async fn claim_store(
+        &self,
+        workflow: &str,
+        sink: &str,
+    ) -> Result<Box<dyn ClaimStore>, ConnectorError> {
+        let database = MysqlSinkTarget::new(&self.0)?;
+        let settings = self.0.write_settings()?;
+        let reader = connect(reader_config!(self.0)).await?;
+        open_claim_store(&database, settings, Box::new(reader), workflow, sink).await
     }
 
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {

@@ -3,6 +3,7 @@
 //! Each database implements [`reader`]. [`table`] builds the statements on top of it, and
 //! [`target`] finds the table that a SQL sink writes.
 
+pub mod claims;
 pub mod reader;
 pub mod sequences;
 pub mod table;

@@ -658,6 +658,7 @@ impl SourceReader {
         action: &'static str,
         backoff: &mut Backoff,
     ) -> Result<(), StopReason> {
+        self.status.count_source_failure(error.report());
         if error.is_reopen() {
             tracing::info!(workflow = %self.context.workflow, source = %self.context.source, "{error}");
             let delay = tokio::time::sleep(backoff.next_delay());

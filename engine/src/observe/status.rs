@@ -123,6 +123,8 @@ struct ReportedStatus {
     input_errors: BTreeMap<Text, OngoingError>,
     /// Kind of the source reader's error, if known.
     source_error_kind: Option<&'static str>,
+    /// Every failed read or open of this run. Unlike an input's error, it outlasts a reopen.
+    source_failures: Option<OngoingError>,
     sinks: Vec<ReportedSinkStatus>,
     /// Messages other than table events that the sources have produced in this run.
     read_records: u64,
@@ -215,6 +217,7 @@ impl WorkflowStatusReporter {
             reason: None,
             input_errors: BTreeMap::new(),
             source_error_kind: None,
+            source_failures: None,
             read_records: 0,
             sinks,
         };
@@ -274,6 +277,15 @@ impl WorkflowStatusReporter {
     pub(crate) fn set_source_failure(&self, reason: Option<String>, kind: Option<&'static str>) {
         self.lock().source_error_kind = kind;
         self.set_input_error(&Text::default(), reason);
+    }
+
+    /// Counts a failure of the source, even one that only asks for a reopen.
+    pub(crate) fn count_source_failure(&self, reason: String) {
+        update_error(&mut self.lock().source_failures, Some(reason));
+    }
+
+    pub(crate) fn source_failures(&self) -> Option<OngoingError> {
+        self.lock().source_failures.clone()
     }
 
     /// Sets or clears the error of an ingress, identified by its step ID.

@@ -5,17 +5,27 @@
 //! - [`target`] finds, counts and deletes the rows that the target has.
 //! - [`state`] is what a copy keeps between runs, and [`attempt`] decides from it what to do.
 //! - [`transfer`] runs the workflow, and [`report`] verifies and prints the result.
+//! - [`stall`] ends a copy that makes no progress, and [`cutover`] one that follows changes.
+//! - [`guard`] asks [`ownership`] before each [`table_write`], which judges a table by its [`claim`].
+//! - [`readable`] tries the source before `--replace` deletes anything.
 //! - [`caveats`] says what is left out or altered.
 
 mod attempt;
 mod caveats;
+mod claim;
+mod cutover;
 mod document;
 mod endpoint;
 mod error;
+mod guard;
+mod ownership;
 mod preflight;
+mod readable;
 mod report;
 mod request;
+mod stall;
 mod state;
+mod table_write;
 mod target;
 mod transfer;
 mod url;
@@ -56,7 +66,8 @@ pub(super) fn run(config: NodeConfig, arguments: CopyArgs) -> Result<ProcessExit
             return Ok(ProcessExit::Success);
         }
 
-        CopyAttempt::prepare(config, request).await?.run().await
+        let attempt = Box::pin(CopyAttempt::prepare(config, request)).await?;
+        Box::pin(attempt.run()).await
     }))
 }
 

@@ -1,7 +1,10 @@
 //! `hermod copy` between files and SQLite databases.
 
+mod background;
 mod clickhouse;
+mod cutover;
 mod existing_tables;
+mod ownership;
 mod servers;
 
 use std::{

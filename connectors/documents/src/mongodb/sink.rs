@@ -3,6 +3,7 @@
 mod bulk;
 mod change;
 mod check;
+mod claims;
 mod config;
 mod exchange;
 mod fold;

@@ -7,6 +7,7 @@ use hermod_connectors_sql::{
     name::TableNameTemplate,
     query::reader::SqlQueryOrigin,
     scan::{
+        claims::open_claim_store,
         sequences::advance_sequences,
         table::SqlTableScan,
         target::{open_target, stores_documents},
@@ -14,6 +15,7 @@ use hermod_connectors_sql::{
 };
 use hermod_sdk::{
     Column, ConnectorError,
+    internal::ClaimStore,
     scan::{TableScan as _, TableTarget, TargetRequest, TargetTable, VerifiableSink},
 };
 
@@ -43,6 +45,18 @@ impl TableTarget for PgTableTarget {
         };
         let database = PgSinkBackend::from_options(&self.0, &settings)?;
         advance_sequences(&database, &settings, workflow, sink, sequences).await
+    }
+
+    async fn claim_store(
+        &self,
+        workflow: &str,
+        sink: &str,
+    ) -> Result<Box<dyn ClaimStore>, ConnectorError> {
+        let route = TableNameTemplate::parse(&self.0.table).map_err(|_| stores_documents())?;
+        let settings = self.0.write_settings_for(route);
+        let database = PgSinkBackend::from_options(&self.0, &settings)?;
+        let reader = PgScanReader::connect(self.0.connection_fields()).await?;
+        open_claim_store(&database, settings, Box::new(reader), workflow, sink).await
     }
 
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {

@@ -118,6 +118,45 @@ impl SqlTableScan {
         self.from.insert_str(0, "ONLY ");
     }
 
+    /// Reads the rows of a [`TableSample`](hermod_sdk::internal::TableSample).
+    pub(super) async fn sample(&mut self, limit: usize) -> Result<Vec<ScannedRow>, ConnectorError> {
+        let columns: Vec<_> = (0..self.reader_columns.len()).collect();
+        let key = self.quoted_key();
+        let mut rows = Vec::new();
+
+        if !key.is_empty() {
+            let select = self.select(&columns, &[]);
+            for order in [key.join(", "), key.join(" DESC, ") + " DESC"] {
+                let sql = format!("{select} ORDER BY {order} LIMIT {}", limit / 2);
+                self.stream(&sql, &columns, &mut |row: &ScannedRow| {
+                    rows.push(row.clone());
+                })
+                .await?;
+            }
+            return Ok(rows);
+        }
+
+        let mut start = None;
+        loop {
+            let segment = within_limit(self.reader.segment(&self.from, start)).await?;
+            let select = self.select(&columns, &segment.conditions);
+            let sql = format!("{select} LIMIT {}", limit - rows.len());
+            self.stream(&sql, &columns, &mut |row: &ScannedRow| {
+                rows.push(row.clone());
+            })
+            .await?;
+
+            start = segment.next;
+            if start.is_none() || rows.len() >= limit {
+                return Ok(rows);
+            }
+        }
+    }
+
+    pub(super) fn into_reader(self) -> Box<dyn SqlScanReader> {
+        self.reader
+    }
+
     pub(super) fn quote_identifier(&self, name: &str) -> String {
         self.reader.quote_identifier(name)
     }

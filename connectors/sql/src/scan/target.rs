@@ -57,9 +57,6 @@ pub async fn open_target<R: SqlScanReader + 'static>(
     let Some(mut scan) = SqlTableScan::open(Box::new(connect.await?), &name).await? else {
         return Ok(target);
     };
-    if table.excludes_inheritors(settings.is_replica()) {
-        scan.exclude_child_tables();
-    }
     restrict_to_current_rows(&mut scan, &table, settings);
     let columns = scan.description().columns.iter();
     let existing: Vec<&str> = columns.map(|column| &*column.name).collect();
@@ -88,23 +85,31 @@ pub(super) async fn read_origins(
     sink: &str,
 ) -> Result<TableOriginSet, ConnectorError> {
     // Reading the origins needs no lease, and adding none writes nothing.
-    let cx = SinkContext {
+    let cx = context_without_lease(workflow, sink);
+    store.record_origins(&cx, &TableOriginSet::default()).await
+}
+
+pub(super) fn context_without_lease(workflow: &str, sink: &str) -> SinkContext {
+    SinkContext {
         workflow: workflow.into(),
         sink: sink.into(),
         stream: Text::new(),
         epoch: 0,
         tenure: SinkOwnership::Drain,
-    };
-    store.record_origins(&cx, &TableOriginSet::default()).await
+    }
 }
 
 /// Hides soft-deleted rows, closed versions and the columns that mark them, and identifies rows by
 /// the key that the sink uses.
-fn restrict_to_current_rows(
+pub(super) fn restrict_to_current_rows(
     scan: &mut SqlTableScan,
     table: &SqlTargetTable,
     settings: &SqlWriteSettings,
 ) {
+    if table.excludes_inheritors(settings.is_replica()) {
+        scan.exclude_child_tables();
+    }
+
     let name = |index: &usize| table.columns[*index].spec.name.to_string();
     let mut key: Vec<String> = table.key.iter().map(name).collect();
     let index_order = scan.key_names();

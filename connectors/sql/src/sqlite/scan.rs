@@ -5,6 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use hermod_sdk::{
     ConnectorError,
+    internal::ClaimStore,
     scan::{TableTarget, TargetRequest, TargetTable, VerifiableSink},
 };
 
@@ -15,7 +16,7 @@ use super::{
 };
 use crate::{
     query::config::SqlReaderConfig,
-    scan::{sequences::advance_sequences, target::open_target},
+    scan::{claims::open_claim_store, sequences::advance_sequences, target::open_target},
 };
 
 struct SqliteTableTarget(SqliteSinkOptions);
@@ -39,30 +40,42 @@ impl TableTarget for SqliteTableTarget {
         advance_sequences(&database, &settings, workflow, sink, sequences).await
     }
 
+    async fn claim_store(
+        &self,
+        workflow: &str,
+        sink: &str,
+    ) -> Result<Box<dyn ClaimStore>, ConnectorError> {
+        let database = SqliteDatabaseFile::new(&self.0);
+        let settings = self.0.write_settings()?;
+        let reader = connect(&self.0).await?;
+        open_claim_store(&database, settings, Box::new(reader), workflow, sink).await
+    }
+
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {
         let options = &self.0;
-        let config = SqlReaderConfig {
-            connection_string: None,
-            path: Some(options.path.clone()),
-            host: None,
-            port: None,
-            user: None,
-            password: None,
-            identity: None,
-            dbname: None,
-            sslmode: None,
-            sslrootcert: None,
-            tls: None,
-            proxy: None,
-            timeout_ms: options.timeout_ms,
-            connect_timeout_ms: options.timeout_ms,
-        };
-        let connect = async {
-            SqliteReader::connect(&config)
-                .await
-                .map(SqliteScanReader::new)
-        };
         let (database, settings) = (SqliteDatabaseFile::new(options), options.write_settings()?);
-        open_target(&database, &settings, request, connect).await
+        open_target(&database, &settings, request, connect(options)).await
     }
+}
+
+async fn connect(options: &SqliteSinkOptions) -> Result<SqliteScanReader, ConnectorError> {
+    let config = SqlReaderConfig {
+        connection_string: None,
+        path: Some(options.path.clone()),
+        host: None,
+        port: None,
+        user: None,
+        password: None,
+        identity: None,
+        dbname: None,
+        sslmode: None,
+        sslrootcert: None,
+        tls: None,
+        proxy: None,
+        timeout_ms: options.timeout_ms,
+        connect_timeout_ms: options.timeout_ms,
+    };
+    SqliteReader::connect(&config)
+        .await
+        .map(SqliteScanReader::new)
 }

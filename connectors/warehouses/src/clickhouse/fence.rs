@@ -191,7 +191,16 @@ impl Fence {
             .client
             .rewrite(&format!("ALTER TABLE {} {clauses}", name.quoted()))
             .await
-            .map_err(|error| error.during(&format!("cannot add a constraint to table `{name}`")))
+            .map_err(|error| error.during(&format!("cannot add a constraint to table `{name}`")))?;
+
+        if self.tokens.copy_workflow.is_some() {
+            tracing::warn!(
+                "table `{name}` was altered to add constraint `{}{}`, which refuses this copy's late inserts",
+                self.constraint_prefix(),
+                self.version_epoch
+            );
+        }
+        Ok(())
     }
 
     /// Returns the lowest version epoch with which this sink can insert into a table.

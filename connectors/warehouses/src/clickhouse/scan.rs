@@ -1,5 +1,6 @@
 //! Opens target tables for `hermod verify` and `hermod copy` (I12).
 
+mod claims;
 mod column;
 mod reader;
 
@@ -12,6 +13,7 @@ use hermod_connectors_sql::{
 };
 use hermod_sdk::{
     ConnectorError,
+    internal::ClaimStore,
     scan::{TableTarget, TargetRequest, TargetTable as OpenedTarget, VerifiableSink},
 };
 
@@ -23,6 +25,7 @@ use super::{
     table::TargetTable,
     token_table::TokenTable,
 };
+use claims::ClickHouseClaimStore;
 use reader::ClickHouseTableScan;
 
 impl VerifiableSink for ClickHouseSink {
@@ -39,6 +42,19 @@ struct ClickHouseTables {
 
 #[async_trait]
 impl TableTarget for ClickHouseTables {
+    async fn claim_store(
+        &self,
+        workflow: &str,
+        sink: &str,
+    ) -> Result<Box<dyn ClaimStore>, ConnectorError> {
+        let client = ClickHouseClient::new(&self.config)?;
+        Ok(Box::new(ClickHouseClaimStore {
+            config: self.config.clone(),
+            tokens: TokenTable::new(&client, &self.config).for_sink(workflow, sink),
+            workflow: workflow.to_owned(),
+        }))
+    }
+
     async fn open(&self, request: TargetRequest<'_>) -> Result<OpenedTarget, ConnectorError> {
         let config = &self.config;
         if config.mapping == Some(SqlMapping::Document) {

@@ -13,7 +13,7 @@ use hermod_sdk::{
 };
 use tokio::{
     sync::watch,
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 
 use super::{Workflow, WorkflowOutcome};
@@ -33,6 +33,9 @@ const SOURCE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Maximum interval between watermarks. Each may write a few bytes to the source's log (I11).
 const WATERMARK_INTERVAL_MAX: Duration = Duration::from_secs(30);
+
+/// How long a source may take to notice a new table before the wait suggests that it cannot.
+const DISCOVERY_TIME: Duration = Duration::from_secs(30);
 
 /// Maximum number of problems that are reported (I9).
 const PROBLEMS_MAX: usize = 100;
@@ -63,7 +66,11 @@ pub async fn wait_for_cutover(
     workflow: &Workflow,
     activity: &watch::Sender<String>,
 ) -> Result<u64, CutoverError> {
-    let wait = CutoverWait { workflow, activity };
+    let wait = CutoverWait {
+        workflow,
+        activity,
+        started_at: Instant::now(),
+    };
     let outcome = tokio::select! {
         biased;
         outcome = workflow.ended() => outcome,
@@ -104,6 +111,24 @@ pub async fn finish_copy(
     Ok(advance_sequences(plan).await?)
 }
 
+/// Returns once every sink has what the sources had committed at the call. Unlike
+/// [`wait_for_cutover`], it neither judges the tables nor advances sequences.
+///
+/// # Errors
+/// Fails if a source cannot tell its present position, or has yet to capture a table.
+pub async fn wait_for_sources(workflow: &Workflow) -> Result<(), CutoverError> {
+    let activity = watch::Sender::new(String::new());
+    let wait = CutoverWait {
+        workflow,
+        activity: &activity,
+        started_at: Instant::now(),
+    };
+    for (id, source) in streaming_sources(workflow.plan())? {
+        wait.catch_up(&id, &*source).await?;
+    }
+    Ok(())
+}
+
 /// Returns whether two plans copy the same tables to the same targets in the same way.
 pub fn copies_alike(plan: &WorkflowPlan, other: &WorkflowPlan) -> bool {
     CopyDefinition::of(plan).routes == CopyDefinition::of(other).routes
@@ -142,6 +167,7 @@ pub async fn advance_sequences(plan: &WorkflowPlan) -> Result<u64, ConnectorErro
 struct CutoverWait<'a> {
     workflow: &'a Workflow,
     activity: &'a watch::Sender<String>,
+    started_at: Instant,
 }
 
 impl CutoverWait<'_> {
@@ -238,7 +264,11 @@ impl CutoverWait<'_> {
                 .iter()
                 .find(|finding| finding.weight == FindingSeverity::Fault);
             if let Some(fault) = fault.filter(|_| tracker.source_phase(&name).is_none()) {
-                let message = format!("table `{name}` is not captured yet: {}", fault.text);
+                // A healthy table also has a fault until the source has added it to its publication.
+                let mut message = format!("table `{name}` is not captured yet");
+                if self.started_at.elapsed() >= DISCOVERY_TIME {
+                    message += &format!(": {}", fault.text);
+                }
                 return Err(ConnectorError::new(ErrorKind::Unavailable, message));
             }
         }

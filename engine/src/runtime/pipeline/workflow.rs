@@ -200,6 +200,13 @@ impl Workflow {
         self.shared.status.source_error_kind()
     }
 
+    /// Returns the source's failures in this run, whether or not it has opened again since. No
+    /// release promises this.
+    #[doc(hidden)]
+    pub fn source_failures(&self) -> Option<crate::observe::status::OngoingError> {
+        self.shared.status.source_failures()
+    }
+
     /// Returns the [kind](hermod_sdk::ConnectorError::kind_name) of each sink's ongoing error, in
     /// status order. It is `None` if the sink has no error or the kind is unknown.
     pub fn sink_error_kinds(&self) -> Vec<Option<&'static str>> {

@@ -1,6 +1,6 @@
 //! Decides whether a copy starts, resumes or is already done, and sees it through.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, sync::Arc};
 
 use hermod_engine::WorkflowPlan;
 use hermod_sdk::Message;
@@ -9,8 +9,10 @@ use super::{
     caveats,
     document::{self, source_of},
     endpoint::{CopyEndpoint, CopySide, partial_path},
-    error::{ConnectorResult, refused},
-    preflight,
+    error::{ConnectorResult, FOREIGN_ROWS_HINT, refused},
+    guard::TargetGuard,
+    ownership::{Entitlement, OwnershipError, TableOwnership},
+    preflight, readable,
     report::{self, CopyCheck},
     request::CopyRequest,
     state::{self, CopyRecord, CopyState},
@@ -34,6 +36,8 @@ pub(super) struct CopyAttempt {
     record: CopyRecord,
     tables: Vec<Message>,
     is_resumed: bool,
+    /// Set if the target is a database.
+    guard: Option<Arc<TargetGuard>>,
 }
 
 impl CopyAttempt {
@@ -61,10 +65,7 @@ impl CopyAttempt {
             input_version: request.input_version(),
             follows: request.arguments.follow,
             target_name: request.target_name.clone(),
-            tables: tables
-                .iter()
-                .map(|table| table.qualified_table().to_string())
-                .collect(),
+            has_claims: true,
             rows_before: 0,
             has_target_key: false,
             is_complete: false,
@@ -76,6 +77,7 @@ impl CopyAttempt {
             record,
             tables,
             is_resumed: false,
+            guard: None,
         };
 
         let earlier = attempt.state.read()?;
@@ -115,14 +117,7 @@ impl CopyAttempt {
 
         self.request.target_name.clone_from(&earlier.target_name);
         let occupied = self.occupied_tables().await?;
-        // While following, tables are added without being recorded.
-        let is_own = |table: &OccupiedTable| {
-            earlier.follows
-                || earlier
-                    .tables
-                    .contains(&table.source.qualified_table().to_string())
-        };
-        if occupied.is_empty() || !occupied.iter().all(is_own) {
+        if occupied.is_empty() {
             self.request
                 .target_name
                 .clone_from(&self.record.target_name);
@@ -130,6 +125,10 @@ impl CopyAttempt {
         }
 
         self.record = earlier.clone();
+        // A complete copy is only verified, but a file's count does not show whose rows they are.
+        if !earlier.is_complete || self.request.loads_file() {
+            self.reclaim(&occupied).await?;
+        }
         if !earlier.is_complete {
             note(format!(
                 "resuming the copy of {} to {}",
@@ -137,6 +136,51 @@ impl CopyAttempt {
             ));
         }
         Ok(true)
+    }
+
+    fn ownership(&self, mut entitlement: Entitlement) -> Result<TableOwnership, CommandError> {
+        if self.request.arguments.append {
+            entitlement = Entitlement::Append;
+        }
+        Ok(TableOwnership::new(
+            self.plan()?,
+            entitlement,
+            self.record.has_target_key,
+        ))
+    }
+
+    /// Fails unless the target proves that the rows of each table are those of this attempt.
+    async fn reclaim(&mut self, occupied: &[OccupiedTable]) -> Result<(), CommandError> {
+        let mut ownership = self.ownership(if self.record.has_claims {
+            Entitlement::StoredClaim
+        } else {
+            Entitlement::RecordedOrigin
+        })?;
+
+        let mut foreign = Vec::new();
+        for table in occupied {
+            match ownership.check(&table.source).await {
+                Ok(()) => {}
+                Err(OwnershipError::Foreign { table }) => foreign.push(table),
+                Err(OwnershipError::Target(error)) => return Err(error).at_target(),
+            }
+        }
+        if !foreign.is_empty() {
+            let message = format!(
+                "nothing was copied, because `{}` already has rows in `{}` that this copy did not write",
+                self.request.to,
+                foreign.join("`, `")
+            );
+            return Err(refused(message, FOREIGN_ROWS_HINT));
+        }
+
+        if !self.record.has_claims && !self.record.is_complete {
+            ownership.save().await.at_target()?;
+            self.record.has_claims = true;
+            self.state.write(&self.record)?;
+        }
+        self.guard = Some(TargetGuard::new(ownership));
+        Ok(())
     }
 
     /// Starts from the beginning. Every check comes before the first change to the target.
@@ -163,6 +207,16 @@ impl CopyAttempt {
         }
 
         let request = &self.request;
+        let deletes_rows = request.arguments.replace && !occupied.is_empty();
+        match request.from {
+            CopyEndpoint::Sqlite(_) if deletes_rows => readable::read_sqlite(&plan).await?,
+            CopyEndpoint::Server(_) if deletes_rows => {
+                readable::read_first_rows(&document::plan(request, &self.record.workflow, false)?)
+                    .await?;
+            }
+            _ => {}
+        }
+
         release_source(request, earlier).await?;
         self.state.clear()?;
         note(format!("copying {} to {}", request.from, request.to));
@@ -183,9 +237,18 @@ impl CopyAttempt {
                     "rows of {names} that have the key of a new row will be overwritten"
                 );
             }
-        } else if !occupied.is_empty() {
+        } else if deletes_rows {
+            if request.from.server_kind().is_some() {
+                // With the record, `--clean-up` finds the slot of a rehearsal that is killed.
+                self.state.write(&self.record)?;
+                readable::rehearse(&plan, &occupied).await?;
+            }
             tracing::warn!("deleting all rows of {names} in {}", request.to);
             target::empty(&plan, occupied).await?;
+        }
+
+        if request.to.is_database() {
+            self.guard = Some(TargetGuard::new(self.ownership(Entitlement::Nothing)?));
         }
         self.state.write(&self.record)
     }
@@ -246,9 +309,17 @@ impl CopyAttempt {
             ));
         }
 
-        let mut transfer = transfer::run(&self.config, &self.state.directory, &check).await?;
+        let mut transfer = transfer::run(
+            &self.config,
+            &self.state.directory,
+            &check,
+            self.guard.as_ref(),
+        )
+        .await?;
         let summary = &transfer.summary;
-        if summary.is_complete {
+        // A file must not be replaced by one that lacks its table.
+        if summary.is_complete && (request.to.is_database() || summary.omissions().next().is_none())
+        {
             self.finish_target(&plan).await?;
         }
         let exit = transfer.exit.and_then(|exit| {
@@ -266,14 +337,26 @@ impl CopyAttempt {
             self.state.discard_log()?;
         }
 
-        // Only a count shows whether rows of the file have overwritten each other.
-        let may_have_merged = record.has_target_key && record.rows_before == 0;
-        let needs_check = request.arguments.verify || may_have_merged || self.is_resumed;
-        if has_succeeded && summary.is_complete && needs_check {
+        if has_succeeded && summary.is_complete && self.needs_check(summary).await {
             transfer.verdict = Some(transfer::unless_interrupted(check.run()).await?);
         }
         let verified = report::finish(request, summary, transfer.verdict.as_ref());
         if has_succeeded { Ok(verified) } else { exit }
+    }
+
+    /// Returns whether a complete copy has to be verified before it counts as a success (I12).
+    async fn needs_check(&self, summary: &RunSummary) -> bool {
+        // Only a count shows whether rows of the file have overwritten each other.
+        let may_have_merged = self.record.has_target_key && self.record.rows_before == 0;
+        let mut is_in_doubt = !self.request.arguments.append
+            && summary
+                .tables
+                .iter()
+                .any(|table| !table.divergences.is_empty());
+        if let Some(guard) = &self.guard {
+            is_in_doubt |= guard.has_lost_rows().await;
+        }
+        self.request.arguments.verify || self.is_resumed || may_have_merged || is_in_doubt
     }
 
     async fn finish_target(&self, plan: &WorkflowPlan) -> Result<(), CommandError> {
@@ -286,8 +369,11 @@ impl CopyAttempt {
             return hermod_engine::internal::advance_sequences(plan)
                 .await
                 .at_target()
-                .map(drop);
+                .map(report::print_sequences);
         };
+
+        // Somebody may have created the file in the meantime.
+        self.ensure_may_write(&[])?;
 
         // The sink has not created the file if there were no rows.
         let partial = partial_path(path);

@@ -46,15 +46,6 @@ pub(super) fn print(request: &CopyRequest) {
              `'`; to keep it unchanged, add `--to-option guard_formulas=false`",
         );
     }
-
-    let selects_new_tables =
-        arguments.tables.is_empty() || arguments.tables.iter().any(|name| name.contains('*'));
-    if arguments.follow && from.is_database() && selects_new_tables {
-        tracing::warn!(
-            "a table that is created at the source later replaces the rows of a target table \
-             with its name; to prevent that, list the tables in `--tables`"
-        );
-    }
 }
 
 /// Warns if the header of a source file was detected below its first line.

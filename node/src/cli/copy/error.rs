@@ -7,6 +7,10 @@ use hermod_sdk::ConnectorError;
 
 use crate::error::{CommandError, ErrorDetail};
 
+/// What to do about a target table that has somebody else's rows.
+pub(super) const FOREIGN_ROWS_HINT: &str = "rename or empty that table and run the command again, \
+    or add `--replace` to delete the rows of all target tables and start over";
+
 /// The command cannot be carried out as given, and has changed nothing.
 pub(super) fn refused(message: impl Display, hint: impl Into<Cow<'static, str>>) -> CommandError {
     CommandError::new(ErrorCode::Configuration, message).with_hint(hint)

@@ -172,30 +172,51 @@ pub(super) fn ensure_nothing_missing(
             let text = format!("`{}`: {}", table.name, divergence.reason);
             match divergence.cause {
                 DivergenceCause::DeadLetters => {}
-                DivergenceCause::Unverified => note(text),
+                // A complete copy is verified instead.
+                DivergenceCause::Unverified if summary.is_complete => note(text),
                 _ => problems.push(text),
             }
         }
     }
 
-    let mut hint = "fix the cause, and copy again with `--replace`".to_owned();
     if summary.dead_letters > 0 {
         let reason = summary.first_failure.as_deref().unwrap_or("unknown");
         problems.push(format!(
             "{} could not be copied; first cause: {reason}",
             count(summary.dead_letters, "row")
         ));
+    }
+    if problems.is_empty() {
+        return Ok(());
+    }
+    Err(incomplete(problems, summary.dead_letters, directory))
+}
+
+/// Returns the error for a copy that lacks rows or tables.
+pub(super) fn incomplete(
+    problems: Vec<String>,
+    dead_letters: u64,
+    directory: &Path,
+) -> CommandError {
+    let mut hint = "fix the cause, and copy again with `--replace`".to_owned();
+    if dead_letters > 0 {
         hint = format!(
             "list the rows with `hermod dlq list --data-dir {}`, {hint}",
             shell::quote(directory)
         );
     }
-    if problems.is_empty() {
-        return Ok(());
-    }
-    Err(failed("the copy is incomplete")
+    failed("the copy is incomplete")
         .with_details(details(problems))
-        .with_hint(hint))
+        .with_hint(hint)
+}
+
+pub(super) fn print_sequences(advanced: u64) {
+    if advanced > 0 {
+        note(format!(
+            "advanced {} in the target",
+            count(advanced, "sequence")
+        ));
+    }
 }
 
 /// Prints the JSON result if it was requested, and returns the verification's exit status.

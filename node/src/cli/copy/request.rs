@@ -52,7 +52,7 @@ pub(in crate::cli) struct CopyArgs {
     /// Name of the target table; {table} and {schema} stand for the source's [default: the same name]
     #[arg(long, value_name = "TABLE")]
     pub(super) into: Option<String>,
-    /// Keep copying changes until stopped; needs replication privileges at the source
+    /// Keep copying changes until Ctrl-C, which first catches up; needs replication privileges at the source
     #[arg(long)]
     pub(super) follow: bool,
     /// Compare every row afterward, or the row counts if one side is a file

@@ -35,14 +35,16 @@ pub(in crate::cli) fn default_data_dir() -> PathBuf {
 
 /// One attempt at a copy, which may take several runs.
 #[derive(Clone, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "a stored format")]
 pub(super) struct CopyRecord {
     /// Each attempt is a new workflow, or a SQL target would skip what an earlier one committed.
     pub(super) workflow: String,
     pub(super) input_version: u64,
     pub(super) follows: bool,
     pub(super) target_name: Option<String>,
-    /// The source tables whose targets the attempt may write to.
-    pub(super) tables: Vec<String>,
+    /// Whether the attempt has a claim on each table that it has written. Version 0.3.0 had none.
+    #[serde(default)]
+    pub(super) has_claims: bool,
     /// Number of rows that the target had before `--append`.
     pub(super) rows_before: u64,
     /// Whether a file's rows can overwrite each other in the target.

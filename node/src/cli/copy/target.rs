@@ -1,14 +1,17 @@
 //! Finds, counts and deletes the rows in a target database.
 
+use std::sync::Arc;
+
 use hermod_connectors::internal::{COPY_REPLACE_STREAM, COPY_SINK_ID};
 use hermod_engine::WorkflowPlan;
 use hermod_sdk::{
     Batch, BatchToken, Column, ColumnKind, ConnectorError, ErrorKind, Message, RecordOutcome,
     SinkContext, SinkOwnership, SinkRecord, SinkWriteResult, TableEvent,
-    scan::{KeyRange, ScannedRow, TableScan, TargetRequest, TargetTable},
+    scan::{KeyRange, ScannedRow, TableScan, TableTarget, TargetRequest, TargetTable},
 };
 
 use super::{
+    claim::TableClaim,
     document::source_of,
     error::{ConnectorResult, details, failed, refused},
 };
@@ -75,42 +78,84 @@ pub(super) async fn count_up_to(
     scan: &mut dyn TableScan,
     enough: usize,
 ) -> Result<u64, ConnectorError> {
+    let columns = match &scan.description().key[..] {
+        // A PostgreSQL table need not have a column.
+        [] => (0..scan.description().columns.len().min(1)).collect(),
+        key => key.to_vec(),
+    };
     let mut rows = 0;
-    if scan.description().key.is_empty() {
-        let mut start = None;
-        loop {
-            start = scan
-                .read_segment(start, &[0], &mut |_: &ScannedRow| rows += 1)
-                .await?;
-            if start.is_none() || rows >= enough {
-                return Ok(rows as u64);
-            }
-        }
-    }
+    find_row(scan, &columns, COUNT_STEP.min(enough), |_| {
+        rows += 1;
+        rows >= enough
+    })
+    .await?;
+    Ok(rows as u64)
+}
 
-    let key = scan.description().key.clone();
-    let limit = COUNT_STEP.min(enough);
+/// Reads all columns of a table's first row.
+pub(super) async fn read_first_row(scan: &mut dyn TableScan) -> Result<(), ConnectorError> {
+    let columns: Vec<_> = (0..scan.description().columns.len()).collect();
+    find_row(scan, &columns, 1, |_| true).await.map(drop)
+}
+
+/// Searches a source table's target for a row that a claim recognizes.
+pub(super) async fn has_claimed_row(
+    plan: &WorkflowPlan,
+    source: &Message,
+    claim: &TableClaim,
+) -> Result<bool, ConnectorError> {
+    let Some(mut scan) = open(plan, source, &[]).await?.scan else {
+        return Ok(false);
+    };
+    let columns: Vec<_> = (0..scan.description().columns.len()).collect();
+    let indexes = claim.indexes_in(&scan.description().columns);
+    find_row(&mut *scan, &columns, COUNT_STEP, |row| {
+        claim.recognizes(row, &indexes)
+    })
+    .await
+}
+
+/// Reads a table, `limit` keys at a time, until a row is wanted. `columns` must include the key.
+async fn find_row(
+    scan: &mut dyn TableScan,
+    columns: &[usize],
+    limit: usize,
+    mut is_wanted: impl FnMut(&ScannedRow) -> bool + Send,
+) -> Result<bool, ConnectorError> {
+    let key: Vec<_> = scan
+        .description()
+        .key
+        .iter()
+        .filter_map(|index| columns.iter().position(|column| column == index))
+        .collect();
+    let mut is_found = false;
+    let mut segment = None;
     let mut after = None;
     loop {
-        let end = rows + limit;
+        let mut rows = 0;
         let mut last = None;
-        let range = KeyRange {
-            after: after.as_ref(),
-            until: None,
-            limit,
-        };
-        scan.read_range(range, &key, &mut |row: &ScannedRow| {
+        let mut visitor = |row: &ScannedRow| {
+            is_found = is_found || is_wanted(row);
             rows += 1;
-            if rows == end {
-                last = Some(row.key(0..key.len()));
+            if rows == limit {
+                last = Some(row.key(key.iter().copied()));
             }
-        })
-        .await?;
+        };
 
-        if last.is_none() || rows >= enough {
-            return Ok(rows as u64);
+        if key.is_empty() {
+            segment = scan.read_segment(segment, columns, &mut visitor).await?;
+        } else {
+            let range = KeyRange {
+                after: after.as_ref(),
+                until: None,
+                limit,
+            };
+            scan.read_range(range, columns, &mut visitor).await?;
+            after = last;
         }
-        after = last;
+        if is_found || (segment.is_none() && after.is_none()) {
+            return Ok(is_found);
+        }
     }
 }
 
@@ -251,17 +296,19 @@ async fn open(
     message: &Message,
     fields: &[Column],
 ) -> Result<TargetTable, ConnectorError> {
-    let sink = &plan.sinks[0];
-    let target = sink
-        .factory
-        .table_target()
-        .ok_or_else(|| ConnectorError::new(ErrorKind::Invalid, "its tables cannot be inspected"))?;
-    target
+    tables_of(plan)?
         .open(TargetRequest {
             workflow: &plan.id,
-            sink: &sink.id,
+            sink: &plan.sinks[0].id,
             message,
             fields,
         })
         .await
+}
+
+pub(super) fn tables_of(plan: &WorkflowPlan) -> Result<Arc<dyn TableTarget>, ConnectorError> {
+    plan.sinks[0]
+        .factory
+        .table_target()
+        .ok_or_else(|| ConnectorError::new(ErrorKind::Invalid, "its tables cannot be inspected"))
 }

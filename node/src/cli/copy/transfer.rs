@@ -1,30 +1,28 @@
 //! Runs a copy's workflow until it ends, is interrupted, or cannot continue.
 
-use std::time::{Duration, Instant};
+use std::{future::pending, sync::Arc, time::Duration};
 
-use hermod_engine::WorkflowOutcome;
+use hermod_engine::{Workflow, WorkflowOutcome};
 
 use super::{
+    cutover,
     document::source_of,
     error::failed,
+    guard::TargetGuard,
     report::{CopyCheck, CopyVerdict},
+    stall::StallWatch,
 };
 use crate::{
     config::NodeConfig,
     console::progress::note,
     data_dir::DataDir,
     error::{CommandError, ProcessExit},
-    process::signals::SignalListener,
+    process::signals::{ShutdownSignal, SignalListener},
     single_workflow::{RunSummary, SingleWorkflowNode, is_being_copied},
 };
 
-/// How long a server may be unreachable before the copy gives up.
-const OUTAGE_MAX: Duration = Duration::from_mins(1);
-
-/// The same for an error that is unlikely to pass, such as a missing privilege or a closed pipe.
-const PERSISTENT_ERROR_MAX: Duration = Duration::from_secs(2);
-
-/// How long a stopped one-time copy keeps delivering. The next run delivers the rest.
+/// How long a copy keeps delivering once it stops, unless SIGTERM stops one that follows changes.
+/// The next run delivers the rest.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How a run of the workflow ended.
@@ -34,44 +32,98 @@ pub(super) struct TransferOutcome {
     pub(super) verdict: Option<CopyVerdict>,
 }
 
+/// Why a run that has not failed ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TransferEnd {
+    /// The source has ended, or the cutover is done.
+    Finished,
+    /// SIGTERM arrived, and the target has all that the source had by then.
+    CaughtUp,
+    Interrupted(ShutdownSignal),
+}
+
 pub(super) async fn run(
     config: &NodeConfig,
     directory: &DataDir,
     check: &CopyCheck<'_>,
+    guard: Option<&Arc<TargetGuard>>,
 ) -> Result<TransferOutcome, CommandError> {
-    let request = check.request;
-    let mut config = config.clone();
-    if !request.arguments.follow {
-        config.drain_timeout = DRAIN_TIMEOUT;
+    let mut plan = check.plan.clone();
+    if let Some(guard) = guard {
+        guard.protect(&mut plan);
     }
 
     // Said in advance too, because the process may be killed.
     warn_of_slot(check);
     let mut signals = SignalListener::new().map_err(failed)?;
-    let mut node =
-        SingleWorkflowNode::start(&config, directory, |_| check.plan.clone(), None).await?;
+    let mut node = SingleWorkflowNode::start(config, directory, |_| plan, None).await?;
 
     let mut watch = TransferWatch {
         check,
+        guard: guard.map(Arc::as_ref),
         is_following: false,
-        failing_since: None,
         verdict: None,
     };
-    let (signal, error) = tokio::select! {
-        signal = signals.next() => (Some(signal), None),
-        result = watch.until_end(&mut node) => (None, result.err()),
+    let renewals = async {
+        match guard {
+            Some(guard) => guard.keep_renewing().await,
+            None => pending().await,
+        }
     };
-    let (summary, mut exit) = node.shut_down(&mut signals, error).await;
+    let end = tokio::select! {
+        end = Box::pin(watch.until_stop(&mut node, &mut signals)) => end,
+        never = Box::pin(renewals) => match never {},
+    };
 
-    let is_done = summary.is_complete || (watch.is_following && summary.undelivered == 0);
-    if let Some(signal) = signal.filter(|_| !is_done) {
+    if !check.request.arguments.follow
+        || end != Ok(TransferEnd::Interrupted(ShutdownSignal::Terminate))
+    {
+        node.drain_timeout = DRAIN_TIMEOUT;
+    }
+    let (summary, mut exit) = node.shut_down(&mut signals, end.clone().err()).await;
+    if let Ok(TransferEnd::Interrupted(signal)) = end
+        && !summary.is_complete
+    {
         exit = Ok(ProcessExit::Forced(signal.number()));
     }
+    if let Some(guard) = guard.filter(|_| !summary.is_complete) {
+        guard.close().await;
+        if let Some(refusal) = guard.refusal() {
+            exit = Err(refusal);
+        } else if end == Ok(TransferEnd::CaughtUp) && guard.has_lost_rows().await {
+            exit = Err(failed("the target lacks rows that were copied")
+                .with_hint("copy again with `--replace`"));
+        }
+    }
+
+    print_end(check, &summary, end.ok());
+    Ok(TransferOutcome {
+        summary,
+        exit,
+        verdict: watch.verdict,
+    })
+}
+
+/// Says in which state a run leaves the copy. `end` is `None` if it has failed.
+fn print_end(check: &CopyCheck<'_>, summary: &RunSummary, end: Option<TransferEnd>) {
+    let arguments = &check.request.arguments;
+    match end {
+        Some(TransferEnd::CaughtUp) => {
+            note(
+                "the target is 0 changes behind the source; only Ctrl-C also advances its sequences",
+            );
+        }
+        Some(TransferEnd::Interrupted(_)) | None if arguments.follow => {
+            tracing::warn!("{}", cutover::describe_lag(summary));
+        }
+        _ => {}
+    }
+
     if !summary.is_complete
-        && request.to.is_database()
-        && (signal.is_some() || summary.totals.delivered > 0)
+        && check.request.to.is_database()
+        && (end.is_some() || summary.totals.delivered > 0)
     {
-        let condition = if request.arguments.replace {
+        let condition = if arguments.replace {
             " without `--replace`"
         } else {
             ""
@@ -83,20 +135,17 @@ pub(super) async fn run(
     if summary.is_complete && !summary.has_ever_read {
         note("nothing to copy: the source has no rows");
     }
-    if check.is_resumed
-        && watch.is_following
-        && watch.verdict.is_none()
-        && request.from.is_database()
-    {
-        tracing::warn!("the verification was interrupted; the next run repeats it");
-    }
     warn_of_slot(check);
     summary.print_totals();
-    Ok(TransferOutcome {
-        summary,
-        exit,
-        verdict: watch.verdict,
-    })
+}
+
+fn ended_early(outcome: WorkflowOutcome) -> CommandError {
+    match outcome {
+        WorkflowOutcome::Failed { error } => failed(error),
+        WorkflowOutcome::Completed | WorkflowOutcome::Stopped => {
+            failed("the copy stopped before its end")
+        }
+    }
 }
 
 /// Keeps Ctrl-C working after [`run`], whose signal handlers stay installed.
@@ -122,40 +171,105 @@ fn warn_of_slot(check: &CopyCheck<'_>) {
 
 struct TransferWatch<'a> {
     check: &'a CopyCheck<'a>,
+    guard: Option<&'a TargetGuard>,
     /// Whether the existing rows are copied and, if requested, verified.
     is_following: bool,
-    /// When the first error since the last progress was seen.
-    failing_since: Option<Instant>,
     verdict: Option<CopyVerdict>,
 }
 
 impl TransferWatch<'_> {
-    async fn until_end(&mut self, node: &mut SingleWorkflowNode) -> Result<(), CommandError> {
-        let arguments = &self.check.request.arguments;
-        loop {
-            match node.monitor.tick().await {
-                Some(WorkflowOutcome::Completed) => return Ok(()),
-                Some(WorkflowOutcome::Stopped) => {
-                    return Err(failed("the copy stopped before its end"));
-                }
-                Some(WorkflowOutcome::Failed { error }) => return Err(failed(error)),
-                // From here on, an outage is waited out as in any workflow.
-                None if self.is_following => continue,
-                None => self.ensure_not_stalled(node)?,
+    async fn until_stop(
+        &mut self,
+        node: &mut SingleWorkflowNode,
+        signals: &mut SignalListener,
+    ) -> Result<TransferEnd, CommandError> {
+        let check = self.check;
+        let workflow = node.workflow.clone();
+        let signal = tokio::select! {
+            signal = signals.next() => signal,
+            error = self.until_failure(node) => return Err(error),
+            outcome = workflow.ended() => return match outcome {
+                WorkflowOutcome::Completed => Ok(TransferEnd::Finished),
+                outcome => Err(ended_early(outcome)),
+            },
+        };
+        if !check.request.arguments.follow {
+            return Ok(TransferEnd::Interrupted(signal));
+        }
+
+        tokio::select! {
+            biased;
+            signal = signals.next() => Ok(TransferEnd::Interrupted(signal)),
+            outcome = node.monitor.ended() => Err(ended_early(outcome)),
+            end = self.stop_following(&workflow, signal) => end,
+        }
+    }
+
+    async fn stop_following(
+        &mut self,
+        workflow: &Workflow,
+        signal: ShutdownSignal,
+    ) -> Result<TransferEnd, CommandError> {
+        let check = self.check;
+        let owes_verification =
+            check.is_resumed && check.request.from.is_database() && self.verdict.is_none();
+
+        if signal == ShutdownSignal::Terminate {
+            if self.is_following && owes_verification {
+                tracing::warn!("the verification was interrupted; the next run repeats it");
+            } else if self.is_following && cutover::is_caught_up(workflow, check).await {
+                return Ok(TransferEnd::CaughtUp);
+            }
+            return Ok(TransferEnd::Interrupted(signal));
+        }
+
+        note("cutting over: catching up with the source; press Ctrl-C again to stop now");
+        cutover::run(workflow, check, self.guard).await?;
+        note("the target has caught up with the source");
+
+        let mut is_in_doubt = self
+            .verdict
+            .take()
+            .is_some_and(|verdict| verdict.exit != ProcessExit::Success);
+        if let Some(guard) = self.guard {
+            is_in_doubt |= guard.has_lost_rows().await;
+        }
+        if check.request.arguments.verify || owes_verification || is_in_doubt {
+            self.verdict = Some(check.run().await?);
+        }
+        Ok(TransferEnd::Finished)
+    }
+
+    /// Displays progress, and returns only if the copy has to give up.
+    async fn until_failure(&mut self, node: &mut SingleWorkflowNode) -> CommandError {
+        let request = self.check.request;
+        let mut stall = StallWatch::default();
+        while node.monitor.tick().await.is_none() {
+            // From here on, an outage is waited out as in any workflow.
+            if self.is_following {
+                continue;
+            }
+            if let Err(error) = stall.check(node, request) {
+                return error;
             }
 
             let tables = node.workflow.tables();
-            if arguments.follow && !tables.is_empty() && !tables.iter().any(is_being_copied) {
-                if arguments.verify {
-                    self.verdict = Some(self.check.run().await?);
+            if request.arguments.follow && !tables.is_empty() && !tables.iter().any(is_being_copied)
+            {
+                if request.arguments.verify {
+                    match self.check.run().await {
+                        Ok(verdict) => self.verdict = Some(verdict),
+                        Err(error) => return error,
+                    }
                 }
                 self.is_following = true;
-                note("the existing rows are copied; following changes until Ctrl-C");
-                if self.check.is_resumed && !arguments.verify {
+                note("the existing rows are copied; following changes until Ctrl-C cuts over");
+                if self.check.is_resumed && !request.arguments.verify {
                     self.verify_resumed().await;
                 }
             }
         }
+        pending().await
     }
 
     /// Verifies a resumed copy that follows changes. It keeps following whatever the result, which
@@ -182,46 +296,5 @@ impl TransferWatch<'_> {
             ),
         }
         self.verdict = Some(verdict);
-    }
-
-    /// Fails on an error that the engine would retry forever.
-    fn ensure_not_stalled(&mut self, node: &SingleWorkflowNode) -> Result<(), CommandError> {
-        let workflow = &node.workflow;
-        let request = self.check.request;
-        let mut status = workflow.status();
-        let sink_error = status.sinks.pop().and_then(|sink| sink.trouble);
-        self.failing_since
-            .take_if(|since| node.monitor.idle_time() < since.elapsed());
-
-        for (endpoint, error, kind) in [
-            (
-                &request.to,
-                sink_error,
-                workflow.sink_error_kinds().pop().flatten(),
-            ),
-            (
-                &request.from,
-                status.source.trouble,
-                workflow.source_error_kind(),
-            ),
-        ] {
-            let Some(error) = error else { continue };
-            let is_persistent =
-                !endpoint.is_database() || matches!(kind, Some("auth" | "misconfigured"));
-            let patience = if is_persistent {
-                PERSISTENT_ERROR_MAX
-            } else {
-                OUTAGE_MAX
-            };
-            if self
-                .failing_since
-                .get_or_insert_with(Instant::now)
-                .elapsed()
-                >= patience
-            {
-                return Err(failed(format!("cannot use `{endpoint}`: {}", error.reason)));
-            }
-        }
-        Ok(())
     }
 }

@@ -1,10 +1,8 @@
 //! `hermod copy` into ClickHouse.
 
-use std::process::Stdio;
-
 use hermod_testkit::{ClickHouseTestServer, MariaDbTestServer, PostgresTestServer, wait_for};
 
-use super::{CopyDirectory, servers::RunningCopy};
+use super::CopyDirectory;
 use crate::process::text;
 
 fn url(server: &ClickHouseTestServer) -> String {
@@ -55,10 +53,6 @@ fn i12_followed_copy_applies_changes_across_a_kill() {
     let sides = format!("{} {} --follow", source.url(), url(&target));
     let directory = CopyDirectory::new();
 
-    let follow = || {
-        let mut command = directory.command(&sides);
-        RunningCopy(command.stdout(Stdio::null()).spawn().unwrap())
-    };
     let wait_for_rows = |expected: &str| {
         let rows = "SELECT concat(id, name) FROM shop.items FINAL ORDER BY id";
         wait_for(expected, || {
@@ -67,14 +61,14 @@ fn i12_followed_copy_applies_changes_across_a_kill() {
     };
 
     source.psql("INSERT INTO items VALUES (1, 'a'), (2, 'b')");
-    let copy = follow();
+    let copy = directory.start(&sides);
     wait_for_rows("1a\n2b");
     source.psql("UPDATE items SET name = 'c' WHERE id = 1");
     wait_for_rows("1c\n2b");
 
     drop(copy);
     source.psql("UPDATE items SET id = 3 WHERE id = 2");
-    let _copy = follow();
+    let _copy = directory.start(&sides);
     wait_for_rows("1c\n3b");
 }
 

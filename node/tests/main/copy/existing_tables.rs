@@ -113,3 +113,28 @@ fn i12_mysql_key_that_ignores_case_only_in_the_target_is_reported() {
     assert!(log.contains("exact` ignores case"), "{log}");
     assert!(!log.contains("loose` ignores case"), "{log}");
 }
+
+#[test]
+fn changes_to_a_prepared_table_are_printed() {
+    let source = PostgresTestServer::shared().database();
+    let target = PostgresTestServer::shared().database();
+    source.sql(
+        "CREATE TABLE users (id serial PRIMARY KEY, mail text UNIQUE, plan text DEFAULT 'a', age int); \
+         INSERT INTO users DEFAULT VALUES; CREATE TABLE fresh (n int DEFAULT 1)",
+    );
+    target
+        .sql("CREATE TABLE users (id int PRIMARY KEY, mail text NOT NULL, plan text DEFAULT 'b')");
+
+    let log = copy_log(&source.url(), &target.url(), 0);
+
+    for change in [
+        "add column `age`",
+        "allow NULL in column `mail`",
+        "add unique index `users_mail_key`",
+        "column `plan` the source's default",
+        "column `id` the source's sequence",
+    ] {
+        assert!(log.contains(change), "{change}: {log}");
+    }
+    assert!(!log.contains("fresh` was altered"), "{log}");
+}

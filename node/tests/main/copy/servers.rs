@@ -1,24 +1,9 @@
 //! `hermod copy` with database servers.
 
-use std::{
-    fs::{self, File},
-    process::{Child, Stdio},
-};
-
 use hermod_testkit::{MariaDbTestServer, PostgresTestServer, wait_for};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 
 use super::CopyDirectory;
-
-/// A copy in the background, which is killed on drop.
-pub(super) struct RunningCopy(pub(super) Child);
-
-impl Drop for RunningCopy {
-    fn drop(&mut self) {
-        drop(self.0.kill());
-        drop(self.0.wait());
-    }
-}
 
 #[test]
 fn database_is_copied_and_verified_with_select_alone() {
@@ -84,13 +69,7 @@ fn i11_followed_copy_resumes_after_a_kill_and_drops_its_slot_on_request() {
 
     for id in ["1", "2"] {
         source.psql(&format!("INSERT INTO items VALUES ({id})"));
-        let _copy = RunningCopy(
-            directory
-                .command(&sides)
-                .stdout(Stdio::null())
-                .spawn()
-                .unwrap(),
-        );
+        let _copy = directory.start(&sides);
         wait_for("the row to arrive", || {
             target.psql("SELECT count(*) FROM items").trim() == id
         });
@@ -104,37 +83,19 @@ fn i11_followed_copy_resumes_after_a_kill_and_drops_its_slot_on_request() {
     assert_eq!(source.psql(slots).trim(), "");
 }
 
-/// Runs a copy until it says something, then stops it and returns its exit code.
-fn follow_until(directory: &CopyDirectory, arguments: &str, expected: &str) -> Option<i32> {
-    let log = directory.path("stderr");
-    let mut command = directory.command(arguments);
-    command
-        .stdout(Stdio::null())
-        .stderr(File::create(&log).unwrap());
-    let mut copy = RunningCopy(command.spawn().unwrap());
-
-    wait_for(expected, || {
-        fs::read_to_string(&log).unwrap().contains(expected)
-    });
-    kill_process(Pid::from_child(&copy.0), Signal::TERM).unwrap();
-    copy.0.wait().unwrap().code()
-}
-
 #[test]
 fn i12_resumed_follow_reports_an_inconclusive_check() {
     let source = PostgresTestServer::start_with(&[("wal_level", "logical")]);
     source.psql("CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1)");
     let sides = format!("{} shop.db --follow", source.url());
     let directory = CopyDirectory::new();
-    assert_eq!(
-        follow_until(&directory, &sides, "following changes"),
-        Some(0)
-    );
+    directory
+        .follow(&sides)
+        .stop(Signal::TERM, 0, "0 changes behind");
 
     directory.sqlite("shop.db", "ALTER TABLE items RENAME COLUMN id TO other");
 
-    assert_eq!(
-        follow_until(&directory, &sides, "could not be verified"),
-        Some(4)
-    );
+    let copy = directory.start(&sides);
+    copy.wait_for_text("could not be verified");
+    copy.stop(Signal::TERM, 4, "stopped");
 }

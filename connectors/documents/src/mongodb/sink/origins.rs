@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use bson::{RawDocumentBuf, raw::cstr, rawdoc};
-use hermod_sdk::{ConnectorError, ErrorKind};
+use hermod_sdk::{ConnectorError, ErrorKind, Message};
 
 use crate::{
     mongodb::{ORIGINS_COLLECTION, client::MongodbClient, error::first_write_error},
@@ -21,6 +21,12 @@ pub(super) async fn read_origins(
     let origins = origins.into_iter().flatten();
     let origins = origins.filter_map(|origin| Some(origin.ok()?.as_str()?.to_owned()));
     Ok(Some(origins.collect()))
+}
+
+/// Returns whether an origin is a workflow's table, whichever of its sources the origin names.
+pub(super) fn is_origin_of(origin: &str, workflow: &str, table: &Message) -> bool {
+    origin.starts_with(&format!("{workflow}/"))
+        && origin.ends_with(&format!("/{}", table.qualified_table()))
 }
 
 /// Returns whether a collection is known to have no [legacy IDs](super::legacy_ids).
@@ -43,7 +49,7 @@ pub(super) async fn mark_exact_ids(
 }
 
 /// Returns a collection's record, which may be empty, or `None` if the user may not read it.
-async fn read_record(
+pub(super) async fn read_record(
     client: &MongodbClient,
     collection: &str,
 ) -> Result<Option<RawDocumentBuf>, ConnectorError> {
@@ -55,7 +61,7 @@ async fn read_record(
 }
 
 /// Returns whether the user was allowed to update a collection's record.
-async fn update_record(
+pub(super) async fn update_record(
     client: &MongodbClient,
     collection: &str,
     update: RawDocumentBuf,

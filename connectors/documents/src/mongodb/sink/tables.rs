@@ -6,13 +6,16 @@ use async_trait::async_trait;
 use bson::RawDocumentBuf;
 use hermod_sdk::{
     Column, ConnectorError, ErrorKind, OutputFormat,
+    internal::ClaimStore,
     scan::{TableScan as _, TableTarget, TargetRequest, TargetTable, VerifiableSink},
 };
 use tokio::sync::OnceCell;
 
 use super::{
     MongodbDocumentLayout, MongodbOperation, MongodbSink, MongodbSinkConfig,
-    change::MongodbDocumentMapper, origins::read_origins,
+    change::MongodbDocumentMapper,
+    claims::MongodbClaimStore,
+    origins::{is_origin_of, read_origins},
 };
 use crate::mongodb::{
     client::MongodbClient,
@@ -48,6 +51,21 @@ impl TableTarget for MongodbTableTarget {
         Some(format!("{}/{}", hosts.join(","), options.database))
     }
 
+    async fn claim_store(
+        &self,
+        workflow: &str,
+        _sink: &str,
+    ) -> Result<Box<dyn ClaimStore>, ConnectorError> {
+        let mapper = MongodbDocumentMapper::from_config(&self.config)
+            .map_err(|text| ConnectorError::new(ErrorKind::Invalid, text))?;
+        Ok(Box::new(MongodbClaimStore {
+            client: self.config.connect().await?,
+            mapper,
+            json_mode: BsonJsonMode::new(self.config.extended_json),
+            workflow: workflow.to_owned(),
+        }))
+    }
+
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {
         let invalid = |message: &str| ConnectorError::new(ErrorKind::Invalid, message);
         let config = &self.config;
@@ -72,10 +90,7 @@ impl TableTarget for MongodbTableTarget {
         if collections.iter().all(|found| found.name != collection) {
             return Ok(target);
         }
-        let (workflow, table) = (request.workflow, request.message.qualified_table());
-        // The request does not name the source, as the origins of some workflows do.
-        let (prefix, suffix) = (format!("{workflow}/"), format!("/{table}"));
-        let is_own = |origin: &String| origin.starts_with(&prefix) && origin.ends_with(&suffix);
+        let is_own = |origin: &String| is_origin_of(origin, request.workflow, request.message);
         let origins = read_origins(client, &collection).await?;
         target.origins = origins.map(|all| all.len() + usize::from(!all.iter().any(is_own)));
         let view = CollectionView {

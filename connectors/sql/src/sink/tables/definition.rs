@@ -7,7 +7,7 @@ use hermod_sdk::{
     fingerprint,
 };
 
-use super::target::{TableManager, is_permanent, with_target_names};
+use super::target::{TableManager, is_permanent, list_names, with_target_names};
 use crate::sink::{
     backend::store::SqlSinkConnection,
     model::{alteration::TableAlteration, config::SqlDelete, table::SqlTargetTable},
@@ -81,7 +81,12 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
                 default,
                 kind,
             };
-            if let Some(error) = self.try_alteration(known, &alteration).await? {
+            let part = if is_sequence { "sequence" } else { "default" };
+            let change = format!("give column `{name}` the source's {part}");
+            if let Some(error) = self
+                .try_alteration(known, source, &alteration, &change)
+                .await?
+            {
                 let part = format!("the default of column `{name}`");
                 self.warn_not_copied(source, &part, &error);
             } else if is_sequence && !has_name(&known.state.sequences, &name) {
@@ -111,7 +116,13 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
                 .iter()
                 .any(|index| index.is_unique && serves(&existing[position], &known.table, index));
             let removal = TableAlteration::DropIndex(name.clone());
-            if is_wanted || self.try_alteration(known, &removal).await?.is_some() {
+            let change = format!("drop index `{name}`");
+            if is_wanted
+                || self
+                    .try_alteration(known, source, &removal, &change)
+                    .await?
+                    .is_some()
+            {
                 state.indexes.push(name);
             } else {
                 existing.remove(position);
@@ -153,7 +164,21 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
                 columns: index.columns.clone(),
                 is_unique: index.is_unique,
             };
-            failure = self.try_alteration(known, &alteration).await?;
+            let kind = if index.is_unique {
+                "unique index"
+            } else {
+                "index"
+            };
+            let columns = list_names(
+                index
+                    .columns
+                    .iter()
+                    .map(|at| &known.table.columns[*at].spec),
+            );
+            let change = format!("add {kind} `{name}` on {columns}");
+            failure = self
+                .try_alteration(known, source, &alteration, &change)
+                .await?;
             if failure.is_none() {
                 return Ok(Some(name));
             }
@@ -168,10 +193,16 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
     async fn try_alteration(
         &mut self,
         known: &mut KnownTable,
+        source: &Message,
         alteration: &TableAlteration,
+        change: &str,
     ) -> Result<Option<ConnectorError>, ConnectorError> {
         match self.execute_alteration(known, alteration).await {
-            Ok(_) => Ok(None),
+            Ok(true) => {
+                self.report_to_copy(known, source, change);
+                Ok(None)
+            }
+            Ok(false) => Ok(None),
             Err(error) if is_permanent(&error) => Ok(Some(error)),
             Err(error) => Err(error),
         }

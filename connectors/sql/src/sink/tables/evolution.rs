@@ -379,8 +379,24 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             is_empty,
         };
         let change = format!("change the type of column `{name}`");
+        let had_default = known.table.columns[index].has_default;
         self.alter_column(known, source, &name, &alteration, &change)
-            .await
+            .await?;
+
+        if had_default
+            && known
+                .table
+                .columns
+                .get(index)
+                .is_some_and(|column| !column.has_default)
+        {
+            self.report_to_copy(
+                known,
+                source,
+                &format!("drop the default of column `{name}`"),
+            );
+        }
+        Ok(())
     }
 
     async fn allow_null(

@@ -15,7 +15,7 @@ use super::{
 use crate::{
     name::SqlTableName,
     sink::{
-        backend::store::SqlSinkConnection,
+        backend::{origins::COPY_SINK_ID, store::SqlSinkConnection},
         model::{
             alteration::TableAlteration,
             config::{SqlMapping, SqlNewColumn, SqlWriteSettings},
@@ -271,6 +271,14 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         Ok(true)
     }
 
+    /// Reports a change that only `hermod copy` shows. In a workflow, the user has configured it.
+    pub(crate) fn report_to_copy(&mut self, known: &KnownTable, source: &Message, change: &str) {
+        if self.cx.sink == COPY_SINK_ID {
+            let detail = format!("table `{}` was altered to {change}", known.name);
+            self.notices.changed(source, detail);
+        }
+    }
+
     /// Changes a table to follow its source. `change` describes this as an instruction, such as
     /// "widen column `id`".
     pub(crate) async fn alter(
@@ -398,12 +406,13 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             return Err(missing_columns_error(&name, &columns, &hint).into());
         }
         self.save_state(known, state).await?;
+        let change = format!("add column {}", list_names(&columns));
         if follows_source {
-            let change = format!("add column {}", list_names(&columns));
             self.alter(known, source, &alteration, &change).await?;
         } else {
             let added = self.execute_alteration(known, &alteration).await;
             added.map_err(TableResolveError::Table)?;
+            self.report_to_copy(known, source, &change);
         }
         columns.retain(|column| known.table.column_index(&column.name).is_none());
         if columns.is_empty() {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use hermod_sdk::{
     Column, ConnectorError, ErrorKind,
+    internal::TableSample,
     scan::{
         ChecksumColumn, KeyRange, RangeChecksum, RowKey, RowVisitor, ScannedRow, TableDescription,
         TableScan,
@@ -82,6 +83,38 @@ impl ClickHouseTableScan {
             columns,
             description,
         }
+    }
+
+    /// Returns a sample without a name.
+    pub(super) async fn sample(&self, limit: usize) -> Result<TableSample, ConnectorError> {
+        let is_ordered = !self.description.key.is_empty();
+        let selections = if is_ordered {
+            let descending = list(
+                self.key_columns()
+                    .map(|column| column.quoted_name() + " DESC"),
+            );
+            Vec::from(
+                [self.key_list(), descending]
+                    .map(|order| format!("ORDER BY {order} LIMIT {}", limit / 2)),
+            )
+        } else {
+            vec![format!("LIMIT {limit}")]
+        };
+
+        let columns: Vec<_> = (0..self.columns.len()).collect();
+        let mut rows = Vec::new();
+        for clauses in selections {
+            self.select(&clauses, &columns, &mut |row: &ScannedRow| {
+                rows.push(row.clone());
+            })
+            .await?;
+        }
+        Ok(TableSample {
+            columns: Some(self.description.columns.clone()),
+            rows,
+            is_ordered,
+            ..TableSample::default()
+        })
     }
 
     fn key_columns(&self) -> impl Iterator<Item = &ScanColumn> {

@@ -30,10 +30,11 @@ impl PgCopyListing {
         // A partition is read through its root.
         tables.retain(|it| it.root == it.id || !selected.contains(&it.root));
 
-        let coverage = Coverage::survey(catalog, entries, &tables).await?;
+        let mut coverage = Coverage::survey(catalog, entries, &tables).await?;
         if let Some((_, reason)) = coverage.misspelled.first() {
             return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, reason));
         }
+        omit_tables_without_columns(catalog, &mut tables, &mut coverage).await?;
         check_privileges(catalog, &tables).await?;
 
         let listing = SnapshotListing {
@@ -61,6 +62,34 @@ pub(crate) async fn inspect(
     catalog.version().await?;
     let copy = PgCopyListing::read(catalog, entries).await;
     SnapshotListing::findings(copy.map(|copy| copy.listing))
+}
+
+/// I13: no sink can create such a table, and it must not hold up the others.
+async fn omit_tables_without_columns(
+    catalog: &mut PgCatalog,
+    tables: &mut Vec<PgCatalogTable>,
+    coverage: &mut Coverage,
+) -> Result<(), ConnectorError> {
+    let sql = format!(
+        "SELECT c.oid FROM pg_class c WHERE c.oid = ANY ({}) AND NOT EXISTS \
+         (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped)",
+        publication::oid_array(tables)
+    );
+    let ids: Vec<String> = catalog
+        .query(&sql)
+        .await?
+        .into_iter()
+        .flatten()
+        .flatten()
+        .collect();
+
+    for table in tables.extract_if(.., |table| ids.contains(&table.id.to_string())) {
+        let reason = "it has no columns; add it to `exclude_tables`";
+        coverage
+            .omitted
+            .insert(table.display_name(), reason.to_owned());
+    }
+    Ok(())
 }
 
 async fn check_privileges(

@@ -1,0 +1,293 @@
+//! Stands between a copy's workflow and its sink: lets no batch reach a table that the copy does not
+//! [own](super::ownership), and prints each change to a table that it did not create.
+
+use std::{
+    convert::Infallible,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use futures_util::future::BoxFuture;
+use hermod_engine::WorkflowPlan;
+use hermod_sdk::{
+    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ConnectorSpec,
+    DeliveryGuarantee, ErrorKind, ErrorPolicy, PreflightFinding, Sink, SinkCapabilities,
+    SinkContext, SinkFactory, SinkHost, SinkWriteResult, TableNotice, TableNoticeKind, Text,
+    scan::TableTarget,
+};
+use serde_json::{Map, Value};
+use tokio::{
+    sync::Mutex,
+    time::{sleep, timeout},
+};
+
+use super::{
+    error::{FOREIGN_ROWS_HINT, failed},
+    ownership::{OwnershipError, TableOwnership},
+    table_write::TableWrite,
+};
+use crate::error::CommandError;
+
+/// Interval at which claims are renewed that a busy copy had no time for.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long closing the claims may delay the exit. One that stays open is still true.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Guards the target database of one run.
+pub(super) struct TargetGuard {
+    /// Locked throughout a write, so that no witnesses are read in the middle of one.
+    ownership: Mutex<TableOwnership>,
+    refusal: OnceLock<CommandError>,
+}
+
+impl TargetGuard {
+    pub(super) fn new(ownership: TableOwnership) -> Arc<Self> {
+        Arc::new(Self {
+            ownership: Mutex::new(ownership),
+            refusal: OnceLock::new(),
+        })
+    }
+
+    /// Puts the guard in front of a plan's sink.
+    pub(super) fn protect(self: &Arc<Self>, plan: &mut WorkflowPlan) {
+        let sink = &mut plan.sinks[0];
+        sink.factory = Arc::new(GuardedSinkFactory {
+            inner: sink.factory.clone(),
+            guard: self.clone(),
+        });
+    }
+
+    /// Returns the error to exit with, if a table was found to have somebody else's rows.
+    pub(super) fn refusal(&self) -> Option<CommandError> {
+        self.refusal.get().cloned()
+    }
+
+    pub(super) async fn keep_renewing(&self) -> Infallible {
+        loop {
+            sleep(RENEWAL_INTERVAL).await;
+            self.tolerate(self.ownership.lock().await.renew().await);
+        }
+    }
+
+    /// Fails if any table now has somebody else's rows.
+    pub(super) async fn check_all(&self) -> Result<(), CommandError> {
+        let mut ownership = self.ownership.lock().await;
+        ownership
+            .check_all()
+            .await
+            .map_err(|error| failed(self.to_sink_error(error).report()))
+    }
+
+    /// Returns whether a check has found a table emptied by somebody else.
+    pub(super) async fn has_lost_rows(&self) -> bool {
+        timeout(CLOSE_TIMEOUT, self.ownership.lock())
+            .await
+            .map_or(true, |ownership| ownership.has_lost_rows)
+    }
+
+    /// Records the state of the tables for the next run.
+    pub(super) async fn close(&self) {
+        if let Ok(result) = timeout(CLOSE_TIMEOUT, async {
+            self.ownership.lock().await.close().await
+        })
+        .await
+        {
+            self.tolerate(result);
+        }
+    }
+
+    /// Handles the result of work without which the claims are still true.
+    fn tolerate(&self, result: Result<(), OwnershipError>) {
+        if let Err(error) = result {
+            let error = self.to_sink_error(error);
+            tracing::debug!("cannot renew the copy's claims: {}", error.report());
+        }
+    }
+
+    /// I3: the batch stays in the buffer, because none of its rows is at fault.
+    fn to_sink_error(&self, error: OwnershipError) -> ConnectorError {
+        match error {
+            OwnershipError::Foreign { .. } => {
+                self.refusal
+                    .get_or_init(|| failed(&error).with_hint(FOREIGN_ROWS_HINT));
+                ConnectorError::new(ErrorKind::Corrupt, error.to_string())
+            }
+            OwnershipError::Target(error) if error.kind().policy() == ErrorPolicy::DeadLetter => {
+                ConnectorError::new(ErrorKind::ACTION_REQUIRED, error.report())
+            }
+            OwnershipError::Target(error) => error,
+        }
+    }
+}
+
+struct GuardedSinkFactory {
+    inner: Arc<dyn SinkFactory>,
+    guard: Arc<TargetGuard>,
+}
+
+type ConnectorFuture<'a, T> = BoxFuture<'a, Result<T, ConnectorError>>;
+
+impl GuardedSinkFactory {
+    async fn wrap(&self, inner: Box<dyn Sink>) -> Box<dyn Sink> {
+        self.guard.ownership.lock().await.has_sink_opened = true;
+        Box::new(GuardedSink {
+            inner,
+            guard: self.guard.clone(),
+            notices: Vec::new(),
+        })
+    }
+}
+
+impl SinkFactory for GuardedSinkFactory {
+    fn open(&self, cx: SinkContext) -> ConnectorFuture<'_, Box<dyn Sink>> {
+        Box::pin(async move { Ok(self.wrap(self.inner.open(cx).await?).await) })
+    }
+
+    fn open_in<'a>(
+        &'a self,
+        cx: SinkContext,
+        host: &'a SinkHost,
+    ) -> ConnectorFuture<'a, Box<dyn Sink>> {
+        Box::pin(async move { Ok(self.wrap(self.inner.open_in(cx, host).await?).await) })
+    }
+
+    fn spec(&self) -> ConnectorSpec {
+        self.inner.spec()
+    }
+
+    fn repeats(&self) -> DeliveryGuarantee {
+        self.inner.repeats()
+    }
+
+    fn probe(&self) -> ConnectorFuture<'_, ()> {
+        self.inner.probe()
+    }
+
+    fn terms(&self) -> SinkCapabilities {
+        self.inner.terms()
+    }
+
+    fn settings(&self) -> Map<String, Value> {
+        self.inner.settings()
+    }
+
+    fn check(&self) -> ConnectorFuture<'_, Vec<PreflightFinding>> {
+        self.inner.check()
+    }
+
+    fn table_target(&self) -> Option<Arc<dyn TableTarget>> {
+        self.inner.table_target()
+    }
+}
+
+struct GuardedSink {
+    inner: Box<dyn Sink>,
+    guard: Arc<TargetGuard>,
+    /// Those of the inner sink that the engine has yet to take.
+    notices: Vec<TableNotice>,
+}
+
+impl GuardedSink {
+    /// Prints what a write has altered, and records whether it has written its rows.
+    async fn end_write(
+        &mut self,
+        ownership: &mut TableOwnership,
+        writes: &[TableWrite<'_>],
+        is_written: Result<bool, ErrorKind>,
+    ) {
+        for notice in self.inner.take_notices() {
+            if notice.kind == TableNoticeKind::SchemaChanged
+                && !ownership.record_alteration(&notice.table)
+            {
+                tracing::warn!("{}", notice.detail);
+            }
+            self.notices.push(notice);
+        }
+
+        match is_written {
+            Ok(true) => self.guard.tolerate(ownership.end_write(writes).await),
+            // The server may still commit it.
+            Err(ErrorKind::Unavailable) => {}
+            Ok(false) | Err(_) => ownership.abandon_write(),
+        }
+    }
+}
+
+#[async_trait]
+impl Sink for GuardedSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let guard = self.guard.clone();
+        let mut ownership = guard.ownership.lock().await;
+        let writes = TableWrite::of(batch);
+        ownership
+            .begin_write(&writes)
+            .await
+            .map_err(|error| guard.to_sink_error(error))?;
+
+        let result = self.inner.write(batch).await;
+        let is_written = result.as_ref().map(|_| true).map_err(ConnectorError::kind);
+        self.end_write(&mut ownership, &writes, is_written).await;
+        result
+    }
+
+    async fn write_blocks(
+        &mut self,
+        batch: &Batch,
+        more: &mut dyn BlockStream,
+    ) -> Result<BlockWriteResult, ConnectorError> {
+        let guard = self.guard.clone();
+        let mut ownership = guard.ownership.lock().await;
+        let writes = TableWrite::of(batch);
+        ownership
+            .begin_write(&writes)
+            .await
+            .map_err(|error| guard.to_sink_error(error))?;
+
+        let result = self.inner.write_blocks(batch, more).await;
+        let is_written = result
+            .as_ref()
+            .map(|result| *result == BlockWriteResult::Written)
+            .map_err(ConnectorError::kind);
+        self.end_write(&mut ownership, &writes, is_written).await;
+        result
+    }
+
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        // The inner sink has any left only if a write was canceled.
+        for notice in self.inner.take_notices() {
+            if notice.kind == TableNoticeKind::SchemaChanged {
+                tracing::warn!("{}", notice.detail);
+            }
+            self.notices.push(notice);
+        }
+        std::mem::take(&mut self.notices)
+    }
+
+    async fn flush(&mut self) -> Result<(), ConnectorError> {
+        self.inner.flush().await
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        self.inner.close().await
+    }
+
+    fn take_duplicates(&mut self) -> Vec<Text> {
+        self.inner.take_duplicates()
+    }
+
+    fn committed(&self) -> &[CommittedOffset] {
+        self.inner.committed()
+    }
+
+    async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
+        self.inner.rewind(last).await
+    }
+}
+
+impl Drop for GuardedSink {
+    fn drop(&mut self) {
+        self.take_notices();
+    }
+}

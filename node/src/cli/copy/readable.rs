@@ -1,0 +1,128 @@
+//! Proves that a source database can be read, before `--replace` deletes anything.
+
+use std::time::Duration;
+
+use hermod_engine::WorkflowPlan;
+use hermod_sdk::{
+    ConnectorError, ErrorKind, ReadLimit, ReadOutcome, Source, SourceContext, SourceFactory,
+};
+use tokio::time::{Instant, timeout};
+
+use super::{
+    document::source_of,
+    error::failed,
+    target::{self, OccupiedTable},
+};
+use crate::error::CommandError;
+
+pub(super) const READ_LIMIT: ReadLimit = ReadLimit {
+    messages: 4096,
+    bytes: 4 << 20,
+};
+
+/// How long a source that has opened may stay silent before it is taken to have no rows.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Reads all tables of a SQLite file to their end, since any page may be damaged.
+pub(super) async fn read_sqlite(plan: &WorkflowPlan) -> Result<(), CommandError> {
+    let (source, cx) = source_of(plan);
+    let mut members = source.members();
+    if members.is_empty() {
+        members.push((cx.source.clone(), source));
+    }
+
+    for (_, member) in members {
+        read_to_end(&*member, cx.clone())
+            .await
+            .map_err(|error| unreadable(&error))?;
+    }
+    Ok(())
+}
+
+/// Reads all selected columns of the first row of each of a server's tables. `plan` must be that of
+/// a one-time copy.
+pub(super) async fn read_first_rows(plan: &WorkflowPlan) -> Result<(), CommandError> {
+    let (source, cx) = source_of(plan);
+    let Some(catalog) = source.table_source(&cx) else {
+        return Ok(());
+    };
+
+    for table in catalog.tables().await.map_err(|error| unreadable(&error))? {
+        let result = match catalog.open(&table).await {
+            Ok(Some(mut scan)) => target::read_first_row(&mut *scan).await,
+            // Documents with too many different fields to be compared can still be copied.
+            Err(error) if error.kind() == ErrorKind::Invalid => Ok(()),
+            other => other.map(drop),
+        };
+        result.map_err(|error| {
+            unreadable(&error.reworded(format!("`{}`: {}", table.name, error.report())))
+        })?;
+    }
+    Ok(())
+}
+
+/// Starts a server's source as the copy will, and then removes what that has created. Fails if the
+/// source does, or if it leaves out a table whose target is about to be emptied.
+pub(super) async fn rehearse(
+    plan: &WorkflowPlan,
+    replaced: &[OccupiedTable],
+) -> Result<(), CommandError> {
+    let (factory, cx) = source_of(plan);
+    let report = async {
+        let mut source = factory.open(None, cx.clone()).await?;
+        let result = read_until_started(&mut *source).await;
+        let report = source.report();
+        source.close().await?;
+        result.map(|()| report)
+    }
+    .await;
+    let removed = match factory.traces(&cx) {
+        Some(_) => factory.remove(&cx).await,
+        None => Ok(()),
+    };
+    let report = report
+        .and_then(|report| removed.map(|()| report))
+        .map_err(|error| unreadable(&error))?;
+
+    for table in report.tables {
+        if let Some(reason) = table.not_captured
+            && replaced
+                .iter()
+                .any(|target| target.source.qualified_table() == table.name)
+        {
+            return Err(failed(format!(
+                "nothing was deleted, because `{}` cannot be copied: {reason}",
+                table.name
+            )));
+        }
+    }
+    Ok(())
+}
+
+async fn read_to_end(factory: &dyn SourceFactory, cx: SourceContext) -> Result<(), ConnectorError> {
+    let mut source = factory.open(None, cx).await?;
+    while let ReadOutcome::Batch(_) = source.read(READ_LIMIT).await? {}
+    source.close().await
+}
+
+async fn read_until_started(source: &mut dyn Source) -> Result<(), ConnectorError> {
+    let deadline = Instant::now() + SILENCE_MAX;
+    let mut has_read = false;
+    while Instant::now() < deadline && (!has_read || source.report().tables.is_empty()) {
+        match timeout(POLL_INTERVAL, source.read(READ_LIMIT)).await {
+            Ok(Ok(ReadOutcome::Batch(batch))) => has_read |= !batch.messages.is_empty(),
+            Ok(Err(error)) if !error.is_reopen() => return Err(error),
+            Ok(_) => break,
+            Err(_) => {}
+        }
+    }
+    Ok(())
+}
+
+fn unreadable(error: &ConnectorError) -> CommandError {
+    failed(format!(
+        "nothing was deleted, because the source cannot be read: {}",
+        error.report()
+    ))
+}

@@ -1,0 +1,49 @@
+//! What `hermod copy` needs from a target to tell its own tables from those of others.
+
+use async_trait::async_trait;
+
+use crate::{Column, ConnectorError, Message, scan::ScannedRow};
+
+/// A few rows of a target table, with the values that a scan of it returns.
+#[derive(Default)]
+pub struct TableSample {
+    /// The table's name, for display.
+    pub name: String,
+    /// The columns of the rows. `None` if the table does not exist.
+    pub columns: Option<Vec<Column>>,
+    /// The rows with the lowest and the highest keys, which may overlap, or else the first ones in
+    /// storage order. Empty only if the table is.
+    pub rows: Vec<ScannedRow>,
+    /// Whether the rows were chosen by key, so that an unchanged table yields them again.
+    pub is_ordered: bool,
+    /// Whether a change to its rows may cascade to tables that reference it.
+    pub cascades: bool,
+    /// Whether it references a table.
+    pub has_parents: bool,
+}
+
+/// A connection to the target of one sink. In each method, `source` is any message of a source
+/// table. After an error or a canceled call, the store must be opened again.
+#[async_trait]
+pub trait ClaimStore: Send {
+    /// Reads at most `rows` rows of a source table's target.
+    async fn sample(
+        &mut self,
+        source: &Message,
+        rows: usize,
+    ) -> Result<TableSample, ConnectorError>;
+
+    /// Fails if the sink would refuse one of these source tables, given that it copies them all.
+    async fn admit(&mut self, _sources: &[Message]) -> Result<(), ConnectorError> {
+        Ok(())
+    }
+
+    /// Returns whether the sink has recorded in the target that it writes a source table.
+    async fn has_origin(&mut self, source: &Message) -> Result<bool, ConnectorError>;
+
+    /// Reads a source table's claim. Empty if there is none.
+    async fn load(&mut self, source: &Message) -> Result<String, ConnectorError>;
+
+    /// Replaces a source table's claim.
+    async fn save(&mut self, source: &Message, claim: &str) -> Result<(), ConnectorError>;
+}
