@@ -6,7 +6,7 @@ mod services;
 use std::{path::Path, sync::Arc};
 
 use hermod_sdk::{ErrorKind, Lookup, LookupQuery, LookupResult};
-use hermod_testkit::{MariaDbTestServer, PostgresTestServer};
+use hermod_testkit::{MariaDbTestServer, PgBouncerTestServer, PostgresTestServer};
 use serde_json::{Value, json};
 
 use crate::{
@@ -123,6 +123,23 @@ async fn finds_rows_by_keys_of_every_type() {
             matches!(results[..], [LookupResult::Found(_), LookupResult::Nothing]),
             "{results:?}"
         );
+    }
+}
+
+#[tokio::test]
+async fn lookups_share_a_postgres_pool_of_one_connection() {
+    let server = PostgresTestServer::shared();
+    let database = server.database();
+    database.sql("CREATE TYPE size AS ENUM ('s'); CREATE TABLE t AS SELECT 's'::size AS size");
+    let settings = ["default_pool_size = 1", "server_reset_query_always = 1"];
+    let pooler = PgBouncerTestServer::start(server, &settings);
+    let config = json!({"connection_string": pooler.url(database.name()), "table": "t"});
+
+    let lookups = [(); 2].map(|()| lookup("sql_query", &config, &LookupQuery::by(["size"])));
+    for lookup in &lookups {
+        // The server rejects the second key, which must not leave its transaction open.
+        let rows = find_rendered(lookup, &[json!("s"), json!("xl")]).await;
+        assert_eq!(rows[0], r#"{"size":"s"}"#);
     }
 }
 

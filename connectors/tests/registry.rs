@@ -109,7 +109,7 @@ fn every_connector_has_title_and_summary() {
 
 #[test]
 fn every_schema_compiles_is_closed_and_describes_every_field() {
-    const HINTS: [&str; 10] = [
+    const HINTS: [&str; 11] = [
         "x-secret",
         "x-edition",
         "x-advanced",
@@ -117,6 +117,7 @@ fn every_schema_compiles_is_closed_and_describes_every_field() {
         "x-unit",
         "x-new",
         "x-new-since",
+        "x-off-with",
         "x-multiline",
         "x-options",
         "x-refers",

@@ -187,6 +187,7 @@ impl ValidatedBundle {
                 .filter_map(Value::as_object_mut);
             for document in documents.filter(|document| document.get("type") == Some(&kind.into()))
             {
+                defaults::silence_chosen(document, &schema);
                 hermod_sdk::apply_new_defaults(document, &schema, None);
             }
         }

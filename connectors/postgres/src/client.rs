@@ -1,8 +1,12 @@
 //! Connects to a server and configures the session for writing or for read-only use.
 
+pub(crate) mod frame;
+pub(crate) mod pooler;
 mod session;
+pub(crate) mod transport;
 
 use std::{
+    fmt::Display,
     hash::{BuildHasher as _, RandomState},
     io,
 };
@@ -55,6 +59,12 @@ pub(crate) const READ_ONLY_SETTINGS: [(&str, &str); 6] = [
     ("extra_float_digits", "3"),
 ];
 
+/// Queries the limits that are lifted, unless the connection string's `options` set them. They are
+/// meant for the application, and would make the same statement fail every time.
+const INHERITED_LIMITS: &str = "SET LOCAL statement_timeout = 0; SELECT name FROM pg_settings \
+    WHERE name IN ('lock_timeout', 'transaction_timeout', 'idle_session_timeout') \
+    AND source <> 'client' AND setting <> '0'";
+
 /// Whether a session writes or only reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PgAccessMode {
@@ -62,7 +72,7 @@ enum PgAccessMode {
     ReadOnly,
 }
 
-/// A client and the task that drives its connection. Dropping the task closes the connection.
+/// A client and the tasks that drive its connection. Dropping them closes the connection.
 pub(crate) type PgClientHandle = (PgClient, JoinSet<()>);
 
 /// Connects to the first writable server.
@@ -132,7 +142,7 @@ async fn connect_to(
         settings.modes
     };
     let mut modes = modes.iter().peekable();
-    let (client, task) = loop {
+    let (client, mut tasks) = loop {
         let Some(mode) = modes.next() else {
             return Err(ConnectorError::new(
                 ErrorKind::Internal,
@@ -154,14 +164,23 @@ async fn connect_to(
             Err(error) => return Err(connect_error(settings, server, error)),
         }
     };
+
+    let (mut client, tasks) = if pooler::is_pooled(&client).await.map_err(connector_error)? {
+        // The driver does not give up its socket, so the relay needs another connection.
+        drop(client);
+        tasks.join_next().await;
+        Box::pin(pooler::connect(settings, server, options)).await?
+    } else {
+        (PgClient::direct(client), tasks)
+    };
+
     if access_mode == PgAccessMode::ReadWrite {
         ensure_writable(&client, server).await?;
     }
-    let name = options.get_application_name().unwrap_or_default();
-    let client = configure_session(client, name, access_mode, statement_timeout_ms)
+    configure_session(&mut client, access_mode, statement_timeout_ms)
         .await
         .map_err(connector_error)?;
-    Ok((client, task))
+    Ok((client, tasks))
 }
 
 /// Connects through a proxy.
@@ -213,12 +232,14 @@ where
     Connection<S, T>: Future<Output = Result<(), Error>> + Send + 'static,
 {
     let mut task = JoinSet::new();
-    task.spawn(async move {
-        if let Err(error) = connection.await {
-            tracing::debug!(%error, "the connection to PostgreSQL ended");
-        }
-    });
+    task.spawn(drive(connection));
     task
+}
+
+async fn drive<E: Display>(connection: impl Future<Output = Result<(), E>>) {
+    if let Err(error) = connection.await {
+        tracing::debug!(%error, "the connection to PostgreSQL ended");
+    }
 }
 
 /// Converts a connection failure into an error with a troubleshooting hint.
@@ -262,11 +283,10 @@ async fn ensure_writable(client: &Client, server: &PgHost) -> Result<(), Connect
 }
 
 async fn configure_session(
-    client: Client,
-    application_name: &str,
+    client: &mut PgClient,
     access_mode: PgAccessMode,
     statement_timeout_ms: u64,
-) -> Result<PgClient, Error> {
+) -> Result<(), Error> {
     let statement_timeout = statement_timeout_ms.to_string();
     let mut settings = vec![("statement_timeout", statement_timeout.as_str())];
     settings.extend(COMMON_SETTINGS);
@@ -282,7 +302,7 @@ async fn configure_session(
         }
     }
 
-    let mut client = PgClient::new(client, application_name).await?;
-    client.configure(&settings).await?;
-    Ok(client)
+    let limits = first_column(client.simple_query(INHERITED_LIMITS).await?);
+    settings.extend(limits.iter().map(|name| (name.as_str(), "0")));
+    client.configure(&settings).await
 }

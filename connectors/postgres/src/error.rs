@@ -62,6 +62,10 @@ pub(crate) fn transaction_error(error: tokio_postgres::Error) -> SqlTransactionE
     };
     SqlTransactionError::Rejected(SqlRowRejection {
         is_unique_violation: *db.code() == SqlState::UNIQUE_VIOLATION,
+        foreign_key: db
+            .constraint()
+            .filter(|_| *db.code() == SqlState::FOREIGN_KEY_VIOLATION)
+            .map(str::to_owned),
         reason: rejection_reason(db, cause),
         ambiguous: ambiguous.map(Box::new),
     })

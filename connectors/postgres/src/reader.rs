@@ -305,7 +305,7 @@ impl SqlQueryReader for PostgresReader {
                 .map(|text| (text as &(dyn ToSql + Sync), Type::TEXT));
             let values: Vec<_> = values.collect();
             let declare = format!("DECLARE hermod_rows NO SCROLL CURSOR FOR {}", select.sql);
-            let started = self.client.begin("BEGIN READ ONLY").await;
+            let started = self.client.batch_execute("BEGIN READ ONLY").await;
             started.map_err(query_error)?;
             let declared = self.client.execute_typed(&declare, &values).await;
             declared.map_err(|error| self.parameter_error(error))?;

@@ -7,7 +7,7 @@ use hermod_sdk::{
     SinkFactory,
     testkit::{SinkDriver, TargetEffect, check_sink},
 };
-use hermod_testkit::{PostgresTestServer, is_long_run};
+use hermod_testkit::{PgBouncerTestServer, PostgresTestServer, is_long_run};
 use serde_json::{json, value::RawValue};
 
 use super::{config, factory};
@@ -15,6 +15,7 @@ use super::{config, factory};
 /// Creates tables on a dedicated server that the suite kills.
 struct PostgresSinkDriver {
     server: PostgresTestServer,
+    pooler: Option<PgBouncerTestServer>,
     data_type: &'static str,
     resets: usize,
 }
@@ -38,7 +39,11 @@ impl SinkDriver for PostgresSinkDriver {
         self.resets += 1;
         self.server.psql("DROP TABLE IF EXISTS hermod_tokens");
         let overrides = json!({"data_type": self.data_type});
-        factory(&config(&self.server, &self.name(), overrides))
+        let mut config = config(&self.server, &self.name(), overrides);
+        if let Some(pooler) = &self.pooler {
+            config["connection_string"] = pooler.url("postgres").into();
+        }
+        factory(&config)
     }
 
     async fn effects(&mut self) -> Vec<TargetEffect> {
@@ -102,6 +107,7 @@ impl SinkDriver for PostgresSinkDriver {
 async fn sink_postgres() {
     let mut driver = PostgresSinkDriver {
         server: PostgresTestServer::start(),
+        pooler: None,
         data_type: "",
         resets: 0,
     };
@@ -109,4 +115,22 @@ async fn sink_postgres() {
         driver.data_type = data_type;
         check_sink(&mut driver).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn sink_postgres_through_pgbouncer() {
+    let server = PostgresTestServer::start();
+    let settings = [
+        "default_pool_size = 2",
+        // Each transaction finds a blank session, as if it were another one.
+        "server_reset_query_always = 1",
+        "server_login_retry = 0",
+    ];
+    let mut driver = PostgresSinkDriver {
+        pooler: Some(PgBouncerTestServer::start(&server, &settings)),
+        server,
+        data_type: "jsonb",
+        resets: 0,
+    };
+    check_sink(&mut driver).await;
 }

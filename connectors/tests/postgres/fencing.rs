@@ -187,3 +187,23 @@ async fn batch_without_position_keeps_stored_position() {
     assert_eq!(sink.committed()[0].position, first.token.position);
     assert_eq!(sink.committed()[0].last, 2);
 }
+
+#[tokio::test]
+async fn i5_evicts_and_fences_former_owners_through_a_pooler() {
+    let server = hermod_testkit::PostgresTestServer::start();
+    let pooler = hermod_testkit::PgBouncerTestServer::start(&server, &["default_pool_size = 1"]);
+    let mut config = config(&server, "t", json!({}));
+    config["connection_string"] = pooler.url("postgres").into();
+    let mut former = open_as(&config, context(1)).await.unwrap();
+    let _frozen = server.freeze("BEGIN; SELECT FROM hermod_tokens FOR UPDATE; COPY t FROM STDIN;");
+
+    let mut owner = open_as(&config, context(2)).await.unwrap();
+
+    let mut rows = batch(1, [message("a", "1")]);
+    assert_eq!(
+        former.write(&rows).await.unwrap_err().kind(),
+        ErrorKind::Fenced
+    );
+    rows.token.epoch = 2;
+    assert_eq!(owner.write(&rows).await.unwrap(), SinkWriteResult::All);
+}

@@ -96,10 +96,13 @@ async fn check_refusal(target: &mut Target<'_>, remedy: &str, apply_as: &str) {
         .configure(&target.config)
         .unwrap();
     let findings = factory.check().await.unwrap();
-    let fault = findings
-        .iter()
-        .find(|finding| finding.weight == FindingSeverity::Fault);
-    assert!(format!("{fault:?}").contains(remedy), "{findings:?}");
+    // PostgreSQL's obstacle is a foreign key, whose tables the check cannot know to be copied.
+    let severity = match target.kind {
+        "postgres" => FindingSeverity::Warning,
+        _ => FindingSeverity::Fault,
+    };
+    let finding = findings.iter().find(|finding| finding.weight == severity);
+    assert!(format!("{finding:?}").contains(remedy), "{findings:?}");
 
     target.reopen().await;
     let rows = [change("parents", CREATE, 8, 0)];
@@ -211,6 +214,50 @@ async fn i12_postgres_refuses_foreign_keys_that_its_user_may_not_skip() {
 
     target.write(&[change("plain", CREATE, 1, 1)]).await;
     check_refusal(&mut target, "GRANT SET ON PARAMETER", "client").await;
+}
+
+#[tokio::test]
+async fn i12_postgres_needs_a_privilege_only_for_keys_between_copied_tables() {
+    let database = shared().database();
+    let user = database.sql("SELECT 'writer_' || current_database()");
+    database.sql(&format!(
+        "CREATE ROLE {user} LOGIN; GRANT ALL ON SCHEMA public TO {user}; SET ROLE {user}; \
+         CREATE TABLE countries (id int PRIMARY KEY); INSERT INTO countries VALUES (1); \
+         CREATE TABLE coupons (id int PRIMARY KEY); \
+         CREATE TABLE orders (id int PRIMARY KEY, n int REFERENCES countries ON DELETE CASCADE, coupon int REFERENCES coupons); \
+         CREATE TABLE items (id int PRIMARY KEY, n int REFERENCES orders); \
+         CREATE TABLE early (id int PRIMARY KEY, n int REFERENCES coupons DEFERRABLE INITIALLY DEFERRED); \
+         CREATE TABLE tree (id int PRIMARY KEY, n int REFERENCES tree)"
+    ));
+    let url = database.url().replace("postgres@", &format!("{user}@"));
+    let client = |sql: &str| database.sql(sql);
+    let mut target = Target::new("postgres", replica_config(&url), &client).await;
+
+    target.write(&[change("orders", SNAPSHOT, 1, 1)]).await;
+    assert_eq!(
+        deliver(&mut target, &[change("orders", CREATE, 2, 9)]).await,
+        "x"
+    );
+
+    let rows = ["items", "countries", "early", "tree"].map(|table| change(table, CREATE, 1, 1));
+    for message in rows
+        .into_iter()
+        .chain([truncate("orders"), change("orders", SNAPSHOT, 3, 9)])
+    {
+        let error = target
+            .sink
+            .write(&batch(target.next_seq, [message]))
+            .await
+            .unwrap_err();
+        assert!(
+            error.report().contains("GRANT SET ON PARAMETER"),
+            "{error:?}"
+        );
+    }
+
+    target.sql("INSERT INTO coupons VALUES (1)");
+    target.write(&[change("early", SNAPSHOT, 1, 1)]).await;
+    assert_eq!(target.sql("SELECT id FROM orders"), "1");
 }
 
 #[tokio::test]

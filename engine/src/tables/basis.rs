@@ -38,6 +38,7 @@ const OPERATIONAL_SINK_KEYS: &[&str] = &[
     "tls",
     "user",
     "username",
+    "warn_skipped_triggers",
     // These may hold credentials. A committed offset or the target's address stands in for them.
     "connection_string",
     "uri",

@@ -21,6 +21,23 @@ pub(crate) fn with_defaults_of(mut schema: Value, version: u8) -> Value {
     schema
 }
 
+/// Turns off the warnings about defaults that a document has chosen itself. The schema of a warning's
+/// key names the setting in `x-off-with`. Once defaults are filled in, the choice no longer shows.
+pub(super) fn silence_chosen(document: &mut Map<String, Value>, schema: &Value) {
+    let Some(Value::Object(config)) = document.get_mut("config") else {
+        return;
+    };
+
+    for (key, property) in schema["properties"].as_object().into_iter().flatten() {
+        if property["x-off-with"]
+            .as_str()
+            .is_some_and(|setting| config.contains_key(setting))
+        {
+            config.entry(key).or_insert(Value::Bool(false));
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use hermod_connectors::SINKS;

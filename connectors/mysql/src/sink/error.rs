@@ -65,6 +65,7 @@ pub(crate) fn classify_error(
     });
     SqlTransactionError::Rejected(SqlRowRejection {
         is_unique_violation: is_duplicate_key(&error),
+        foreign_key: None,
         reason: rejection_reason((*code, *state), text, column, table),
         ambiguous: ambiguous.map(Box::new),
     })

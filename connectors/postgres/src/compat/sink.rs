@@ -159,6 +159,7 @@ impl From<PostgresSinkConfig> for PostgresOptions {
             on_schema_change: hermod_sdk::SchemaChangePolicy::default(),
             on_unsupported_value: SqlUnsupportedValue::default(),
             apply_as: None,
+            warn_skipped_triggers: None,
             merge_tables: false,
             on_delete: SqlDelete::default(),
             history: None,

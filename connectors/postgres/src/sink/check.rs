@@ -95,7 +95,7 @@ async fn inspect(
     }
     if let Some(settings) = options.write_settings() {
         findings.extend(
-            replica::check(&client, &settings, &user)
+            replica::check(&client, &settings, &user, options.warns_of_triggers())
                 .await
                 .map_err(connector_error)?,
         );

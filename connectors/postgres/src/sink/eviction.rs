@@ -18,6 +18,11 @@ use crate::error::connector_error;
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
 const POLL_COUNT: u32 = 50;
 
+/// Terminates a backend only if it is still in the given transaction. Once that ends, a pooler lends
+/// the backend to someone else, and this statement may itself have waited long for a session.
+const TERMINATE: &str = "SELECT pg_terminate_backend(pid) FROM pg_locks WHERE pid = $1 \
+    AND locktype = 'transactionid' AND transactionid::text = $2 AND mode = 'ExclusiveLock' AND granted";
+
 /// Which sessions may be terminated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EvictionScope {
@@ -60,22 +65,29 @@ pub(crate) async fn evict(
         let current = lock_holders(client, offset_table, cx, scope).await?;
         blocking.retain(|lock_holder| current.contains(lock_holder));
     }
-    for (process, _) in blocking {
+
+    for (process, transaction) in blocking {
         let terminated = client
-            .execute("SELECT pg_terminate_backend($1)", &[&process])
-            .await;
-        if let Err(error) = terminated {
-            let message = format!(
-                "a former owner's session has locked the sink's offset rows, and this user is \
-                 not allowed to terminate it; run: SELECT pg_terminate_backend({process})"
+            .execute(TERMINATE, &[&process, &transaction])
+            .await
+            .map_err(|error| {
+                let error = connector_error(error);
+                if !error.is_denied() {
+                    return error;
+                }
+                let message = format!(
+                    "a former owner's session has locked the sink's offset rows, and this user is \
+                 not allowed to terminate it; run: SELECT pg_terminate_backend({process}) \
+                 FROM pg_stat_activity WHERE pid = {process} AND backend_xid = '{transaction}'"
+                );
+                ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_source(error)
+            })?;
+        if terminated > 0 {
+            tracing::warn!(
+                workflow = %cx.workflow, sink = %cx.sink, process,
+                "terminated a former owner's session that had locked the sink's offset rows"
             );
-            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
-                .with_source(connector_error(error)));
         }
-        tracing::warn!(
-            workflow = %cx.workflow, sink = %cx.sink, process,
-            "terminated a former owner's session that had locked the sink's offset rows"
-        );
     }
     Ok(())
 }
@@ -104,4 +116,33 @@ async fn lock_holders(
     let holders: Result<Vec<OffsetLockHolder>, tokio_postgres::Error> =
         rows.iter().map(lock_holder).collect();
     holders.map_err(connector_error)
+}
+
+#[cfg(test)]
+mod tests {
+    use hermod_testkit::PostgresTestServer;
+
+    use super::*;
+    use crate::{PostgresOptions, client::connect, config::address::PgConnectSettings};
+
+    #[tokio::test]
+    async fn i11_backend_that_has_moved_on_to_another_transaction_is_spared() {
+        let config = serde_json::json!({"connection_string": PostgresTestServer::shared().url()});
+        let options: PostgresOptions = serde_json::from_value(config).unwrap();
+        let settings = PgConnectSettings::resolve(&options.connection_fields()).unwrap();
+        let (evictor, _evictor_tasks) = connect(&settings, 0).await.unwrap();
+        let (holder, _holder_tasks) = connect(&settings, 0).await.unwrap();
+
+        let identify = "SELECT pg_backend_pid(), txid_current()::text";
+        let ended = holder.query_one(identify, &[]).await.unwrap();
+        holder.batch_execute("BEGIN").await.unwrap();
+        let open = holder.query_one(identify, &[]).await.unwrap();
+
+        for (row, expected) in [(ended, 0), (open, 1)] {
+            let process: i32 = row.get(0);
+            let transaction: String = row.get(1);
+            let terminated = evictor.execute(TERMINATE, &[&process, &transaction]).await;
+            assert_eq!(terminated.unwrap(), expected);
+        }
+    }
 }

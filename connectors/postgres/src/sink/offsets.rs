@@ -11,7 +11,6 @@ use hermod_sdk::{
 };
 use tokio_postgres::{Client, Row, Statement, types::ToSql};
 
-use crate::client::PgClient;
 use crate::error::{connector_error, transaction_error};
 
 /// Statements that lock and update a stream's offset row.
@@ -50,7 +49,7 @@ impl PgOffsetStatements {
     /// Starts a transaction and locks the offset row. `owner` is the workflow and sink.
     pub(crate) async fn begin(
         &self,
-        client: &PgClient,
+        client: &Client,
         owner: (&str, &str),
         batch: &Batch,
     ) -> Result<LockedSqlOffset, ConnectorError> {
@@ -58,7 +57,7 @@ impl PgOffsetStatements {
         let key: [&(dyn ToSql + Sync); 3] = [&owner.0, &owner.1, &stream];
         let (started, row) = tokio::join!(
             biased;
-            client.begin("BEGIN ISOLATION LEVEL READ COMMITTED"),
+            client.batch_execute("BEGIN ISOLATION LEVEL READ COMMITTED"),
             client.query_opt(&self.lock, &key),
         );
         started.map_err(connector_error)?;
@@ -107,7 +106,7 @@ fn check_epoch(
 /// Claims the sink under a lease's epoch in one transaction, and returns the committed offsets of
 /// its streams.
 pub(crate) async fn claim(
-    client: &mut PgClient,
+    client: &mut Client,
     table: &str,
     cx: &SinkContext,
 ) -> Result<Vec<CommittedOffset>, ConnectorError> {
@@ -212,7 +211,7 @@ pub(crate) async fn rewind(
 
 /// Adds origins to those recorded in the sink's fence row, and returns all of them.
 pub(crate) async fn record_origins(
-    client: &mut PgClient,
+    client: &mut Client,
     table: &str,
     cx: &SinkContext,
     origins: &TableOriginSet,

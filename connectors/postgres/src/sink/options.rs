@@ -156,6 +156,11 @@ pub struct PostgresOptions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-new" = "replica", "x-new-since" = 2))]
     pub apply_as: Option<PostgresApplyMode>,
+    /// Whether to warn of each trigger that `apply_as: replica` skips. On by default, unless `hermod run`
+    /// or `hermod copy` is given `apply_as`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true, "x-off-with" = "apply_as"))]
+    pub warn_skipped_triggers: Option<bool>,
     /// Keeps the history of each row (slowly changing dimension, type 2). A change closes the row's
     /// current version and adds a new one; a delete only closes it. Set to `{}` to use the default
     /// columns `valid_from` and `valid_to`.
@@ -240,6 +245,7 @@ impl PostgresOptions {
             merge_tables: false,
             on_delete: SqlDelete::default(),
             apply_as: None,
+            warn_skipped_triggers: None,
             history: None,
             format: OutputFormat::default(),
             data_type: PostgresDataType::default(),
@@ -295,6 +301,11 @@ impl PostgresOptions {
 
     pub(crate) fn timeout(&self) -> Duration {
         Duration::from_millis(self.timeout_ms)
+    }
+
+    /// A stored document does not show whether its `apply_as` was chosen or filled in, so it warns.
+    pub(crate) fn warns_of_triggers(&self) -> bool {
+        self.warn_skipped_triggers.unwrap_or(true)
     }
 
     /// Returns the connection settings.

@@ -7,6 +7,7 @@ pub(super) mod configured;
 mod ddl;
 pub(crate) mod describe;
 mod encoding;
+mod foreign_keys;
 mod keyless;
 mod open_copy;
 pub(super) mod replica;
@@ -29,7 +30,7 @@ use hermod_connectors_sql::{
         error::SqlTransactionError,
         origins::{OtherWriter, TableOriginSet},
         step::SqlWriteStep,
-        store::{SqlSinkConnection, SqlSinkDatabase},
+        store::{ReplicaWrite, SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
     },
 };
@@ -52,6 +53,7 @@ use crate::{
     name::{check_length, quoted},
 };
 use ddl::run_ddl;
+use foreign_keys::CheckedForeignKeys;
 use open_copy::OpenCopy;
 use wal_writer::WalWriterWaker;
 
@@ -59,6 +61,7 @@ use wal_writer::WalWriterWaker;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Connection settings and the location of the offset table.
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct PgSinkBackend {
     pub(crate) settings: PgConnectSettings,
     pub(crate) timeout: Duration,
@@ -69,6 +72,7 @@ pub(crate) struct PgSinkBackend {
     /// that table's schema, wherever in the search path it is.
     pub(crate) configured: Option<PostgresOptions>,
     is_replica: bool,
+    warns_of_triggers: bool,
     /// Whether the server is YugabyteDB. If so, COPY never replaces an upsert, and locks are
     /// neither taken nor inspected.
     pub(crate) is_yugabyte: bool,
@@ -85,6 +89,7 @@ impl PgSinkBackend {
             schema: write_settings.route.schema().map(str::to_owned),
             creates_tables: options.create_table,
             is_replica: write_settings.is_replica(),
+            warns_of_triggers: options.warns_of_triggers(),
             configured: None,
             is_yugabyte: false,
         })
@@ -127,6 +132,8 @@ pub(crate) struct PgStoreConnection {
     driver: JoinSet<()>,
     /// Whether the sink acts as a replica, and its user is allowed to.
     sets_role: bool,
+    checked_keys: CheckedForeignKeys,
+    warns_of_triggers: bool,
     is_yugabyte: bool,
 }
 
@@ -177,6 +184,8 @@ impl PgSinkBackend {
                 .map_err(connector_error)?;
         Ok(PgStoreConnection {
             sets_role,
+            checked_keys: CheckedForeignKeys::default(),
+            warns_of_triggers: self.warns_of_triggers,
             offset_statements: offset_statements.map_err(connector_error)?,
             client,
             user: row.try_get(1).map_err(connector_error)?,
@@ -262,6 +271,9 @@ impl SqlSinkConnection for PgStoreConnection {
         if let Some(table) = table.as_mut().filter(|_| self.is_yugabyte) {
             table.allows_bulk_load = false;
         }
+        if let Some(table) = table.as_mut().filter(|_| !self.warns_of_triggers) {
+            table.skippable_triggers.clear();
+        }
         Ok(table)
     }
 
@@ -283,9 +295,16 @@ impl SqlSinkConnection for PgStoreConnection {
         row.and_then(|row| row.try_get(0)).map_err(connector_error)
     }
 
-    fn replica_refusal(&self, table: &SqlTargetTable) -> Option<ConnectorError> {
-        (!self.sets_role)
-            .then(|| replica::privilege_error(std::slice::from_ref(&table.name), &self.user))
+    async fn admit_replica(&mut self, write: &ReplicaWrite<'_>) -> Result<(), ConnectorError> {
+        let table = write.table;
+        if self.sets_role || (!table.effects.has_triggers && self.admit_foreign_keys(write).await?)
+        {
+            return Ok(());
+        }
+        Err(replica::privilege_error(
+            std::slice::from_ref(&table.name),
+            &self.user,
+        ))
     }
 
     async fn advance_column_sequence(
@@ -411,6 +430,8 @@ impl SqlSinkConnection for PgStoreConnection {
         cx: &SinkContext,
         batch: &Batch,
     ) -> Result<LockedSqlOffset, ConnectorError> {
+        self.checked_keys.begin(batch);
+
         let owner = (&*cx.workflow, &*cx.sink);
         self.offset_statements
             .begin(&self.client, owner, batch)
@@ -418,7 +439,9 @@ impl SqlSinkConnection for PgStoreConnection {
     }
 
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
-        self.apply_steps(steps).await
+        self.apply_steps(steps)
+            .await
+            .map_err(|error| self.checked_keys.pause_for_parent(error, &self.user))
     }
 
     fn can_stream_into(&self, table: &SqlTargetTable) -> bool {
@@ -489,12 +512,12 @@ impl SqlSinkConnection for PgStoreConnection {
     async fn close(self) {
         let Self {
             client,
-            mut driver,
+            driver,
             open_copy,
             ..
         } = self;
         drop((open_copy, client));
-        if timeout(CLOSE_TIMEOUT, driver.join_next()).await.is_err() {
+        if timeout(CLOSE_TIMEOUT, driver.join_all()).await.is_err() {
             tracing::debug!("the connection to PostgreSQL did not close in time; aborting it");
         }
     }

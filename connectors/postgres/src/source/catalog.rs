@@ -50,6 +50,8 @@ const VISIBILITY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) struct PgCatalog {
     endpoint: PgCdcEndpoint,
     connection: Option<PgWireConnection>,
+    /// An open transaction to use instead of that session. It is not replaced if it is lost.
+    pub(crate) transaction: Option<Box<PgWireConnection>>,
     database: Text,
     types: PgTypeMap,
     pub(crate) scope: Arc<CaptureScope>,
@@ -84,6 +86,7 @@ impl PgCatalog {
         Self {
             endpoint,
             connection: None,
+            transaction: None,
             database,
             types: PgTypeMap::new(),
             scope: Arc::default(),
@@ -118,6 +121,15 @@ impl PgCatalog {
         &mut self,
         sql: &str,
     ) -> Result<Result<Vec<PgTextRow>, PgWireError>, ConnectorError> {
+        if let Some(transaction) = &mut self.transaction {
+            // I11: the rollback releases the statement's locks, and undoes its settings.
+            let result = transaction.query(&format!("SAVEPOINT lookup; {sql}")).await;
+            transaction
+                .query("ROLLBACK TO lookup; RELEASE lookup")
+                .await?;
+            return Ok(result);
+        }
+
         if let Some(mut connection) = self.connection.take() {
             match connection.query(sql).await {
                 Err(PgWireError::Io(_)) => {}
@@ -145,6 +157,9 @@ impl PgCatalog {
 
     /// Returns the server's major version, such as 15.
     pub(crate) async fn version(&mut self) -> Result<u32, ConnectorError> {
+        if let Some(transaction) = &self.transaction {
+            return Ok(transaction.version());
+        }
         if self.connection.is_none() {
             self.connection = Some(self.endpoint.connect(PgSessionMode::Sql).await?);
         }

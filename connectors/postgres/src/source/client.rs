@@ -1,6 +1,6 @@
 //! A wire protocol client for replication and snapshots, which `tokio-postgres` does not support.
 //!
-//! [`connect`] opens a [`connection`] over a [`transport`], and [`auth`] logs in. [`code_page`]
+//! [`connect`] opens a [`connection`], and [`auth`] logs in. [`code_page`]
 //! transcodes text for databases that do not use UTF-8, and [`error`] classifies errors.
 
 pub(crate) mod auth;
@@ -9,4 +9,3 @@ pub(crate) mod connect;
 pub(crate) mod connection;
 pub(crate) mod error;
 pub(crate) mod session_mark;
-mod transport;

@@ -49,7 +49,7 @@ pub enum PostgresSnapshot {
 pub struct PostgresCdcConfig {
     /// Connection string, as a URL (`postgres://user:password@host:5432/db`) or as libpq
     /// keyword/value pairs (`host=… user=…`). Use either this or `host` and its related fields. It
-    /// must point to the server itself, not to a connection pooler.
+    /// must point to the server itself, not to a connection pooler, unless `snapshot` is `only`.
     #[serde(default)]
     pub connection_string: Option<Secret>,
     /// Host name, IP address, or Unix socket directory. Defaults to `localhost`. Separate multiple

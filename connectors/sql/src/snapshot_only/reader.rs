@@ -13,7 +13,7 @@ pub const CHUNK_ROWS: usize = 1024;
 /// I9: size at which a chunk ends even if it has fewer rows.
 pub const CHUNK_BYTES: usize = 512 << 10;
 
-/// Completes when another session waits for a lock that the reader holds.
+/// Completes when another session waits for a lock or a connection that the reader holds.
 pub type BlocksOthers = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Reads tables one after another, from one consistent view. Dropping it releases its locks.
@@ -24,6 +24,11 @@ pub trait SnapshotReader: Send + 'static {
 
     /// I11: watches for sessions that wait for the open table.
     fn watch_locks(&self) -> BlocksOthers;
+
+    /// Watches for a connection pool that has had no session to spare for a while.
+    fn watch_pool(&self) -> BlocksOthers {
+        Box::pin(std::future::pending())
+    }
 
     /// Sets whether each chunk of the open table may be a single block, with the key of its last row.
     fn allow_blocks(&mut self, is_allowed: bool) {

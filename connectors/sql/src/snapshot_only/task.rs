@@ -231,10 +231,21 @@ impl<R: SnapshotReader> SnapshotTask<R> {
         messages: PositionedMessages<RowCursor>,
     ) -> Result<(), ConnectorError> {
         let end = self.position.clone();
-        self.output
-            .send(Ok(SnapshotBatch { messages, end }))
-            .await
-            .map_err(|_| ConnectorError::new(ErrorKind::Unavailable, "the source was closed"))
+        let pool_exhausted = self.reader.watch_pool();
+        tokio::select! {
+            biased;
+            sent = self.output.send(Ok(SnapshotBatch { messages, end })) => {
+                sent.map_err(|_| ConnectorError::new(ErrorKind::Unavailable, "the source was closed"))
+            }
+            // I14: the sink may be waiting for the very connection that the reader holds.
+            () = pool_exhausted => {
+                tracing::warn!(
+                    "the snapshot is waiting for its sinks while the connection pool is exhausted, \
+                     so it resumes in a new transaction; enlarge the pool to copy one point in time"
+                );
+                Err(ConnectorError::reopen("returning the snapshot's connection to the pool"))
+            }
+        }
     }
 }
 

@@ -24,6 +24,7 @@ pub(crate) fn classify_write_error(error: sqlx::Error) -> SqlTransactionError {
         1 => {
             let rejection = SqlRowRejection {
                 is_unique_violation: false,
+                foreign_key: None,
                 reason: "the statement fails for this row but not for others".to_owned(),
                 ambiguous: Some(ambiguous_error(false, format!("SQLite error: {text}")).into()),
             };
@@ -41,6 +42,7 @@ pub(crate) fn classify_write_error(error: sqlx::Error) -> SqlTransactionError {
     let reason = format!("{summary} ({constraint}error {code})");
     SqlTransactionError::Rejected(SqlRowRejection {
         is_unique_violation: matches!(code, 1555 | 2067 | 2579),
+        foreign_key: None,
         ambiguous: (code == 1811).then(|| ambiguous_error(true, reason.clone()).into()),
         reason,
     })

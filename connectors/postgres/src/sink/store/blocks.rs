@@ -53,7 +53,8 @@ impl PgStoreConnection {
         };
 
         for block in &load.blocks {
-            if is_bulk {
+            // A pool's sessions are scarce, and the application needs them too.
+            if is_bulk && !self.client.is_pooled() {
                 self.wal_writer.keep_awake();
             }
             copy.send(block.data.clone())

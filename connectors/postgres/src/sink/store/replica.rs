@@ -5,12 +5,12 @@ use hermod_connectors_sql::{
     name::SqlTableName,
     sink::{
         config::SqlWriteSettings,
-        replica::{check_apply_mode, list_tables},
+        replica::{check_apply_mode, list_tables, skipped_triggers_warning},
         table::SqlTargetTable,
     },
 };
-use hermod_sdk::{ConnectorError, ErrorKind, PreflightFinding};
-use tokio_postgres::{Client, Error, error::SqlState};
+use hermod_sdk::{ConnectorError, ErrorKind, FindingSeverity, PreflightFinding};
+use tokio_postgres::{Client, Error, Row, error::SqlState};
 
 /// Queries what a change to a table or its partitions sets off. Foreign keys act only when triggers
 /// do, so their actions are of no use if any table that they can reach has a trigger.
@@ -22,10 +22,10 @@ const SIDE_EFFECTS: &str = "\
         WHERE contype = 'f' AND (confupdtype NOT IN ('a', 'r') OR confdeltype NOT IN ('a', 'r')) \
     ), reached (id) AS ( \
         SELECT id FROM family UNION SELECT conrelid FROM actions JOIN reached ON confrelid = id \
-    ), triggered (id) AS ( \
-        SELECT tgrelid FROM pg_trigger WHERE NOT tgisinternal AND tgenabled = 'O' \
-        UNION ALL SELECT ev_class FROM pg_rewrite WHERE ev_enabled = 'O' \
-    ) SELECT EXISTS (SELECT FROM family JOIN triggered USING (id)) AS has_triggers, \
+    ), triggered (id, name) AS ( \
+        SELECT tgrelid, tgname FROM pg_trigger WHERE NOT tgisinternal AND tgenabled = 'O' \
+        UNION ALL SELECT ev_class, rulename FROM pg_rewrite WHERE ev_enabled = 'O' \
+    ) SELECT ARRAY(SELECT DISTINCT name::text FROM family JOIN triggered USING (id) ORDER BY 1) AS triggers, \
     EXISTS (SELECT FROM pg_constraint JOIN family ON confrelid = id) AS is_referenced, \
     EXISTS (SELECT FROM pg_class WHERE oid = $1::oid AND relkind = 'r' AND relhassubclass) AS has_inheritors, \
     ARRAY(SELECT DISTINCT attname::text FROM actions JOIN pg_attribute ON attrelid = confrelid AND attnum = ANY (confkey) \
@@ -34,7 +34,10 @@ const SIDE_EFFECTS: &str = "\
 /// Queries the writable tables with triggers, foreign keys or rules: all if `$1`, otherwise those in
 /// the search path.
 const AFFECTED_TABLES: &str = "\
-    SELECT n.nspname::text, c.relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+    SELECT n.nspname::text, c.relname::text, \
+    ARRAY(SELECT tgname::text FROM pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal AND tgenabled = 'O' \
+        UNION SELECT rulename::text FROM pg_rewrite WHERE ev_class = c.oid AND ev_enabled = 'O' ORDER BY 1) AS triggers \
+    FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
     WHERE c.relkind IN ('r', 'p') AND ($1 OR pg_table_is_visible(c.oid)) AND has_table_privilege(c.oid, 'INSERT') \
     AND c.oid IN (SELECT tgrelid FROM pg_trigger WHERE NOT tgisinternal AND tgenabled = 'O' \
         UNION ALL SELECT ev_class FROM pg_rewrite WHERE ev_enabled = 'O' \
@@ -73,12 +76,15 @@ pub(super) fn privilege_error(tables: &[SqlTableName], user: &str) -> ConnectorE
          because the user may not set `session_replication_role`",
         list_tables(tables)
     );
-    let remedy = format!(
+    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(privilege_remedy(user))
+}
+
+pub(super) fn privilege_remedy(user: &str) -> String {
+    format!(
         "GRANT SET ON PARAMETER session_replication_role TO {user} (before PostgreSQL 15, connect as \
          a superuser); or create the triggers and foreign keys after the cutover; or set \
          `apply_as: client` to let them act"
-    );
-    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(remedy)
+    )
 }
 
 /// Adds to a table's description what a change to it sets off.
@@ -91,7 +97,8 @@ pub(super) async fn describe_side_effects(
     let cascading: Vec<String> = row.try_get("cascading")?;
 
     table.has_inheritors = row.try_get("has_inheritors")?;
-    table.effects.has_triggers = row.try_get("has_triggers")?;
+    table.skippable_triggers = row.try_get("triggers")?;
+    table.effects.has_triggers = !table.skippable_triggers.is_empty();
     table.effects.is_referenced = row.try_get("is_referenced")?;
     table.effects.cascading_columns = cascading
         .iter()
@@ -100,25 +107,56 @@ pub(super) async fn describe_side_effects(
     Ok(())
 }
 
-/// Returns the preflight finding about the target's triggers and foreign keys.
+/// Returns the preflight findings about the target's triggers and foreign keys.
 pub(crate) async fn check(
     client: &Client,
     settings: &SqlWriteSettings,
     user: &str,
-) -> Result<Option<PreflightFinding>, Error> {
-    let rows = client
+    warns_of_triggers: bool,
+) -> Result<Vec<PreflightFinding>, Error> {
+    let name = |row: &Row| SqlTableName {
+        schema: Some(row.get(0)),
+        table: row.get(1),
+    };
+    let triggers = |row: &Row| row.get::<_, Vec<String>>("triggers");
+    let mut rows = client
         .query(AFFECTED_TABLES, &[&settings.route.has_schema()])
         .await?;
-    let tables = rows
-        .iter()
-        .map(|row| SqlTableName {
-            schema: Some(row.get(0)),
-            table: row.get(1),
-        })
-        .collect();
-    let is_refused = settings.is_replica() && !may_set_role(client).await?;
+    rows.retain(|row| settings.route.may_name(&name(row)));
 
-    Ok(check_apply_mode(settings, tables, |tables| {
-        is_refused.then(|| privilege_error(tables, user))
-    }))
+    if !settings.is_replica() {
+        let tables = rows.iter().map(name).collect();
+        return Ok(Vec::from_iter(check_apply_mode(settings, tables, |_| None)));
+    }
+    if may_set_role(client).await? {
+        return Ok(rows
+            .iter()
+            .filter(|_| warns_of_triggers)
+            .filter_map(|row| skipped_triggers_warning(&name(row), &triggers(row)))
+            .map(|text| PreflightFinding::new(FindingSeverity::Warning, text))
+            .collect());
+    }
+
+    // Whether a foreign key is an obstacle depends on which tables the source selects.
+    let (refused, checked): (Vec<_>, Vec<_>) =
+        rows.iter().partition(|row| !triggers(row).is_empty());
+    let refused = refused.into_iter().map(name).collect();
+    let checked: Vec<_> = checked.into_iter().map(name).collect();
+
+    let mut findings = Vec::from_iter(check_apply_mode(settings, refused, |tables| {
+        Some(privilege_error(tables, user))
+    }));
+    if !checked.is_empty() {
+        let text = format!(
+            "the foreign keys of {} are checked, because the user may not set \
+             `session_replication_role`; the sink pauses if it is to copy both tables of a key, or \
+             the referenced table of a key with an action",
+            list_tables(&checked)
+        );
+        findings.push(
+            PreflightFinding::new(FindingSeverity::Warning, text)
+                .with_remedy(privilege_remedy(user)),
+        );
+    }
+    Ok(findings)
 }

@@ -37,6 +37,8 @@ pub(crate) struct PgLogin {
     /// Whether to reject authentication without channel binding.
     pub(crate) requires_channel_binding: bool,
     pub(crate) session_mode: PgSessionMode,
+    /// Whether the settings wait until after the login, because a pooler would reject or ignore them.
+    pub(crate) accepts_pooler: bool,
 }
 
 /// Session settings that fix the text format of values, regardless of server, database and role
@@ -45,8 +47,7 @@ pub(crate) struct PgLogin {
 /// The idle timeout is disabled, because a session may do nothing but hold a snapshot. With
 /// `row_security` off, the server raises an error for a table that the user can see only partially,
 /// instead of silently returning a subset of its rows.
-const SESSION_SETTINGS: [(&str, &str); 18] = [
-    ("client_encoding", "UTF8"),
+const SESSION_SETTINGS: [(&str, &str); 17] = [
     ("DateStyle", "ISO, YMD"),
     ("IntervalStyle", "postgres"),
     ("extra_float_digits", "3"),
@@ -72,10 +73,31 @@ const SESSION_SETTINGS: [(&str, &str); 18] = [
     ("jit", "off"),
 ];
 
+/// Returns the statements that apply the settings to a session.
+pub(super) fn session_settings_sql() -> String {
+    SESSION_SETTINGS
+        .map(|(name, value)| format!("SET {name} = '{value}'; "))
+        .concat()
+}
+
+/// Returns the statements that apply the settings to a transaction, given the server's major version.
+pub(super) fn local_settings_sql(version: u32) -> String {
+    let mut sql = SESSION_SETTINGS
+        .map(|(name, value)| format!("SET LOCAL {name} = '{value}'; "))
+        .concat();
+
+    // The defaults for transactions do not affect one that has started.
+    sql.push_str("SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ");
+    if version >= 17 {
+        sql.push_str("SET LOCAL transaction_timeout = 0; ");
+    }
+    sql
+}
+
 impl PgLogin {
     /// Builds the `StartupMessage`.
     pub(crate) fn startup(&self) -> io::Result<BytesMut> {
-        let mut pairs = vec![("user", &*self.user)];
+        let mut pairs = vec![("user", &*self.user), ("client_encoding", "UTF8")];
         let optional = [
             ("database", &self.database),
             ("options", &self.options),
@@ -89,7 +111,9 @@ impl PgLogin {
         if self.session_mode == PgSessionMode::Replication {
             pairs.push(("replication", "database"));
         }
-        pairs.extend(SESSION_SETTINGS);
+        if !self.accepts_pooler {
+            pairs.extend(SESSION_SETTINGS);
+        }
         let mut message = BytesMut::new();
         frontend::startup_message(pairs, &mut message)?;
         Ok(message)

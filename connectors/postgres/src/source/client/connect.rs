@@ -1,30 +1,22 @@
 //! Connects to a server for CDC, using the same connection settings as the sink.
 
-use std::{io, path::Path, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use hermod_connectors_kit::connection::proxy::dial;
 use hermod_sdk::{ConnectorError, ErrorKind};
-use postgres_protocol::message::frontend;
-use rustls::pki_types::ServerName;
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::{TcpStream, UnixStream},
-    time::timeout,
-};
-use tokio_postgres::{
-    config::{ChannelBinding, SslMode, SslNegotiation},
-    tls::MakeTlsConnect,
-};
+use tokio::time::timeout;
+use tokio_postgres::config::{ChannelBinding, SslMode};
 
 use super::{
-    auth::{PgLogin, PgSessionMode},
+    auth::{PgLogin, PgSessionMode, local_settings_sql, session_settings_sql},
     connection::PgWireConnection,
     error::PgWireError,
     session_mark::SessionMark,
-    transport::PgTransport,
 };
-use crate::error::hints;
 use crate::{
+    client::{
+        pooler::statement_mode_error,
+        transport::{PgTransport, connect_error},
+    },
     config::address::{PgConnectSettings, PgHost},
     source::{PostgresCdcConfig, PostgresSnapshot},
 };
@@ -43,8 +35,8 @@ pub(crate) struct PgCdcEndpoint {
     config: Option<Arc<PostgresCdcConfig>>,
     /// Set if the sessions belong to a running source.
     pub(crate) mark: Option<SessionMark>,
-    /// Whether a standby will do, because the sessions only read tables.
-    accepts_standby: bool,
+    /// Whether a standby or a pooler will do, because the sessions only read tables.
+    only_reads: bool,
 }
 
 impl PgCdcEndpoint {
@@ -61,7 +53,7 @@ impl PgCdcEndpoint {
             settings: PgConnectSettings::resolve(&config.connection_fields())?,
             config: may_rotate.then(|| Arc::new(config.clone())),
             mark: None,
-            accepts_standby: config.snapshot == PostgresSnapshot::Only,
+            only_reads: config.snapshot == PostgresSnapshot::Only,
         })
     }
 
@@ -126,17 +118,22 @@ impl PgCdcEndpoint {
         } else {
             self.settings.modes
         };
-        let login = Self::login(&self.settings.login_options(server).await?, session_mode)?;
+        let login = self.login(&self.settings.login_options(server).await?, session_mode)?;
         let mut modes = modes.iter().peekable();
         while let Some(mode) = modes.next() {
-            let transport = self.open_transport(server, *mode).await?;
+            let transport = PgTransport::open(&self.settings, server, *mode).await?;
             match PgWireConnection::open(transport, &login).await {
                 // `pg_hba.conf` may require the other TLS mode.
                 Err(error) if modes.peek().is_some() && error.code() == Some("28000") => {}
                 Err(error) => return Err(startup_error(server, error)),
                 Ok(mut connection) => {
-                    check_server(&mut connection, server, self.accepts_standby).await?;
-                    lift_timeouts(&mut connection).await?;
+                    let is_pooled =
+                        check_server(&mut connection, server, &login, self.only_reads).await?;
+                    if is_pooled {
+                        configure_pooled(&mut connection, server).await?;
+                    } else {
+                        configure_direct(&mut connection, &login).await?;
+                    }
                     return Ok(connection);
                 }
             }
@@ -146,6 +143,7 @@ impl PgCdcEndpoint {
     }
 
     fn login(
+        &self,
         options: &tokio_postgres::Config,
         session_mode: PgSessionMode,
     ) -> Result<PgLogin, ConnectorError> {
@@ -167,79 +165,27 @@ impl PgCdcEndpoint {
             allows_channel_binding: options.get_channel_binding() != ChannelBinding::Disable,
             requires_channel_binding: options.get_channel_binding() == ChannelBinding::Require,
             session_mode,
+            accepts_pooler: self.only_reads && session_mode == PgSessionMode::Sql,
         })
     }
-
-    async fn open_transport(
-        &self,
-        server: &PgHost,
-        mode: SslMode,
-    ) -> Result<PgTransport, ConnectorError> {
-        let to_error = |error| connect_error(server, error);
-        if server.is_unix_socket() {
-            let socket = Path::new(&server.host).join(format!(".s.PGSQL.{}", server.port));
-            let stream = UnixStream::connect(socket).await.map_err(to_error)?;
-            return Ok(PgTransport::Unix(stream));
-        }
-        let address = server.address.map(|ip| ip.to_string());
-        let host = address.as_deref().unwrap_or(&server.host);
-        let stream = dial(self.settings.proxy.as_ref(), host, server.port).await;
-        let mut stream = stream.map_err(to_error)?;
-        stream.set_nodelay(true).map_err(to_error)?;
-        self.settings.set_keepalive(&stream).map_err(to_error)?;
-        if mode == SslMode::Disable {
-            return Ok(PgTransport::Plain(stream));
-        }
-        let sends_ssl_request =
-            self.settings.options.get_ssl_negotiation() == SslNegotiation::Postgres;
-        if sends_ssl_request && !offers_tls(&mut stream).await.map_err(to_error)? {
-            if mode == SslMode::Prefer {
-                return Ok(PgTransport::Plain(stream));
-            }
-            return Err(hints::tls_unsupported(&server.display_name()));
-        }
-        let mut tls = self.settings.tls.clone();
-        // Reuse the driver's TLS connector, which holds the configured roots and client
-        // certificate.
-        let driver = MakeTlsConnect::<TcpStream>::make_tls_connect(&mut tls, &server.host);
-        let Ok(driver) = driver;
-        let name = ServerName::try_from(server.host.clone()).map_err(|error| {
-            let message = format!("`{}` is not a valid TLS server name", server.host);
-            ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_source(error)
-        })?;
-        let stream = driver
-            .0
-            .connector
-            .connect(name, stream)
-            .await
-            .map_err(to_error)?;
-        Ok(PgTransport::Tls(Box::new(stream)))
-    }
-}
-
-/// Sends an `SSLRequest` and returns whether the server accepts it.
-async fn offers_tls(stream: &mut TcpStream) -> io::Result<bool> {
-    let mut request = bytes::BytesMut::new();
-    frontend::ssl_request(&mut request);
-    stream.write_all(&request).await?;
-    // Read exactly one byte: anything after it is part of the TLS handshake.
-    Ok(stream.read_u8().await? == b'S')
 }
 
 /// Rejects standbys (no watermarks or slot), connection poolers (no persistent session) and
-/// unsupported versions.
+/// unsupported versions, unless they will do. Returns whether the server is a pooler.
 async fn check_server(
     connection: &mut PgWireConnection,
     server: &PgHost,
+    login: &PgLogin,
     accepts_standby: bool,
-) -> Result<(), ConnectorError> {
-    let query = "SELECT pg_backend_pid(), pg_is_in_recovery()";
+) -> Result<bool, ConnectorError> {
+    let query = "SET LOCAL statement_timeout = 0; SELECT pg_backend_pid(), pg_is_in_recovery()";
     let rows = connection
         .query(query)
         .await
         .map_err(ConnectorError::from)?;
     let cell = |index: usize| rows.first().and_then(|row| row.get(index)?.as_deref());
-    if cell(0) != Some(&*connection.backend_pid().to_string()) {
+    let is_pooled = cell(0) != Some(&*connection.backend_pid().to_string());
+    if is_pooled && !login.accepts_pooler {
         let message = format!(
             "`{}` is a connection pooler such as PgBouncer, but CDC requires a dedicated \
              session; connect directly to the server, usually on port 5432",
@@ -263,11 +209,40 @@ async fn check_server(
         );
         return Err(ConnectorError::new(ErrorKind::Unavailable, message));
     }
+    Ok(is_pooled)
+}
+
+/// I11: changes nothing in the session, which the pooler also lends to others.
+async fn configure_pooled(
+    connection: &mut PgWireConnection,
+    server: &PgHost,
+) -> Result<(), ConnectorError> {
+    connection.local_settings = Some(local_settings_sql(connection.version()));
+
+    // Unlike `query`, this keeps the error of a pooler that then closes the connection.
+    connection.send_query("BEGIN").await?;
+    let started = connection.wait_until_ready().await;
+    if let Err(PgWireError::Server(response)) = &started
+        && let Some(error) = statement_mode_error(server, &response.message)
+    {
+        return Err(error);
+    }
+    started?;
+
+    connection.query("COMMIT").await?;
     Ok(())
 }
 
-/// Disables the timeouts that cannot be startup parameters, because older servers would reject them.
-async fn lift_timeouts(connection: &mut PgWireConnection) -> Result<(), ConnectorError> {
+async fn configure_direct(
+    connection: &mut PgWireConnection,
+    login: &PgLogin,
+) -> Result<(), ConnectorError> {
+    if login.accepts_pooler {
+        connection.query(&session_settings_sql()).await?;
+    }
+    connection.use_code_page().await?;
+
+    // These cannot be startup parameters, because older servers would reject them.
     let sql = match connection.version() {
         ..17 => "SET idle_session_timeout = 0",
         _ => "SET idle_session_timeout = 0; SET transaction_timeout = 0",
@@ -292,10 +267,6 @@ fn startup_error(server: &PgHost, wire_error: PgWireError) -> ConnectorError {
         PgWireError::Io(error) => connect_error(server, error),
         wire_error => wire_error.into(),
     }
-}
-
-fn connect_error(server: &PgHost, error: io::Error) -> ConnectorError {
-    hints::connect_failure(&server.display_name(), &error).with_source(error)
 }
 
 fn connect_timeout_error(server: &PgHost, limit: Duration) -> ConnectorError {

@@ -17,8 +17,8 @@ use super::{
     auth::PgLogin,
     code_page::CodePage,
     error::{PgErrorResponse, PgWireError},
-    transport::PgTransport,
 };
+use crate::client::{frame::frame_len, transport::PgTransport};
 
 /// Size of one read: large enough for many rows, small enough for the CPU cache.
 const READ_BYTES: usize = 256 << 10;
@@ -50,6 +50,9 @@ pub(crate) struct PgWireConnection {
     code_page: Option<CodePage>,
     /// Timeout for a response from the server.
     pub(crate) read_timeout: Duration,
+    /// Behind a pooler, the `SET LOCAL` statements that start each transaction.
+    pub(super) local_settings: Option<String>,
+    is_in_transaction: bool,
 }
 
 impl PgWireConnection {
@@ -63,17 +66,29 @@ impl PgWireConnection {
             version: 0,
             code_page: None,
             read_timeout: READ_TIMEOUT,
+            local_settings: None,
+            is_in_transaction: false,
         };
         let startup = login.startup()?;
         connection.send(&startup).await?;
         login.authenticate(&mut connection).await?;
         connection.finish_startup().await?;
-        if let Some(page) = CodePage::for_encoding(&connection.encoding) {
-            let set_encoding = format!("SET client_encoding = '{}'", connection.encoding);
-            connection.query(&set_encoding).await?;
-            connection.code_page = Some(page);
-        }
         Ok(connection)
+    }
+
+    /// Has text transferred in the database's own encoding, if that is a code page.
+    pub(super) async fn use_code_page(&mut self) -> Result<(), PgWireError> {
+        if let Some(page) = CodePage::for_encoding(&self.encoding) {
+            let set_encoding = format!("SET client_encoding = '{}'", self.encoding);
+            self.query(&set_encoding).await?;
+            self.code_page = Some(page);
+        }
+        Ok(())
+    }
+
+    /// Returns whether the server's session may change between transactions.
+    pub(crate) fn is_pooled(&self) -> bool {
+        self.local_settings.is_some()
     }
 
     /// Returns the backend PID reported at startup.
@@ -208,6 +223,10 @@ impl PgWireConnection {
                     )));
                 }
                 0 => return Err(PgWireError::Unexpected { tag: '0', phase }),
+                b'Z' => {
+                    self.is_in_transaction = frame.body != "I";
+                    return Ok(frame);
+                }
                 _ => return Ok(frame),
             }
         }
@@ -291,7 +310,11 @@ impl PgWireConnection {
         phase: &'static str,
     ) -> Result<(), PgWireError> {
         self.send_query(sql).await?;
-        let frame = self.read_response(phase).await?;
+        let mut frame = self.read_response(phase).await?;
+        // The responses to the settings come first.
+        while self.is_pooled() && matches!(frame.tag, b'C' | b'S') {
+            frame = self.read_response(phase).await?;
+        }
         if frame.tag == tag {
             return Ok(());
         }
@@ -302,7 +325,13 @@ impl PgWireConnection {
         })
     }
 
-    async fn send_query(&mut self, sql: &str) -> Result<(), PgWireError> {
+    pub(super) async fn send_query(&mut self, sql: &str) -> Result<(), PgWireError> {
+        // The statements of one query form a transaction, which a `BEGIN` among them keeps open.
+        let sql = match &self.local_settings {
+            Some(settings) if !self.is_in_transaction => &format!("{settings}{sql}"),
+            _ => sql,
+        };
+
         let mut message = BytesMut::new();
         frontend::query(sql, &mut message)?;
         if let Some(page) = self.code_page {
@@ -319,14 +348,6 @@ impl PgWireConnection {
 fn timeout_error(limit: Duration) -> io::Error {
     let message = format!("the server did not respond for {} s", limit.as_secs());
     io::Error::new(io::ErrorKind::TimedOut, message)
-}
-
-/// Returns the length of a frame, including its tag.
-fn frame_len(header: [u8; 5]) -> usize {
-    // The length field includes itself. A smaller value is caught later, by tag 0 or by the next
-    // frame.
-    let [_, a, b, c, d] = header;
-    1 + (u32::from_be_bytes([a, b, c, d]) as usize).max(4)
 }
 
 fn parse_data_row(body: &[u8], code_page: Option<CodePage>) -> Option<PgTextRow> {

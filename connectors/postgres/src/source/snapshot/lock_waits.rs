@@ -7,12 +7,15 @@ use std::time::Duration;
 
 use tokio::{
     sync::watch::{Receiver, Sender},
-    time::sleep,
+    time::{sleep, timeout},
 };
 
 use crate::source::catalog::PgCatalog;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A pool that lends the watcher no session for this long counts as exhausted.
+const STARVED_AFTER: Duration = Duration::from_secs(15);
 
 /// Lists the backends that block another session's table lock.
 const BLOCKERS: &str = "SELECT DISTINCT unnest(pg_blocking_pids(pid)) FROM pg_locks WHERE NOT granted AND locktype = 'relation'";
@@ -44,4 +47,9 @@ pub(crate) async fn watch(mut catalog: PgCatalog, blockers: Sender<Vec<u32>>) {
 pub(crate) async fn until_blocking(blockers: &mut Receiver<Vec<u32>>, pid: u32) -> bool {
     let result = blockers.wait_for(|pids| pids.contains(&pid)).await;
     result.is_ok()
+}
+
+/// Waits until the watcher no longer gets answers.
+pub(crate) async fn until_starved(mut blockers: Receiver<Vec<u32>>) {
+    while let Ok(Ok(())) = timeout(STARVED_AFTER, blockers.changed()).await {}
 }

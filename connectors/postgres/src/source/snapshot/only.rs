@@ -1,9 +1,8 @@
 //! `snapshot: only`: reads each table with one `COPY`, all in one read-only transaction.
 
 pub(crate) mod listing;
+mod session;
 mod table;
-
-use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_connectors_kit::block::row_values;
@@ -20,26 +19,14 @@ use super::{
 };
 use crate::source::{
     PostgresCdcConfig, PostgresCdcPosition,
-    catalog::PgCatalog,
-    client::{
-        auth::PgSessionMode,
-        connect::PgCdcEndpoint,
-        connection::{LONG_READ_TIMEOUT, PgWireConnection},
-    },
     codec::{
         copy_row::PgCopyRow,
         encoder::{FetchedValues, RowChangeContext, RowMessageEncoder},
     },
-    scope::CaptureScope,
 };
 use listing::PgCopyListing;
+use session::PgCopySession;
 use table::LockedTable;
-
-/// A table without a key must be read in the same order every time. I11: one with a key is read
-/// through its index, because sorting it could fill the server's disk.
-const BEGIN: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL synchronize_seqscans = off; \
-    SET LOCAL max_parallel_workers_per_gather = 0; SET LOCAL enable_sort = off; \
-    SELECT current_database(); SAVEPOINT unlocked";
 
 /// Starts or resumes the copy.
 pub(crate) async fn open(
@@ -66,8 +53,7 @@ pub(crate) async fn open(
 }
 
 struct PgCopyReader {
-    connection: PgWireConnection,
-    catalog: PgCatalog,
+    session: PgCopySession,
     /// The OIDs of the listed tables.
     tables: Vec<u32>,
     /// The open table, until its last row has been read.
@@ -85,29 +71,19 @@ impl PgCopyReader {
     async fn connect(
         config: &PostgresCdcConfig,
     ) -> Result<(Self, SnapshotListing), ConnectorError> {
-        let endpoint = PgCdcEndpoint::from_config(config)?;
-        let mut connection = endpoint.connect(PgSessionMode::Sql).await?;
-        let database: String = connection
-            .query(BEGIN)
-            .await?
-            .into_iter()
-            .flatten()
-            .flatten()
-            .collect();
-        connection.read_timeout = LONG_READ_TIMEOUT;
-
-        let scope = Arc::new(CaptureScope::from_config(config)?);
-        let mut catalog = PgCatalog::new(endpoint, database.into()).with_scope(&scope);
+        let mut session = PgCopySession::begin(config).await?;
         let PgCopyListing { ids, listing } =
-            PgCopyListing::read(&mut catalog, &config.tables).await?;
+            PgCopyListing::read(&mut session.catalog, &config.tables).await?;
 
         let (sender, blockers) = watch::channel(Vec::new());
         let mut lock_watcher = JoinSet::new();
-        lock_watcher.spawn(lock_waits::watch(catalog.with_new_session(), sender));
+        lock_watcher.spawn(lock_waits::watch(
+            session.catalog.with_new_session(),
+            sender,
+        ));
 
         let reader = Self {
-            connection,
-            catalog,
+            session,
             tables: ids,
             table: None,
             block_encoding: None,
@@ -121,7 +97,10 @@ impl PgCopyReader {
 
     /// Releases the lock, and keeps the snapshot.
     async fn release_table(&mut self) -> Result<(), ConnectorError> {
-        self.connection.query("ROLLBACK TO unlocked").await?;
+        self.session
+            .connection()
+            .query("ROLLBACK TO unlocked")
+            .await?;
         self.table = None;
         Ok(())
     }
@@ -140,7 +119,7 @@ impl PgCopyReader {
         let mut last_offset = 0;
         let mut is_complete = false;
         while !is_complete && rows < BLOCK_ROWS && data.len() < BLOCK_BYTES {
-            let copy_data = self.connection.next_copy_row().await?;
+            let copy_data = self.session.connection().next_copy_row().await?;
             is_complete = copy_data.is_none();
             if let Some(row) = copy_data.as_deref().and_then(blocks::row_of) {
                 last_offset = data.len();
@@ -173,25 +152,34 @@ impl PgCopyReader {
 #[async_trait]
 impl SnapshotReader for PgCopyReader {
     async fn open_table(&mut self, index: usize) -> Result<OpenedTable, ConnectorError> {
-        let table =
-            LockedTable::lock(&mut self.connection, &mut self.catalog, self.tables[index]).await?;
-        self.table.insert(table).describe(&mut self.catalog).await
+        let table = LockedTable::lock(&mut self.session, self.tables[index]).await?;
+        self.table
+            .insert(table)
+            .describe(&mut self.session.catalog)
+            .await
     }
 
     fn watch_locks(&self) -> BlocksOthers {
         let mut blockers = self.blockers.clone();
-        let pid = self.connection.backend_pid();
+        let pid = self.session.backend_pid;
         Box::pin(async move {
             lock_waits::until_blocking(&mut blockers, pid).await;
         })
     }
 
+    fn watch_pool(&self) -> BlocksOthers {
+        if self.session.is_pooled() {
+            Box::pin(lock_waits::until_starved(self.blockers.clone()))
+        } else {
+            Box::pin(std::future::pending())
+        }
+    }
+
     fn allow_blocks(&mut self, is_allowed: bool) {
-        self.block_encoding = self
-            .table
-            .as_ref()
-            .filter(|_| is_allowed)
-            .map(|table| blocks::encoding_of(table.schema(), self.connection.encoding()));
+        self.block_encoding =
+            self.table.as_ref().filter(|_| is_allowed).map(|table| {
+                blocks::encoding_of(table.schema(), self.session.connection().encoding())
+            });
     }
 
     async fn start(&mut self, after: &[String]) -> Result<(), ConnectorError> {
@@ -200,7 +188,8 @@ impl SnapshotReader for PgCopyReader {
         };
         let encoding = self.block_encoding.unwrap_or(BlockEncoding::PostgresText);
         Ok(self
-            .connection
+            .session
+            .connection()
             .copy_out(&blocks::copy_of(&table.query(after), encoding))
             .await?)
     }
@@ -222,7 +211,7 @@ impl SnapshotReader for PgCopyReader {
             && rows.len() < CHUNK_ROWS
             && bytes < CHUNK_BYTES
         {
-            let Some(line) = self.connection.next_copy_row().await? else {
+            let Some(line) = self.session.connection().next_copy_row().await? else {
                 self.release_table().await?;
                 break;
             };

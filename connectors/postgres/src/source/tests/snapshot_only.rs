@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use hermod_sdk::{TablePhase, scan::VerifiableSource as _};
+use hermod_testkit::PgBouncerTestServer;
 
 use super::*;
 
@@ -89,6 +90,56 @@ impl Copied {
             );
         }
     }
+}
+
+/// Returns a pool of one connection, and a source behind it whose table `a` exceeds the read-ahead.
+fn pooled_fixture() -> (PgBouncerTestServer, CdcFixture<'static>) {
+    let server = PostgresTestServer::shared();
+    let pooler = PgBouncerTestServer::start(server, &["default_pool_size = 1"]);
+    let mut fixture = CdcFixture::new(
+        server,
+        &["*"],
+        "CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a SELECT generate_series(1, 10000);
+         CREATE TABLE b AS SELECT 1 AS x, 2 AS y",
+    );
+    fixture.config.connection_string = Some(hermod_sdk::Secret::new(pooler.url("postgres")));
+    fixture.config.snapshot = PostgresSnapshot::Only;
+    (pooler, fixture)
+}
+
+#[tokio::test]
+async fn i12_notices_renamed_columns_behind_a_pooler() {
+    let (_pooler, fixture) = pooled_fixture();
+    let mut source = fixture.open(None).await.unwrap();
+    fixture.run(
+        "ALTER TABLE b RENAME x TO z; ALTER TABLE b RENAME y TO x; ALTER TABLE b RENAME z TO y",
+    );
+
+    let mut copied = Copied::default();
+    assert!(!copied.read(&mut source, 20_000).await);
+    assert!(copied.resume(&fixture, 20_000).await);
+    copied.assert_equals(&fixture, &["a", "b"]);
+}
+
+#[tokio::test]
+#[ignore = "long: waits until the pool counts as exhausted"]
+async fn i14_stalled_copy_returns_the_last_connection_of_a_pool() {
+    let (pooler, fixture) = pooled_fixture();
+    let mut source = fixture.open(None).await.unwrap();
+
+    let (sink, connection) =
+        tokio_postgres::connect(&pooler.url("postgres"), tokio_postgres::NoTls)
+            .await
+            .unwrap();
+    tokio::select! {
+        result = sink.batch_execute("SELECT 1") => result.unwrap(),
+        result = connection => panic!("{result:?}"),
+    }
+
+    let mut copied = Copied::default();
+    assert!(!copied.read(&mut source, 20_000).await);
+    assert!(copied.resume(&fixture, 20_000).await);
+    copied.assert_equals(&fixture, &["a", "b"]);
 }
 
 #[tokio::test]

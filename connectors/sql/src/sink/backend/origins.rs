@@ -125,6 +125,11 @@ impl TableOriginSet {
             .count()
     }
 
+    /// Returns whether any source table feeds the table with this quoted name.
+    pub(crate) fn has_table(&self, table: &str) -> bool {
+        self.has_target((fingerprint(table.as_bytes()), 0))
+    }
+
     /// Returns whether any source table feeds the target table.
     pub(crate) fn has_target(&self, origin: TableOrigin) -> bool {
         self.contains(origin) || self.other_sources(origin) > 0

@@ -8,7 +8,7 @@ use hermod_sdk::{Batch, CommittedOffset, ConnectorError, IndexDefinition, Positi
 
 use super::origins::{OtherWriter, TableOriginSet};
 use crate::{
-    name::SqlTableName,
+    name::{SqlTableName, TableNameTemplate},
     sink::model::{
         alteration::TableAlteration, block::SqlBlockLoad, configured::ConfiguredTable,
         error::SqlTransactionError, replica::triggers_error, step::SqlWriteStep,
@@ -75,12 +75,12 @@ pub trait SqlSinkConnection: Send + 'static {
     /// Returns whether a schema exists.
     async fn has_schema(&mut self, name: &str) -> Result<bool, ConnectorError>;
 
-    /// Returns the reason that a table cannot be written as by a replica, if there is one.
-    fn replica_refusal(&self, table: &SqlTargetTable) -> Option<ConnectorError> {
-        table
-            .effects
-            .has_triggers
-            .then(|| triggers_error(std::slice::from_ref(&table.name)))
+    /// Fails if a table cannot be written as by a replica.
+    async fn admit_replica(&mut self, write: &ReplicaWrite<'_>) -> Result<(), ConnectorError> {
+        if write.table.effects.has_triggers {
+            return Err(triggers_error(std::slice::from_ref(&write.table.name)));
+        }
+        Ok(())
     }
 
     /// Makes the sequence or counter behind a column continue at `next` or later, and after the
@@ -260,4 +260,22 @@ pub trait SqlSinkConnection: Send + 'static {
 
     /// Closes the connection gracefully.
     async fn close(self);
+}
+
+/// A table that is about to get captured changes.
+pub struct ReplicaWrite<'a> {
+    /// The table.
+    pub table: &'a SqlTargetTable,
+    /// Whether it is to be emptied.
+    pub is_truncate: bool,
+    /// Selects the tables that the sink may write to.
+    pub route: &'a TableNameTemplate,
+    pub(crate) origins: &'a TableOriginSet,
+}
+
+impl ReplicaWrite<'_> {
+    /// Returns whether the sink is known to copy the table with this quoted name.
+    pub fn is_copied(&self, table: &str) -> bool {
+        self.origins.has_table(table)
+    }
 }

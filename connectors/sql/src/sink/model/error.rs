@@ -21,6 +21,7 @@ impl SqlTransactionError {
     pub fn rejected(reason: String) -> Self {
         Self::Rejected(SqlRowRejection {
             is_unique_violation: false,
+            foreign_key: None,
             reason,
             ambiguous: None,
         })
@@ -40,6 +41,8 @@ impl SqlTransactionError {
 pub struct SqlRowRejection {
     /// Whether a primary key or other unique constraint was violated.
     pub is_unique_violation: bool,
+    /// The name of the foreign key that was violated, if the database reports it.
+    pub foreign_key: Option<String>,
     /// The reason, without any row values.
     pub reason: String,
     /// Set if the table rather than the row may be at fault.

@@ -67,6 +67,18 @@ pub(crate) fn unset_mode_warning(tables: &[SqlTableName]) -> String {
     )
 }
 
+/// Returns the warning for the triggers that a replica skips, if there are any.
+pub fn skipped_triggers_warning(table: &SqlTableName, triggers: &[String]) -> Option<String> {
+    (!triggers.is_empty()).then(|| {
+        format!(
+            "rows copied into `{table}` do not fire its trigger or rule `{}`, because `apply_as` is \
+             `replica`, the default; if they should, run `ALTER TABLE … ENABLE ALWAYS TRIGGER …` \
+             or set `apply_as: client`; if not, set `warn_skipped_triggers: false`",
+            triggers.join("`, `")
+        )
+    })
+}
+
 /// Returns the preflight finding about a target's tables that have triggers or foreign keys.
 /// `refusal` returns the error with which a replica refuses them, if it does.
 pub fn check_apply_mode(

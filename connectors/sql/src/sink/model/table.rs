@@ -90,6 +90,8 @@ pub struct SqlTargetTable {
     pub has_deferrable_key: bool,
     /// Whether other tables, which are not its partitions, inherit from it.
     pub has_inheritors: bool,
+    /// Names of the triggers and rules that a replica skips with a warning. Only PostgreSQL has such.
+    pub skippable_triggers: Vec<String>,
     /// What else happens when its rows change.
     pub effects: TableSideEffects,
 }
@@ -121,6 +123,7 @@ impl SqlTargetTable {
             allows_bulk_load: true,
             has_deferrable_key: false,
             has_inheritors: false,
+            skippable_triggers: Vec::new(),
             effects: TableSideEffects::default(),
         }
     }

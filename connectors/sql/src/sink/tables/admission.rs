@@ -6,17 +6,20 @@ use hermod_sdk::{ConnectorError, Message, Operation, TableEvent, TableNoticeKind
 
 use super::target::{TableManager, follows_earlier_rows, is_permanent};
 use crate::sink::{
-    backend::{origins::origin, store::SqlSinkConnection},
+    backend::{
+        origins::origin,
+        store::{ReplicaWrite, SqlSinkConnection},
+    },
     model::{
         config::SqlDialect,
-        replica::{SqlApplyMode, is_captured, unset_mode_warning},
+        replica::{SqlApplyMode, is_captured, skipped_triggers_warning, unset_mode_warning},
         table::SqlTargetTable,
     },
 };
 
 impl<S: SqlSinkConnection> TableManager<'_, S> {
     /// Fails if `apply_as` cannot be honored for a table. That pauses the sink, and rejects no row.
-    pub(crate) fn admit(
+    pub(crate) async fn admit(
         &mut self,
         table: &SqlTargetTable,
         source: &Message,
@@ -29,7 +32,22 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         }
 
         match self.settings.apply_as {
-            Some(SqlApplyMode::Replica) => self.store.replica_refusal(table).map_or(Ok(()), Err),
+            Some(SqlApplyMode::Replica) => {
+                let write = ReplicaWrite {
+                    table,
+                    is_truncate: matches!(source.table_event(), Some(TableEvent::Truncate { .. })),
+                    route: &self.settings.route,
+                    origins: &self.catalog.origins,
+                };
+                self.store.admit_replica(&write).await?;
+
+                if let Some(warning) =
+                    skipped_triggers_warning(&table.name, &table.skippable_triggers)
+                {
+                    self.notices.warn(source, &warning);
+                }
+                Ok(())
+            }
             Some(SqlApplyMode::ReplicaWithTriggers | SqlApplyMode::Client) => Ok(()),
             None => {
                 self.notices

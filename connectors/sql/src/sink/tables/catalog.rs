@@ -363,7 +363,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             self.clear_state(&name).await?;
             return Ok(None);
         };
-        self.admit(&known.table, message)?;
+        self.admit(&known.table, message).await?;
         self.record_source(&mut known, message).await?;
         let obstacle = if !self.settings.applies_truncate() {
             "`on_delete` is not `delete`"

@@ -142,7 +142,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         known: &mut KnownTable,
         source: &Message,
     ) -> Result<(), ConnectorError> {
-        self.admit(&known.table, source)?;
+        self.admit(&known.table, source).await?;
         self.report_existing_rows(&known.table, source).await?;
         self.record_source(known, source).await?;
         let pair = origin(&known.table.sql, source);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use hermod_connectors_sql::snapshot_only::OpenedTable;
 use hermod_sdk::{ConnectorError, ErrorKind, TableDefinition};
 
+use super::session::PgCopySession;
 use crate::{
     quote::literal,
     source::{
@@ -14,7 +15,6 @@ use crate::{
             definition, key_index_join,
             tables::{PublishedProjection, find_by_oid, load_projection},
         },
-        client::connection::PgWireConnection,
         codec::{
             pgoutput::{TupleData, TupleValue},
             relation::PgTableSchema,
@@ -32,12 +32,11 @@ pub(super) struct LockedTable {
 }
 
 impl LockedTable {
-    pub(super) async fn lock(
-        connection: &mut PgWireConnection,
-        catalog: &mut PgCatalog,
-        id: u32,
-    ) -> Result<Self, ConnectorError> {
-        let names = CurrentTableNames::load(catalog, id)
+    pub(super) async fn lock(session: &mut PgCopySession, id: u32) -> Result<Self, ConnectorError> {
+        if session.has_stale_names(id).await? {
+            return Err(table_changed());
+        }
+        let names = CurrentTableNames::load(&mut session.catalog, id)
             .await?
             .ok_or_else(table_changed)?;
         let from = names.own_rows();
@@ -52,10 +51,13 @@ impl LockedTable {
              WHERE c.relfilenode IS DISTINCT FROM coalesce(pg_relation_filenode(tree.id), 0))",
             literal(&names.qualified_name)
         );
-        if connection.query(&lock).await?.is_empty() {
+        if session.connection().query(&lock).await?.is_empty()
+            || session.has_stale_names(id).await?
+        {
             return Err(table_changed());
         }
 
+        let catalog = &mut session.catalog;
         let table = find_by_oid(catalog, id).await?.ok_or_else(table_changed)?;
         let projection = load_projection(catalog, &table, None).await?;
         let key = read_key(catalog, &projection.table, &names).await?;

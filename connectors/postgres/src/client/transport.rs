@@ -2,17 +2,31 @@
 
 use std::{
     io,
+    path::Path,
     pin::Pin,
     task::{Context, Poll},
 };
 
+use hermod_connectors_kit::connection::proxy::dial;
+use hermod_sdk::{ConnectorError, ErrorKind};
+use postgres_protocol::message::frontend;
+use rustls::pki_types::ServerName;
 use sha2::{Digest as _, Sha256, Sha384, Sha512};
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
+    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf},
     net::{TcpStream, UnixStream},
+};
+use tokio_postgres::{
+    config::{SslMode, SslNegotiation},
+    tls::MakeTlsConnect,
 };
 use tokio_rustls::client::TlsStream;
 use x509_cert::{Certificate, der::Decode as _};
+
+use crate::{
+    config::address::{PgConnectSettings, PgHost},
+    error::hints,
+};
 
 /// A stream to a server.
 pub(crate) enum PgTransport {
@@ -22,6 +36,52 @@ pub(crate) enum PgTransport {
 }
 
 impl PgTransport {
+    /// Connects to a server, and negotiates TLS as `mode` says.
+    pub(crate) async fn open(
+        settings: &PgConnectSettings,
+        server: &PgHost,
+        mode: SslMode,
+    ) -> Result<Self, ConnectorError> {
+        let to_error = |error| connect_error(server, error);
+        if server.is_unix_socket() {
+            let socket = Path::new(&server.host).join(format!(".s.PGSQL.{}", server.port));
+            let stream = UnixStream::connect(socket).await.map_err(to_error)?;
+            return Ok(Self::Unix(stream));
+        }
+        let address = server.address.map(|ip| ip.to_string());
+        let host = address.as_deref().unwrap_or(&server.host);
+        let stream = dial(settings.proxy.as_ref(), host, server.port).await;
+        let mut stream = stream.map_err(to_error)?;
+        stream.set_nodelay(true).map_err(to_error)?;
+        settings.set_keepalive(&stream).map_err(to_error)?;
+        if mode == SslMode::Disable {
+            return Ok(Self::Plain(stream));
+        }
+        let sends_ssl_request = settings.options.get_ssl_negotiation() == SslNegotiation::Postgres;
+        if sends_ssl_request && !offers_tls(&mut stream).await.map_err(to_error)? {
+            if mode == SslMode::Prefer {
+                return Ok(Self::Plain(stream));
+            }
+            return Err(hints::tls_unsupported(&server.display_name()));
+        }
+        let mut tls = settings.tls.clone();
+        // Reuse the driver's TLS connector, which holds the configured roots and client
+        // certificate.
+        let driver = MakeTlsConnect::<TcpStream>::make_tls_connect(&mut tls, &server.host);
+        let Ok(driver) = driver;
+        let name = ServerName::try_from(server.host.clone()).map_err(|error| {
+            let message = format!("`{}` is not a valid TLS server name", server.host);
+            ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_source(error)
+        })?;
+        let stream = driver
+            .0
+            .connector
+            .connect(name, stream)
+            .await
+            .map_err(to_error)?;
+        Ok(Self::Tls(Box::new(stream)))
+    }
+
     /// Returns the channel binding data: a hash of the server's certificate.
     ///
     /// Source: RFC 5929, section 4.1: the hash function is that of the certificate's signature,
@@ -88,4 +148,17 @@ impl AsyncWrite for PgTransport {
             Self::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
         }
     }
+}
+
+/// Sends an `SSLRequest` and returns whether the server accepts it.
+async fn offers_tls(stream: &mut TcpStream) -> io::Result<bool> {
+    let mut request = bytes::BytesMut::new();
+    frontend::ssl_request(&mut request);
+    stream.write_all(&request).await?;
+    // Read exactly one byte: anything after it is part of the TLS handshake.
+    Ok(stream.read_u8().await? == b'S')
+}
+
+pub(crate) fn connect_error(server: &PgHost, error: io::Error) -> ConnectorError {
+    hints::connect_failure(&server.display_name(), &error).with_source(error)
 }
