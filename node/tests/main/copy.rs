@@ -5,6 +5,7 @@ mod clickhouse;
 mod cutover;
 mod existing_tables;
 mod ownership;
+mod poolers;
 mod servers;
 
 use std::{

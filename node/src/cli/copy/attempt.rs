@@ -198,6 +198,7 @@ impl CopyAttempt {
             }
         })?;
         preflight::check_source(&plan).await?;
+        preflight::check_target(&self.request, &plan, &self.tables).await?;
         if self.request.loads_file()
             && self.target_database_exists()
             && let [table] = &self.tables[..]

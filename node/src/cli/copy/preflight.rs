@@ -190,6 +190,24 @@ pub(super) async fn check_source(plan: &WorkflowPlan) -> Result<(), CommandError
     Err(failed("the source is not ready to be copied").with_details(details(faults)))
 }
 
+/// Fails if a PostgreSQL target has triggers or foreign keys that its user must skip but may not. The
+/// sink would notice a key only after it had copied one of its two tables.
+pub(super) async fn check_target(
+    request: &CopyRequest,
+    plan: &WorkflowPlan,
+    tables: &[Message],
+) -> Result<(), CommandError> {
+    let sink = &plan.sinks[0];
+    if request.from.server_kind().is_some()
+        && request.to.server_kind() == Some(ServerKind::Postgres)
+        && let Some(target) = sink.factory.table_target()
+    {
+        let mut store = target.claim_store(&plan.id, &sink.id).await.at_target()?;
+        store.admit(tables).await.at_target()?;
+    }
+    Ok(())
+}
+
 /// Returns, for each source table, a message that a sink routes like the table's rows.
 pub(super) async fn source_tables(
     request: &CopyRequest,
