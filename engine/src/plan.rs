@@ -8,6 +8,7 @@
 //! them, to parse their own configuration.
 
 mod execution;
+mod feedback;
 mod graph;
 mod lane_key;
 mod lanes;

@@ -14,6 +14,7 @@ use crate::{
 use crate::{
     Dataset, Lookup, LookupQuery, Message, PreflightFinding, ReadBack, RemoteLog, RemoteLogName,
     SinkCapabilities, SinkHost, SourceCapabilities, Text,
+    feedback::{FeedbackGuard, GuardedOutput, OutputRole, OwnOutput},
     lookup::lookup_unsupported,
     scan::{TableSource, TableTarget, VerifiableSink, VerifiableSource},
     source::unsupported,
@@ -148,6 +149,12 @@ pub trait SourceFactory: Send + Sync {
         Vec::new()
     }
 
+    /// Returns a factory whose sources skip the workflow's own output, or `None` if this one will do.
+    #[doc(hidden)]
+    fn guarded(&self, _guard: &mut FeedbackGuard) -> Option<Arc<dyn SourceFactory>> {
+        None
+    }
+
     /// See [`SourceConnector::remove`].
     fn remove<'a>(&'a self, cx: &'a SourceContext) -> ConnectorFuture<'a, ()> {
         let _ = cx;
@@ -229,6 +236,13 @@ pub trait SinkFactory: Send + Sync {
     ) -> ConnectorFuture<'a, Option<Box<dyn RemoteLog>>> {
         let _ = name;
         Box::pin(async { Ok(None) })
+    }
+
+    /// Returns a factory whose sinks write nothing that the workflow would read, or `None` if this
+    /// one will do.
+    #[doc(hidden)]
+    fn guarded(&self, _guard: &FeedbackGuard, _role: OutputRole) -> Option<Arc<dyn SinkFactory>> {
+        None
     }
 
     /// See [`SinkConnector::discover`].
@@ -483,6 +497,8 @@ struct ConfiguredConnector<T, C> {
     config: C,
     table_source: Option<TableSourceFn<C>>,
     table_target: Option<TableTargetFn<C>>,
+    own_output: Option<OwnOutput>,
+    guarded_output: Option<GuardedOutput>,
     // `fn() -> T` keeps the factory `Send + Sync` regardless of the connector type.
     connector: std::marker::PhantomData<fn() -> T>,
 }
@@ -493,6 +509,8 @@ impl<T, C> ConfiguredConnector<T, C> {
             config,
             table_source: None,
             table_target: None,
+            own_output: None,
+            guarded_output: None,
             connector: std::marker::PhantomData,
         }
     }
@@ -507,8 +525,26 @@ impl<T: SourceConnector> SourceFactory for ConfiguredConnector<T, T::Config> {
         let config = self.config.clone();
         Box::pin(async move {
             let source: Box<dyn Source> = Box::new(T::open(config, position, cx).await?);
-            Ok(source)
+            Ok(match &self.own_output {
+                Some(own_output) => {
+                    own_output
+                        .guard(source, T::terms(&self.config).transactions)
+                        .await
+                }
+                None => source,
+            })
         })
+    }
+
+    fn guarded(&self, guard: &mut FeedbackGuard) -> Option<Arc<dyn SourceFactory>> {
+        let own_output = guard.add_source(T::input_pattern(&self.config)?);
+        let mut config = self.config.clone();
+        T::skip_own_output(&mut config, &own_output);
+        Some(Arc::new(Self {
+            table_source: self.table_source,
+            own_output: Some(own_output),
+            ..Self::new(config)
+        }))
     }
 
     fn probe(&self) -> ConnectorFuture<'_, ()> {
@@ -575,6 +611,15 @@ impl<T: SourceConnector> SourceFactory for ConfiguredConnector<T, T::Config> {
 }
 
 impl<T: SinkConnector> SinkFactory for ConfiguredConnector<T, T::Config> {
+    fn guarded(&self, guard: &FeedbackGuard, role: OutputRole) -> Option<Arc<dyn SinkFactory>> {
+        let output = guard.add_sink(T::output(&self.config, &guard.workflow, role)?)?;
+        Some(Arc::new(Self {
+            table_target: self.table_target,
+            guarded_output: Some(output),
+            ..Self::new(self.config.clone())
+        }))
+    }
+
     fn spec(&self) -> ConnectorSpec {
         ConnectorSpec {
             partial: T::partial(&self.config),
@@ -590,7 +635,10 @@ impl<T: SinkConnector> SinkFactory for ConfiguredConnector<T, T::Config> {
         let config = self.config.clone();
         Box::pin(async move {
             let sink: Box<dyn Sink> = Box::new(T::open(config, cx).await?);
-            Ok(sink)
+            Ok(match &self.guarded_output {
+                Some(output) => output.guard(sink).await,
+                None => sink,
+            })
         })
     }
 
@@ -602,7 +650,10 @@ impl<T: SinkConnector> SinkFactory for ConfiguredConnector<T, T::Config> {
         let config = self.config.clone();
         Box::pin(async move {
             let sink: Box<dyn Sink> = Box::new(T::open_in(config, cx, host).await?);
-            Ok(sink)
+            Ok(match &self.guarded_output {
+                Some(output) => output.guard(sink).await,
+                None => sink,
+            })
         })
     }
 

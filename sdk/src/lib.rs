@@ -31,6 +31,7 @@ mod duration;
 mod entry;
 mod error;
 mod exponents;
+mod feedback;
 mod flat_object;
 mod footprint;
 mod format;
@@ -75,6 +76,10 @@ pub mod testkit;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::claim_store::{ClaimStore, TableSample};
+    pub use crate::feedback::{
+        DatasetName, FeedbackGuard, InputLocator, InputPattern, Located, Locator, OutputLocator,
+        OutputRole, OwnOutput, SinkOutput,
+    };
     pub use crate::flat_object::scan_flat_object;
 }
 

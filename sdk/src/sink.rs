@@ -8,6 +8,7 @@ use crate::{
     BlockStream, BlockWriteResult, ConnectorConfig, ConnectorError, ConnectorSpec, Dataset,
     ErrorKind, Message, Position, PreflightFinding, ReadBack, RemoteLog, RemoteLogName,
     SinkCapabilities, SinkHost, TargetScan, Text,
+    feedback::{OutputLocator, OutputRole},
 };
 
 /// A message with its sequence number in the stream it is delivered from.
@@ -282,6 +283,12 @@ pub trait SinkConnector: Sink + Sized + 'static {
         _name: &RemoteLogName,
     ) -> Result<Option<Box<dyn RemoteLog>>, ConnectorError> {
         Ok(None)
+    }
+
+    /// Describes what the sink writes for a workflow, if a source could select that by pattern.
+    #[doc(hidden)]
+    fn output(_config: &Self::Config, _workflow: &str, _role: OutputRole) -> Option<OutputLocator> {
+        None
     }
 
     /// Lists the datasets the sink could write to, with their columns if they have any.

@@ -7,7 +7,9 @@ use async_trait::async_trait;
 use crate::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorSpec, Dataset, ErrorKind,
     FindingSeverity, Lookup, LookupQuery, Message, Position, PreflightFinding, SourceCapabilities,
-    SourceCommand, SourceReport, Text, lookup::lookup_unsupported,
+    SourceCommand, SourceReport, Text,
+    feedback::{InputLocator, OwnOutput},
+    lookup::lookup_unsupported,
 };
 
 /// Maximum size of one read.
@@ -175,6 +177,16 @@ pub trait SourceConnector: Source + Sized + 'static {
     ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
         Err(lookup_unsupported(Self::SPEC.kind))
     }
+
+    /// Describes what the source selects by pattern, if anything.
+    #[doc(hidden)]
+    fn input_pattern(_config: &Self::Config) -> Option<InputLocator> {
+        None
+    }
+
+    /// Tells a source that can avoid opening its workflow's output what that is.
+    #[doc(hidden)]
+    fn skip_own_output(_config: &mut Self::Config, _own_output: &OwnOutput) {}
 
     /// Returns a unique identifier for the resources that the source creates on its server, such as
     /// a replication slot, or `None` if it creates none. It is recorded before the source runs.

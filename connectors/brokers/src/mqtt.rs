@@ -7,6 +7,7 @@
 mod client;
 mod config;
 mod error;
+mod feedback;
 mod headers;
 mod packet;
 mod preflight;

@@ -8,6 +8,7 @@
 mod client;
 mod config;
 mod error;
+mod feedback;
 mod headers;
 mod position;
 mod preflight;

@@ -4,6 +4,7 @@ mod catalog;
 mod client;
 mod config;
 mod error;
+mod feedback;
 mod invalid_text;
 mod key;
 mod scan;

@@ -8,6 +8,7 @@
 )]
 
 pub mod compat;
+mod feedback;
 pub mod file;
 mod file_name;
 mod inference;

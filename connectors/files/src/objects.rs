@@ -10,6 +10,7 @@
 
 mod client;
 mod error;
+mod feedback;
 mod service;
 mod sink;
 mod source;

@@ -13,6 +13,7 @@
 mod client;
 mod config;
 mod error;
+mod feedback;
 mod managed;
 pub mod reader;
 mod scan;

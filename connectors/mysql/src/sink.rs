@@ -22,11 +22,15 @@ mod value;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use hermod_connectors_sql::sink::{read_back::DocumentTableReader, table_sink::SqlTableSink};
+use hermod_connectors_sql::{
+    feedback::WrittenTables,
+    sink::{read_back::DocumentTableReader, table_sink::SqlTableSink},
+};
 use hermod_sdk::{
     Batch, BatchSize, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec,
     ConnectorStability, Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink,
     SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice,
+    internal::{OutputLocator, OutputRole, SinkOutput},
 };
 
 use self::store::MysqlSinkTarget;
@@ -96,6 +100,22 @@ impl SinkConnector for MysqlSink {
         let target = MysqlSinkTarget::new(&options)?;
         let tables = SqlTableSink::open(target, options.write_settings()?, cx, timeout).await?;
         Ok(Self(tables))
+    }
+
+    fn output(config: &Self::Config, _workflow: &str, _role: OutputRole) -> Option<OutputLocator> {
+        Some(OutputLocator::new(
+            "mysql",
+            config.clone(),
+            |config| async move {
+                let (mut session, default_schema) =
+                    store::connect(&config.connect_options()?).await?;
+                let tables = WrittenTables {
+                    route: config.write_settings()?.route,
+                    default_schema,
+                };
+                crate::feedback::on_server::<dyn SinkOutput>(&mut session, Box::new(tables)).await
+            },
+        ))
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {

@@ -17,6 +17,7 @@ mod client;
 pub mod compat;
 mod config;
 mod error;
+mod feedback;
 mod managed;
 mod name;
 mod quote;

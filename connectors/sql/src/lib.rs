@@ -18,6 +18,7 @@
 )]
 
 pub mod cascade;
+pub mod feedback;
 pub mod filter;
 mod hex;
 pub mod key_case;

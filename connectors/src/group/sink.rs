@@ -1,6 +1,6 @@
 //! Writes each batch to one of several sinks.
 
-use std::{future::Future, mem, pin::Pin, time::Duration};
+use std::{future::Future, mem, pin::Pin, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
@@ -9,6 +9,7 @@ use hermod_sdk::{
     ErrorPolicy, FindingSeverity, PreflightFinding, RecordOutcome, Sink, SinkCapabilities,
     SinkContext, SinkDurability, SinkFactory, SinkGroupMember, SinkHost, SinkOrdering,
     SinkWriteResult, TableNotice,
+    internal::{FeedbackGuard, OutputRole},
 };
 
 use super::member::GroupMemberState;
@@ -138,6 +139,21 @@ impl SinkFactory for GroupSinkFactory {
         } else {
             capabilities
         }
+    }
+
+    fn guarded(&self, guard: &FeedbackGuard, role: OutputRole) -> Option<Arc<dyn SinkFactory>> {
+        let mut members = self.members.clone();
+        for member in &mut members {
+            if let Some(guarded) = member.factory.guarded(guard, role) {
+                member.factory = guarded;
+            }
+        }
+        Some(Arc::new(Self::new(
+            self.spec,
+            members,
+            self.selection,
+            self.interval,
+        )))
     }
 
     fn open(&self, cx: SinkContext) -> GroupFuture<'_, Box<dyn Sink>> {

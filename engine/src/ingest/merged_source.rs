@@ -18,7 +18,7 @@ use hermod_sdk::{
     ConnectorError, ErrorKind, ErrorPolicy, Message, MessageMetadata, Position, PositionError,
     PreflightFinding, ReadLimit, ReadOutcome, ResumeMode, Source, SourceBatch, SourceCapabilities,
     SourceCommand, SourceContext, SourceFactory, SourceOpener, SourceReport, StepOutput,
-    TableNotice, TablePhase, TableReport, Text,
+    TableNotice, TablePhase, TableReport, Text, internal::FeedbackGuard,
 };
 
 use super::alignment::SourceAlignment;
@@ -111,6 +111,19 @@ impl MergedSourceFactory {
 }
 
 impl SourceFactory for MergedSourceFactory {
+    fn guarded(&self, guard: &mut FeedbackGuard) -> Option<Arc<dyn SourceFactory>> {
+        let mut members = self.members.to_vec();
+        for member in &mut members {
+            if let Some(guarded) = member.factory.guarded(guard) {
+                member.factory = guarded;
+            }
+        }
+        Some(Arc::new(Self {
+            alignment: self.alignment.clone(),
+            ..Self::new(members, self.pushed.clone())
+        }))
+    }
+
     fn open(
         &self,
         position: Option<Position>,

@@ -73,6 +73,8 @@ mod multiple_sources;
 #[cfg(test)]
 mod operations;
 #[cfg(test)]
+mod own_output;
+#[cfg(test)]
 mod packaging;
 #[cfg(test)]
 mod platform;

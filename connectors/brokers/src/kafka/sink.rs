@@ -3,6 +3,7 @@
 mod check;
 mod config;
 mod offset_store;
+mod output;
 mod remote_buffer;
 mod router;
 mod session;
@@ -13,6 +14,7 @@ use hermod_sdk::{
     ConnectorStability, Dataset, DeliveryGuarantee, ErrorKind, PreflightFinding, RemoteLog,
     RemoteLogName, Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability,
     SinkWriteResult, TargetScan,
+    internal::{OutputLocator, OutputRole},
 };
 
 use super::{error::fenced_as_retryable, preflight, scanner::KafkaTopicScanner, topic::describe};
@@ -141,6 +143,10 @@ impl SinkConnector for KafkaSink {
         };
         sink.session = Some(sink.session().await?);
         Ok(sink)
+    }
+
+    fn output(config: &Self::Config, workflow: &str, role: OutputRole) -> Option<OutputLocator> {
+        Some(output::locator(config, workflow, role))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

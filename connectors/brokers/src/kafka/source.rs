@@ -9,6 +9,7 @@ mod check;
 mod config;
 mod group;
 mod partitions;
+mod pattern;
 mod poller;
 mod position;
 mod range;
@@ -24,6 +25,7 @@ use hermod_sdk::{
     DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
     SinkDurability, Source, SourceBatch, SourceCapabilities, SourceConnector, SourceContext,
     SourceReport, Text,
+    internal::{InputLocator, OwnOutput},
 };
 use krafka::consumer::Consumer;
 use tokio::{
@@ -226,6 +228,14 @@ impl SourceConnector for KafkaSource {
             shutdown,
             tasks,
         })
+    }
+
+    fn input_pattern(config: &Self::Config) -> Option<InputLocator> {
+        pattern::locator(config)
+    }
+
+    fn skip_own_output(config: &mut Self::Config, own_output: &OwnOutput) {
+        config.own_output = Some(own_output.clone());
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

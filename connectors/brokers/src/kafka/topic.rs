@@ -6,8 +6,8 @@ use hermod_sdk::{ConnectorError, ErrorKind};
 use krafka::{
     Kafka, KrafkaError,
     admin::{
-        ConfigEntry, ConfigResource, CreateTopicsOptions, DescribeConfigsOptions,
-        DescribeTopicsOptions, NewTopic, TopicDescription,
+        ConfigEntry, ConfigResource, CreateTopicsOptions, DescribeClusterOptions,
+        DescribeConfigsOptions, DescribeTopicsOptions, NewTopic, TopicDescription,
     },
     error::ErrorCode,
 };
@@ -189,4 +189,19 @@ fn missing_topic_error(name: &str) -> ConnectorError {
     let message = format!("the topic `{name}` does not exist");
     let hint = format!("kafka-topics.sh --create --topic {name}");
     ConnectorError::new(ErrorKind::Unavailable, message).with_remedy(hint)
+}
+
+/// Returns identifiers that two connections share only if they reach the same cluster. The cluster ID
+/// is not enough, because container images set the same one everywhere.
+pub(crate) async fn cluster_identity(kafka: &Kafka) -> Result<Vec<String>, ConnectorError> {
+    let cluster = kafka
+        .admin()
+        .describe_cluster(DescribeClusterOptions::default())
+        .await
+        .map_err(|error| connector_error(&error))?;
+    Ok(cluster
+        .brokers
+        .iter()
+        .map(|broker| format!("{} {}:{}", cluster.cluster_id, broker.host, broker.port))
+        .collect())
 }

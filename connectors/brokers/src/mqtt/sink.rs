@@ -12,11 +12,13 @@ use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, PreflightFinding, Sink, SinkConnector, SinkContext, SinkDurability,
     SinkWriteResult,
+    internal::{OutputLocator, OutputRole},
 };
 use tokio::time::timeout;
 
 use super::{
     client::{MqttClientOptions, MqttConnection},
+    feedback,
     packet::MqttVersion,
     preflight,
 };
@@ -179,6 +181,10 @@ impl SinkConnector for MqttSink {
         }
         sink.connection = Some(sink.connect().await?);
         Ok(sink)
+    }
+
+    fn output(config: &Self::Config, _workflow: &str, role: OutputRole) -> Option<OutputLocator> {
+        Some(feedback::output(&config.access, &config.topic, role))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

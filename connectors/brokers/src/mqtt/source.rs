@@ -10,11 +10,12 @@ use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
     DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit, ReadOutcome, ResumeMode,
     SinkDurability, Source, SourceCapabilities, SourceConnector, SourceContext, SourceReport, Text,
+    internal::InputLocator,
 };
 
 use super::{
     client::{MqttClientOptions, MqttConnection},
-    preflight,
+    feedback, preflight,
 };
 use reader::MqttSourceReader;
 
@@ -78,6 +79,10 @@ impl SourceConnector for MqttSource {
         let client_id = config.client_id(&cx);
         let reader = MqttSourceReader::open(config, client_id, stored, cx.generation).await?;
         Ok(Self(reader))
+    }
+
+    fn input_pattern(config: &Self::Config) -> Option<InputLocator> {
+        Some(feedback::input(&config.access, &config.topics))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -16,9 +16,10 @@ use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, PreflightFinding, RemoteLog, RemoteLogName, Sink, SinkCapabilities,
     SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TargetScan,
+    internal::{OutputLocator, OutputRole},
 };
 
-use super::{client::NatsConnection, preflight, subject::NatsSubjectRoute};
+use super::{client::NatsConnection, feedback, preflight, subject::NatsSubjectRoute};
 use publisher::{JetStreamPublisher, UnacknowledgedPublishes};
 use remote_buffer::NatsRemoteBuffer;
 use scan::NatsSubjectScan;
@@ -118,6 +119,15 @@ impl SinkConnector for NatsJetStreamSink {
             duplicates: Vec::new(),
             unacknowledged: UnacknowledgedPublishes::FromPreviousRun,
         })
+    }
+
+    fn output(config: &Self::Config, workflow: &str, role: OutputRole) -> Option<OutputLocator> {
+        Some(feedback::output(
+            &config.access,
+            &config.subject,
+            workflow,
+            role,
+        ))
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {

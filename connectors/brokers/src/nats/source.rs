@@ -16,10 +16,13 @@ use async_trait::async_trait;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
     DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit, ReadOutcome, SinkDurability,
-    Source, SourceConnector, SourceContext, SourceReport, Text,
+    Source, SourceConnector, SourceContext, SourceReport, Text, internal::InputLocator,
 };
 
-use super::{client::NatsConnection, error, position::NatsStreamPosition, preflight};
+use super::{
+    client::NatsConnection, error, feedback::NatsSubjectPattern, position::NatsStreamPosition,
+    preflight,
+};
 use reader::JetStreamReader;
 
 pub use config::{NatsConfig, NatsLossPolicy, NatsStart};
@@ -100,6 +103,21 @@ impl SourceConnector for NatsJetStreamSource {
         let reader =
             JetStreamReader::open(connection, stream, &config, name, start, cx.generation).await?;
         Ok(Self(reader))
+    }
+
+    fn input_pattern(config: &Self::Config) -> Option<InputLocator> {
+        Some(InputLocator::new(
+            "nats",
+            config.clone(),
+            |config: NatsConfig| async move {
+                let (connection, _, stream) = open_stream(&config).await?;
+                let pattern = NatsSubjectPattern {
+                    filter: config.subject.unwrap_or_else(|| ">".to_owned()),
+                    stream_subjects: Some(stream.cached_info().config.subjects.clone()),
+                };
+                pattern.on(&connection, &config.access)
+            },
+        ))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

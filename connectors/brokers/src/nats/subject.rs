@@ -83,6 +83,25 @@ pub(crate) fn is_filter(text: &str) -> bool {
             .all(|token| token == "*" || is_subject(token))
 }
 
+/// Returns whether a filter, which may have wildcards, selects a subject.
+pub(crate) fn filter_matches(filter: &str, subject: &str) -> bool {
+    let mut tokens = subject.split('.');
+    for expected in filter.split('.') {
+        match tokens.next() {
+            Some(_) if expected == ">" => return true,
+            Some(token) if expected == "*" || expected == token => {}
+            _ => return false,
+        }
+    }
+    tokens.next().is_none()
+}
+
+/// Returns the subject of a workflow's remote buffer.
+pub(crate) fn buffer_subject(prefix: &str, workflow: &str) -> String {
+    // Workflow IDs contain neither `=` nor any character that is invalid in a subject.
+    format!("{prefix}.{}", workflow.replace('.', "="))
+}
+
 #[cfg(test)]
 mod tests {
     use hermod_sdk::Operation;

@@ -20,11 +20,13 @@ use hermod_sdk::{
     Dataset, DeliveryGuarantee, ErrorKind, Message, PreflightFinding, ReadBack, RecordOutcome,
     Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
     TableNotice,
+    internal::{OutputLocator, OutputRole, SinkOutput},
 };
 
 use super::{
     client::{MongodbClient, MongodbMembers},
     config::MongodbConnectOptions,
+    feedback::{WrittenCollections, in_database},
 };
 use crate::{shared_targets::SharedTargets, truncates::TargetTruncates};
 use change::MongodbDocumentMapper;
@@ -149,6 +151,17 @@ impl SinkConnector for MongodbSink {
         } else {
             capabilities
         }
+    }
+
+    fn output(config: &Self::Config, _workflow: &str, _role: OutputRole) -> Option<OutputLocator> {
+        let target = (config.server.clone(), name::parse(&config.collection).ok()?);
+        Some(OutputLocator::new(
+            "mongodb",
+            target,
+            |(server, name)| async move {
+                in_database::<dyn SinkOutput>(&server, Box::new(WrittenCollections(name))).await
+            },
+        ))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -22,6 +22,7 @@ use hermod_sdk::{
     DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
     SinkDurability, Source, SourceCapabilities, SourceCommand, SourceConnector, SourceContext,
     SourceReport, TableNotice,
+    internal::{InputLocator, InputPattern},
 };
 
 use reader::MongodbReader;
@@ -158,6 +159,21 @@ impl SourceConnector for MongodbSource {
 
     fn terms(config: &Self::Config) -> SourceCapabilities {
         SourceCapabilities::of(&Self::SPEC).bounded(config.snapshot == MongodbSnapshot::Only)
+    }
+
+    fn input_pattern(config: &Self::Config) -> Option<InputLocator> {
+        // A snapshot alone reads only the collections that exist when it starts.
+        let has_pattern = config.collection.is_empty() && config.snapshot != MongodbSnapshot::Only;
+        has_pattern.then(|| {
+            InputLocator::new("mongodb", config.clone(), |config| async move {
+                let collections = scope::CollectionScope::new(scope::ScopeSettings::of(&config))?;
+                super::feedback::in_database::<dyn InputPattern>(
+                    &config.server,
+                    Box::new(collections),
+                )
+                .await
+            })
+        })
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -151,6 +151,7 @@ impl From<FileSourceConfig> for LocalFilesConfig {
             poll_interval_ms: config.poll_interval_ms,
             rotate_wait_ms: config.rotate_wait_ms,
             skips_detection: true,
+            own_output: None,
         }
     }
 }

@@ -11,6 +11,7 @@ use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     DeliveryGuarantee, ErrorKind, OutputFormat, Sink, SinkCapabilities, SinkConnector, SinkContext,
     SinkDurability, SinkWriteResult, TargetScan,
+    internal::{OutputLocator, OutputRole},
 };
 
 use output::OutputFile;
@@ -112,6 +113,10 @@ impl SinkConnector for FileAppender {
             encoding,
             target: BlockingState::new(target),
         })
+    }
+
+    fn output(config: &Self::Config, _workflow: &str, _role: OutputRole) -> Option<OutputLocator> {
+        Some(crate::feedback::file_output(&config.filename))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -4,12 +4,16 @@ mod changes;
 mod phases;
 
 use async_trait::async_trait;
-use hermod_connectors_sql::snapshot_only::{SnapshotListing, SnapshotOnlySource};
+use hermod_connectors_sql::{
+    feedback::CapturedTables,
+    snapshot_only::{SnapshotListing, SnapshotOnlySource},
+};
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
     DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit, ReadOutcome, SinkDurability,
     Source, SourceCapabilities, SourceCommand, SourceConnector, SourceContext, SourceReport,
     TableNotice,
+    internal::{InputLocator, InputPattern},
 };
 
 use super::{
@@ -114,6 +118,27 @@ impl SourceConnector for MysqlCdcSource {
             CaptureMode::Changes(Box::new(source))
         };
         Ok(Self { mode, unverified })
+    }
+
+    fn input_pattern(config: &Self::Config) -> Option<InputLocator> {
+        let has_pattern =
+            config.tables.is_empty() || config.tables.iter().any(|table| table.contains('*'));
+        // A snapshot alone sees no later writes.
+        if !has_pattern || config.snapshot == MysqlSnapshot::Only {
+            return None;
+        }
+
+        Some(InputLocator::new(
+            "mysql",
+            config.clone(),
+            |config| async move {
+                let (mut session, scope) = setup::connect(&config).await?;
+                let tables = CapturedTables(move |database: &str, table: &str| {
+                    scope.contains(database, table) && !scope.lists(database, table)
+                });
+                crate::feedback::on_server::<dyn InputPattern>(&mut session, Box::new(tables)).await
+            },
+        ))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -11,6 +11,7 @@ use hermod_sdk::{
     ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset, DeliveryGuarantee,
     PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability,
     SinkWriteResult, TableNotice,
+    internal::{OutputLocator, OutputRole},
 };
 
 use super::{PostgresOptions, check, store::PgSinkBackend};
@@ -95,6 +96,18 @@ impl SinkConnector for PostgresTable {
         SqlTableSink::open(backend, write_settings, cx, timeout)
             .await
             .map(Self)
+    }
+
+    fn output(config: &Self::Config, _workflow: &str, _role: OutputRole) -> Option<OutputLocator> {
+        let route = config.table_write_settings().ok()?.route;
+        Some(OutputLocator::new(
+            "postgres",
+            (config.clone(), route),
+            |(config, route)| async move {
+                let settings = PgConnectSettings::resolve(&config.connection_fields())?;
+                crate::feedback::output(&settings, route).await
+            },
+        ))
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {

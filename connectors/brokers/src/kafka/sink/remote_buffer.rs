@@ -17,7 +17,7 @@ use krafka::{
     admin::{DeleteRecordsOptions, NewTopic, TopicPartition},
 };
 
-use super::KafkaSinkConfig;
+use super::{KafkaSinkConfig, output::buffer_topic};
 use crate::kafka::{
     client::{KafkaProducer as _, KafkaTransactionalProducer, ProducerBatching, TopicRecord},
     error::{connector_error, fenced_as_retryable},
@@ -62,7 +62,7 @@ impl KafkaRemoteBuffer {
         name: &RemoteLogName,
     ) -> Result<Self, ConnectorError> {
         let kafka = config.access().connect().await?;
-        let topic = format!("{}.{}", config.topic, name.workflow);
+        let topic = buffer_topic(config, &name.workflow);
         let description = if let Ok(description) = describe(&kafka, &topic).await {
             description
         } else {

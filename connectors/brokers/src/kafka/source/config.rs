@@ -1,7 +1,7 @@
 //! Configuration for the `kafka` source.
 
 use hermod_connectors_kit::connection::{access::TlsSettings, identity::IdentitySettings};
-use hermod_sdk::{ConfigProblems, ConnectorConfig, SourceContext};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, SourceContext, internal::OwnOutput};
 use regex::Regex;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -73,6 +73,9 @@ pub struct KafkaSourceConfig {
     /// Enables TLS. Use `{}` to verify brokers against the system trust store.
     #[serde(default)]
     pub tls: Option<TlsSettings>,
+    /// What the workflow writes itself. Set when it starts.
+    #[serde(skip)]
+    pub(crate) own_output: Option<OwnOutput>,
 }
 
 impl KafkaSourceConfig {
@@ -86,6 +89,7 @@ impl KafkaSourceConfig {
             topics: topics.into_iter().map(Into::into).collect(),
             group_id: None,
             topic_pattern: None,
+            own_output: None,
             start: KafkaStart::default(),
             on_loss: KafkaLossPolicy::default(),
             auth: None,

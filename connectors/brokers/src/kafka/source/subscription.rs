@@ -5,7 +5,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_sdk::{ConnectorError, ErrorKind};
+use hermod_sdk::{
+    ConnectorError, ErrorKind,
+    internal::{DatasetName, OwnOutput},
+};
 use krafka::{
     Kafka,
     admin::{DescribeTopicsOptions, ListTopicsOptions, TopicDescription},
@@ -22,6 +25,7 @@ pub(super) const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) struct KafkaSubscription {
     listed: Vec<String>,
     pattern: Option<Regex>,
+    own_output: Option<OwnOutput>,
     /// The number of partitions of each topic.
     topics: BTreeMap<String, usize>,
     refreshed_at: Instant,
@@ -39,6 +43,7 @@ impl KafkaSubscription {
             pattern: config
                 .pattern()
                 .map_err(|reason| ConnectorError::new(ErrorKind::Invalid, reason))?,
+            own_output: config.own_output.clone(),
             topics: BTreeMap::new(),
             refreshed_at: Instant::now(),
         };
@@ -48,6 +53,9 @@ impl KafkaSubscription {
             subscription
                 .topics
                 .insert(name.clone(), topic.partitions.len());
+        }
+        if let Some(own_output) = &config.own_output {
+            own_output.locate().await;
         }
         if subscription.pattern.is_some() {
             // Topics may have been created while the source was stopped.
@@ -105,6 +113,9 @@ impl KafkaSubscription {
     async fn discover(&self, kafka: &Kafka) -> Result<DiscoveredTopics, ConnectorError> {
         let mut names = matching_topics(kafka, self.pattern.as_ref()).await?;
         names.retain(|name| !self.listed.contains(name));
+        if let Some(own_output) = &self.own_output {
+            names.retain(|name| !own_output.skips(&DatasetName::new(name.as_str())));
+        }
         names.extend(self.listed.iter().cloned());
         if names.is_empty() {
             return Ok(Vec::new());

@@ -6,13 +6,15 @@ use hermod_sdk::{
     Batch, BatchSize, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality,
     ConnectorSpec, ConnectorStability, DeliveryGuarantee, ErrorKind, OutputFormat, RecordOutcome,
     Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
+    internal::{OutputLocator, OutputRole},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::nats::{
-    client::NatsConnection, config::NatsConnectionConfig, headers, subject::NatsSubjectRoute,
+    client::NatsConnection, config::NatsConnectionConfig, feedback, headers,
+    subject::NatsSubjectRoute,
 };
 
 /// Configuration for the `nats_core` sink.
@@ -167,6 +169,15 @@ impl SinkConnector for NatsCoreSink {
 
     fn terms(_options: &Self::Config) -> SinkCapabilities {
         SinkCapabilities::new().appending().with_parallel_lanes()
+    }
+
+    fn output(config: &Self::Config, workflow: &str, role: OutputRole) -> Option<OutputLocator> {
+        Some(feedback::output(
+            &config.access,
+            &config.subject,
+            workflow,
+            role,
+        ))
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {

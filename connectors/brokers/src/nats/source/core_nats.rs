@@ -10,13 +10,15 @@ use hermod_sdk::{
     ConnectorStability, DeliveryGuarantee, ErrorKind, FindingSeverity, Message, Position,
     PreflightFinding, ReadLimit, ReadOutcome, ResumeMode, SinkDurability, Source, SourceBatch,
     SourceCapabilities, SourceConnector, SourceContext, SourceReport, TypedPosition,
+    internal::InputLocator,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::nats::{
-    client::NatsConnection, config::NatsConnectionConfig, source, subject::is_filter,
+    client::NatsConnection, config::NatsConnectionConfig, feedback::NatsSubjectPattern, source,
+    subject::is_filter,
 };
 
 /// Configuration for the `nats_core` source.
@@ -231,6 +233,21 @@ impl SourceConnector for NatsCoreSource {
             pending: None,
             connection,
         })
+    }
+
+    fn input_pattern(config: &Self::Config) -> Option<InputLocator> {
+        Some(InputLocator::new(
+            "nats",
+            config.clone(),
+            |config: NatsCoreConfig| async move {
+                let connection = NatsConnection::open(&config.access).await?;
+                let pattern = NatsSubjectPattern {
+                    filter: config.subject,
+                    stream_subjects: None,
+                };
+                pattern.on(&connection, &config.access)
+            },
+        ))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -188,7 +188,7 @@ impl MongodbConnectionString {
 /// Where a deployment is, and how its members are selected.
 #[derive(Clone, Debug)]
 pub(crate) struct MongodbAddress {
-    hosts: Vec<MongodbHost>,
+    pub(crate) hosts: Vec<MongodbHost>,
     is_srv: bool,
     is_direct: bool,
     database: Option<String>,

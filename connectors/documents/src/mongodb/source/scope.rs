@@ -1,6 +1,9 @@
 //! Which collections and documents the source captures.
 
-use hermod_sdk::{ConnectorError, Dataset, ErrorKind, fingerprint};
+use hermod_sdk::{
+    ConnectorError, Dataset, ErrorKind, fingerprint,
+    internal::{DatasetName, InputPattern},
+};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
@@ -74,6 +77,21 @@ fn any_of<'a>(patterns: impl Iterator<Item = &'a str>) -> Result<Regex, Connecto
         let message = "the list of collections is too long; use patterns with `*`";
         ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_source(error)
     })
+}
+
+impl InputPattern for CollectionScope {
+    fn selects(&self, collection: &DatasetName) -> bool {
+        self.contains(&collection.name) && self.named().all(|name| *name != *collection.name)
+    }
+
+    fn reported_table(&self, qualified: &str) -> Option<DatasetName> {
+        // The name of a database has no dots.
+        Some(DatasetName::new(qualified.split_once('.')?.1))
+    }
+
+    fn option(&self) -> &'static str {
+        "exclude_collections"
+    }
 }
 
 impl CollectionScope {

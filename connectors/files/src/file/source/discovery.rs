@@ -10,7 +10,10 @@ use std::{
 
 use hermod_connectors_kit::disk;
 use hermod_formats::records::record::line_end;
-use hermod_sdk::{ConnectorError, ErrorKind, Text};
+use hermod_sdk::{
+    ConnectorError, ErrorKind, Text,
+    internal::{DatasetName, OwnOutput},
+};
 
 use super::{
     LocalFilesConfig, ReadMode,
@@ -28,6 +31,7 @@ use super::{
 pub(super) struct SourceDirectory {
     directory: PathBuf,
     selector: FileSelector,
+    own_output: Option<OwnOutput>,
 }
 
 enum FileSelector {
@@ -50,6 +54,7 @@ impl SourceDirectory {
         if let Some(text) = &config.pattern {
             return Self {
                 directory: path.to_path_buf(),
+                own_output: config.own_output.clone(),
                 selector: FileSelector::Pattern {
                     text: text.clone(),
                     pattern: FileNamePattern::new(text),
@@ -59,6 +64,7 @@ impl SourceDirectory {
         let name = path.file_name().unwrap_or(path.as_os_str());
         Self {
             directory: disk::parent(path).to_path_buf(),
+            own_output: None,
             selector: FileSelector::Single(name.to_string_lossy().into_owned().into()),
         }
     }
@@ -422,12 +428,20 @@ impl SourceDirectory {
             let entry = entry.map_err(list_error)?;
             let name = entry.file_name();
             match name.to_str() {
-                Some(name) if predicate(name) => paths.push(entry.path()),
+                Some(name) if predicate(name) && !self.is_own_output(name) => {
+                    paths.push(entry.path());
+                }
                 None if predicate(&name.to_string_lossy()) => warn_of_invalid_name(&entry.path()),
                 _ => {}
             }
         }
         Ok(paths)
+    }
+
+    fn is_own_output(&self, name: &str) -> bool {
+        self.own_output.as_ref().is_some_and(|own_output| {
+            own_output.skips(&DatasetName::new(self.path(name).display().to_string()))
+        })
     }
 }
 

@@ -16,6 +16,7 @@ use hermod_sdk::{
     ConnectorStability, Dataset, DeliveryGuarantee, Lookup, LookupQuery, Position, ReadLimit,
     ReadOutcome, SinkDurability, Source, SourceBatch, SourceCapabilities, SourceConnector,
     SourceContext, SourceReport, TablePhase,
+    internal::{InputLocator, OwnOutput},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -182,6 +183,9 @@ pub struct LocalFilesConfig {
     /// Disables format detection, so that files are read exactly as configured.
     #[serde(skip)]
     pub(crate) skips_detection: bool,
+    /// What the workflow writes itself. Set when it starts.
+    #[serde(skip)]
+    pub(crate) own_output: Option<OwnOutput>,
 }
 
 fn default_has_header() -> bool {
@@ -235,6 +239,7 @@ impl LocalFilesConfig {
             poll_interval_ms: default_poll_interval_ms(),
             rotate_wait_ms: default_rotate_wait_ms(),
             skips_detection: false,
+            own_output: None,
         }
     }
 
@@ -490,6 +495,14 @@ impl SourceConnector for LocalFilesSource {
 
     fn terms(config: &Self::Config) -> SourceCapabilities {
         SourceCapabilities::of(&Self::SPEC).bounded(config.mode == ReadMode::Once)
+    }
+
+    fn input_pattern(config: &Self::Config) -> Option<InputLocator> {
+        config.pattern.is_some().then(crate::feedback::file_input)
+    }
+
+    fn skip_own_output(config: &mut Self::Config, own_output: &OwnOutput) {
+        config.own_output = Some(own_output.clone());
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -11,6 +11,7 @@ use hermod_sdk::{
     Batch, BatchSize, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality,
     ConnectorSpec, Dataset, DeliveryGuarantee, PreflightFinding, Sink, SinkCapabilities,
     SinkConnector, SinkContext, SinkDurability, SinkWriteResult, UnflushedLimits,
+    internal::{OutputLocator, OutputRole, SinkOutput},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -25,7 +26,10 @@ use super::{
     config::{ObjectCompression, ObjectFormat, ObjectSinkSettings, check_prefix},
     writer::BufferedObjectWriter,
 };
-use crate::objects::client::ObjectBucket;
+use crate::objects::{
+    client::ObjectBucket,
+    feedback::{ObjectOutput, in_bucket},
+};
 
 /// Configuration for an object storage sink.
 #[allow(
@@ -264,6 +268,20 @@ impl<S: ObjectService> SinkConnector for ObjectSink<S> {
         let bucket = config.bucket()?;
         let writer = BufferedObjectWriter::new(bucket, config.settings()?, &cx);
         Ok(Self(writer, PhantomData))
+    }
+
+    fn output(config: &Self::Config, workflow: &str, _role: OutputRole) -> Option<OutputLocator> {
+        let objects = ObjectOutput::new(&config.key_prefix, workflow);
+        Some(OutputLocator::new(
+            S::KIND,
+            (config.clone(), objects),
+            |(config, objects)| async move {
+                Ok(in_bucket::<dyn SinkOutput>(
+                    &config.bucket()?,
+                    Box::new(objects),
+                ))
+            },
+        ))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -5,7 +5,7 @@ use hermod_formats::records::{
     RecordFormat,
     options::{self, RecordOptions},
 };
-use hermod_sdk::ConfigProblems;
+use hermod_sdk::{ConfigProblems, internal::OwnOutput};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -72,6 +72,7 @@ pub enum ObjectErrorPolicy {
 pub(crate) struct ObjectSourceSettings {
     pub(crate) prefix: String,
     pub(crate) suffix: String,
+    pub(crate) own_output: Option<OwnOutput>,
     pub(crate) format: ObjectInputFormat,
     pub(crate) text_options: RecordOptions,
     pub(crate) sheet: Option<String>,

@@ -12,6 +12,7 @@ use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec, Dataset,
     DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit, ReadOutcome, SinkDurability,
     Source, SourceCapabilities, SourceConnector, SourceContext, SourceReport,
+    internal::{InputLocator, InputPattern, OwnOutput},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -24,7 +25,10 @@ use super::{
     position::ObjectSourceProgress,
     reader::ObjectSourceReader,
 };
-use crate::{file::ReadMode, objects::client::ObjectBucket};
+use crate::{
+    feedback::ListingSource, file::ReadMode, objects::client::ObjectBucket,
+    objects::feedback::in_bucket,
+};
 
 /// Configuration for an object storage source.
 ///
@@ -144,6 +148,9 @@ pub struct ObjectSourceConfig<S> {
     /// Network settings: timeouts, TLS and proxy.
     #[serde(flatten)]
     pub road: ObjectTransportConfig,
+    /// What the workflow writes itself. Set when it starts.
+    #[serde(skip)]
+    pub(crate) own_output: Option<OwnOutput>,
 }
 
 fn default_true() -> bool {
@@ -165,6 +172,7 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
             service,
             key_prefix: String::new(),
             suffix: None,
+            own_output: None,
             format: ObjectInputFormat::default(),
             order: ObjectOrder::default(),
             mode: ReadMode::default(),
@@ -197,6 +205,7 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
     fn settings(&self) -> ObjectSourceSettings {
         ObjectSourceSettings {
             prefix: self.key_prefix.clone(),
+            own_output: self.own_output.clone(),
             suffix: self.suffix.clone().unwrap_or_default(),
             format: self.format,
             text_options: options::RecordOptions {
@@ -309,6 +318,23 @@ impl<S: ObjectService> SourceConnector for ObjectSource<S> {
 
     fn terms(config: &Self::Config) -> SourceCapabilities {
         SourceCapabilities::of(&Self::SPEC).bounded(config.mode == ReadMode::Once)
+    }
+
+    fn input_pattern(config: &Self::Config) -> Option<InputLocator> {
+        Some(InputLocator::new(
+            S::KIND,
+            config.clone(),
+            |config: Self::Config| async move {
+                Ok(in_bucket::<dyn InputPattern>(
+                    &config.bucket()?,
+                    Box::new(ListingSource("key_prefix")),
+                ))
+            },
+        ))
+    }
+
+    fn skip_own_output(config: &mut Self::Config, own_output: &OwnOutput) {
+        config.own_output = Some(own_output.clone());
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -3,7 +3,7 @@
 use std::{collections::BinaryHeap, sync::Arc};
 
 use futures_util::TryStreamExt as _;
-use hermod_sdk::{ConnectorError, Text, fingerprint};
+use hermod_sdk::{ConnectorError, Text, fingerprint, internal::DatasetName};
 use object_store::ObjectMeta;
 
 use super::{
@@ -80,6 +80,11 @@ pub(super) async fn list(
                     .unwrap_or(&entry.key),
             );
         if !is_wanted || progress.is_read(&entry) {
+            continue;
+        }
+        if let Some(own_output) = &settings.own_output
+            && own_output.skips(&DatasetName::new(entry.key.clone()))
+        {
             continue;
         }
         let time = if by_name { 0 } else { entry.modified_ms };

@@ -7,20 +7,25 @@ use std::{
 };
 
 use async_trait::async_trait;
+use hermod_connectors_sql::filter::TablePattern;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
     DeliveryGuarantee, Message, Position, PreflightFinding, SinkDurability, SourceCapabilities,
-    SourceConnector, SourceContext, Text,
+    SourceConnector, SourceContext, Text, internal::InputLocator,
 };
 
 use super::{CaptureMode, PgChangeSource, PostgresCdcSource};
-use crate::source::{
-    PostgresCdcConfig, PostgresCdcPosition, PostgresSnapshot,
-    client::{auth::PgSessionMode, connect::PgCdcEndpoint, session_mark::SessionMark},
-    scope::CaptureScope,
-    setup, slot,
-    snapshot::only,
-    stream::replication::PgReplicationTask,
+use crate::{
+    config::address::PgConnectSettings,
+    feedback,
+    source::{
+        PostgresCdcConfig, PostgresCdcPosition, PostgresSnapshot,
+        client::{auth::PgSessionMode, connect::PgCdcEndpoint, session_mark::SessionMark},
+        scope::CaptureScope,
+        setup, slot,
+        snapshot::only,
+        stream::replication::PgReplicationTask,
+    },
 };
 
 /// Returns the default name of the slot and the publication: the workflow and source names,
@@ -109,6 +114,25 @@ impl SourceConnector for PostgresCdcSource {
             }
         };
         Ok(Self { mode })
+    }
+
+    fn input_pattern(config: &Self::Config) -> Option<InputLocator> {
+        let filter = CaptureScope::from_config(config).ok()?.tables;
+        let has_pattern =
+            filter.included.is_empty() || filter.included.iter().any(TablePattern::has_wildcard);
+        // A snapshot alone sees no later writes.
+        if !has_pattern || config.snapshot == PostgresSnapshot::Only {
+            return None;
+        }
+
+        Some(InputLocator::new(
+            "postgres",
+            (config.clone(), filter),
+            |(config, filter)| async move {
+                let settings = PgConnectSettings::resolve(&config.connection_fields())?;
+                feedback::input(&settings, filter, config.publication_name.as_deref()).await
+            },
+        ))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -12,7 +12,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _};
 use hermod_sdk::{ConnectorError, ErrorKind, RemoteLogName, RemoteLogReader};
 
 use super::FETCH_SIZE;
-use crate::nats::{client::NatsConnection, error, sink::NatsOptions};
+use crate::nats::{client::NatsConnection, error, sink::NatsOptions, subject::buffer_subject};
 
 /// The stream name and subject of a remote buffer.
 #[derive(Clone)]
@@ -54,9 +54,7 @@ impl NatsBufferLocation {
             ConnectorError::new(ErrorKind::Invalid, message)
                 .with_remedy("set a fixed `subject`, such as `hermod.buffer`")
         })?;
-        // Workflow IDs contain neither `=` nor any character that is invalid in a subject.
-        let workflow_token = name.workflow.replace('.', "=");
-        let subject = format!("{subject}.{workflow_token}");
+        let subject = buffer_subject(subject, &name.workflow);
         Ok(Self {
             stream: subject.replace('.', "="),
             subject,
