@@ -106,7 +106,11 @@ pub use validation::{TestOutcome, WorkflowTestResults, run_tests};
 /// Items that are public only for Hermod's other crates. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::buffer::tombstone::{WorkflowDeletion, WorkflowTombstone};
     pub use crate::runtime::engine::allow_blocks;
+    pub use crate::runtime::engine::deletion::{
+        apply_deletion, begin_incarnation, discard_workflow_data,
+    };
     pub use crate::runtime::engine::salvage::{RecordDigest, SalvageReport, SurvivingLog, salvage};
     pub use crate::runtime::outcomes::{
         DeliveryOutcome, MessageOutcome, SinkOutcome, run_outcomes, set_run_version,

@@ -5,6 +5,7 @@ pub(crate) mod flow;
 pub(crate) mod metrics;
 pub(crate) mod operators;
 pub(crate) mod preview;
+pub(crate) mod run_series;
 pub(crate) mod spans;
 pub(crate) mod status;
 pub(crate) mod tap;

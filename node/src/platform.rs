@@ -53,7 +53,7 @@ use cluster::{
     push::{self, PushForwarder},
     remote_metrics,
     subscriptions::{self, StreamProxy},
-    worker_gateway,
+    tombstones, worker_gateway,
 };
 use cluster_buffer::ClusterBuffer;
 use context::{NodeMode, PlatformContext, history_store::NodeHistoryService};
@@ -362,6 +362,11 @@ impl PlatformNode {
         let (context, stop) = (self.context.clone(), self.tasks.cancelled().clone());
         self.tasks.spawn("member compatibility levels", async move {
             level_reports::follow(&context, stop).await;
+        });
+        let context = self.context.clone();
+        self.tasks.spawn("deleted workflows", async move {
+            let stop = context.tasks.cancelled();
+            stop.run_until_cancelled(tombstones::follow(&context)).await;
         });
         if self.context.mode.has_worker() {
             let (context, stop) = (self.context.clone(), self.tasks.cancelled().clone());

@@ -313,20 +313,22 @@ pub(crate) async fn delete(
             ensure_no_backlog(&context, id).await?;
         }
     }
-    let audit = request
-        .audit("workflow.delete")
-        .with("discard", request.query_flag("discard"));
-    let deleted = context
+
+    let workflows = &context.platform.workflows;
+    let discard = request.query_flag("discard");
+    let audit = request.audit("workflow.delete").with("discard", discard);
+    let tombstone = workflows.prepare_deletion(id, discard).await?;
+    context
         .registry
-        .delete_workflow(id, request.precondition(), &audit)
-        .await;
-    deleted.map_err(precondition_failed)?;
+        .delete_workflow_with(id, request.precondition(), &audit, tombstone)
+        .await
+        .map_err(precondition_failed)?;
+
     // A new workflow with the same ID must not inherit the paused sinks.
     super::sink_control::clear_paused(&context, id, &audit).await;
     remove_verification(&context, id).await;
-    let (workflows, discard) = (&context.platform.workflows, request.query_flag("discard"));
     if let Err(error) = workflows.remove_data(id, discard).await {
-        tracing::warn!(workflow = id, %error, "cannot remove the data of a deleted workflow; create it and delete it again");
+        tracing::warn!(workflow = id, %error, "cannot remove the data of a deleted workflow yet");
     }
     Ok(ApiResponse::no_content())
 }

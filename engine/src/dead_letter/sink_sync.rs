@@ -56,6 +56,8 @@ pub(crate) struct DeadLetterSinkSync {
     pub(crate) epoch: u64,
     /// This node's name in dead letter IDs.
     pub(crate) node: String,
+    /// The last epoch of an earlier workflow with this ID whose dead letters were discarded, or 0.
+    pub(crate) discarded_epoch: u64,
     pub(crate) sink: SinkPlan,
     pub(crate) host: SinkHost,
     pub(crate) dead_letters: DeadLetterQueue,
@@ -71,6 +73,24 @@ pub(crate) struct DeadLetterSinkSync {
 }
 
 impl DeadLetterSinkSync {
+    /// Returns a node's name in dead letter IDs. Their numbers restart after a workflow was
+    /// discarded, so the name changes then.
+    pub(crate) fn node_label(node_id: u64, discarded_epoch: u64) -> String {
+        match discarded_epoch {
+            0 => format!("{node_id:016x}"),
+            epoch => format!("{node_id:016x}-{epoch}"),
+        }
+    }
+
+    /// Returns whether a copy is of a dead letter that was discarded with an earlier workflow.
+    fn is_discarded(&self, document: &DeadLetterDocument) -> bool {
+        let epoch = document
+            .node
+            .split_once('-')
+            .and_then(|(_, epoch)| epoch.parse::<u64>().ok());
+        epoch.unwrap_or(0) < self.discarded_epoch
+    }
+
     /// Keeps the copies up to date until the future is dropped.
     pub(crate) async fn run(&self) -> Result<(), StopReason> {
         let (mut backoff, retry_log) = (self.backoff(), RetryLog::default());
@@ -421,7 +441,7 @@ impl DeadLetterSinkSync {
                 let is_ours = document.node == self.node;
                 match document.state {
                     ExportedLetterState::Taken if is_ours => taken_by_others.push(document.number),
-                    ExportedLetterState::Open if !is_ours => {
+                    ExportedLetterState::Open if !is_ours && !self.is_discarded(&document) => {
                         entries.push(document.entry()?);
                         refs.push(format!("{} {}\n", document.node, document.number));
                     }

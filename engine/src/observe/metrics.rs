@@ -1,8 +1,11 @@
 //! Engine metrics, with the same names as in Go Hermod.
 
+use std::collections::HashMap;
+
 use prometheus::{
     CounterVec, Encoder, GaugeVec, HistogramOpts, HistogramVec, IntCounterVec, IntGaugeVec, Opts,
-    Registry, TextEncoder, core::Collector,
+    Registry, TextEncoder,
+    core::{Collector, MetricVec, MetricVecBuilder},
 };
 
 use super::{
@@ -174,6 +177,46 @@ impl EngineMetrics {
         }
     }
 
+    /// Removes every series of a deleted workflow, including those of its earlier versions.
+    pub(crate) fn remove_series(&self, workflow: &str) {
+        for counter in [
+            &self.processed,
+            &self.filtered,
+            &self.errors,
+            &self.sink_writes,
+            &self.sink_write_errors,
+            &self.sink_skipped,
+            &self.sink_duplicates,
+            &self.dead_letters,
+            &self.dead_letter_errors,
+            &self.lost,
+            &self.workflow_failures,
+            &self.node_processed,
+            &self.node_errors,
+            &self.idempotency_keys,
+            &self.idempotency_missing,
+            &self.idempotency_repeats,
+        ] {
+            remove_series(counter, workflow);
+        }
+        for gauge in [
+            &self.idempotency_stored,
+            &self.idempotency_window,
+            &self.buffered,
+            &self.dead_letters_open,
+            &self.taps,
+            &self.tables,
+            &self.tables_diverged,
+            &self.breaker,
+            &self.batch_size,
+        ] {
+            remove_series(gauge, workflow);
+        }
+        remove_series(&self.rate_limit_waits, workflow);
+        remove_series(&self.duration, workflow);
+        remove_series(&self.source_gauges, workflow);
+    }
+
     /// Publishes the number of a workflow's idempotency keys, and their effective window.
     pub(crate) fn record_idempotency(&self, workflow: &str, keys: u64, window_seconds: u64) {
         let stored = self.idempotency_stored.with_label_values(&[workflow]);
@@ -220,6 +263,22 @@ impl EngineMetrics {
             tracing::error!(%error, "cannot encode metrics");
         }
         String::from_utf8_lossy(&text).into_owned()
+    }
+}
+
+fn remove_series<T: MetricVecBuilder>(metric: &MetricVec<T>, workflow: &str) {
+    for family in metric.collect() {
+        for series in family.get_metric() {
+            let labels: HashMap<&str, &str> = series
+                .get_label()
+                .iter()
+                .map(|label| (label.name(), label.value()))
+                .collect();
+            if labels.get("workflow_id") == Some(&workflow) {
+                // This fails only if the series is already gone.
+                drop(metric.remove(&labels));
+            }
+        }
     }
 }
 

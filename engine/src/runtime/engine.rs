@@ -2,6 +2,7 @@
 
 mod buffer_change;
 mod cluster;
+pub(crate) mod deletion;
 pub(crate) mod salvage;
 mod transfer;
 
@@ -27,6 +28,7 @@ use crate::{
         orphaned::{self, BufferBacklog, FencedBufferOutcome},
         ownership::WorkflowOwnership,
         remote::{RemoteBufferLog, record::RemoteBufferRecord},
+        tombstone::WorkflowTombstone,
     },
     dead_letter::{DeadLetterQueue, DeadLetterRegistry, crash_guard::CrashGuard},
     observe::{metrics::EngineMetrics, status::WorkflowRunState},
@@ -54,6 +56,8 @@ struct EngineInner {
     gauges: Mutex<()>,
     /// Paused sinks, by workflow. A workflow that starts later starts with them paused.
     paused: Mutex<HashMap<Text, BTreeSet<String>>>,
+    /// The deletions that this process has applied, by workflow. Held while one is applied.
+    applied_tombstones: tokio::sync::Mutex<HashMap<Text, WorkflowTombstone>>,
 }
 
 /// Sets whether the engine writes snapshots to its buffers as blocks, as it does by default. In a
@@ -81,6 +85,7 @@ impl Engine {
             cluster_logs: Mutex::default(),
             gauges: Mutex::default(),
             paused: Mutex::default(),
+            applied_tombstones: tokio::sync::Mutex::default(),
         };
         Self {
             inner: Arc::new(inner),
@@ -136,7 +141,7 @@ impl Engine {
         cluster_log: Option<&ClusterLog>,
         previous: Option<&RemoteBufferRecord>,
     ) -> Result<Workflow, StartError> {
-        let mut plan = ExecutionPlan::from(plan);
+        let mut plan = ExecutionPlan::from(plan).without_feedback();
         let dead_letter_sink = plan.dead_letter_sink();
         plan.sinks
             .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
@@ -242,6 +247,8 @@ impl Engine {
             ))
         })?;
         tracing::info!(workflow = %workflow, sink = %sink.id, "{}", remote_buffer.guarantees.words);
+        self.clear_remote_buffer(&remote_buffer.log, workflow)
+            .await?;
         self.move_dead_letters(plan, &remote_buffer).await?;
         remote_buffer.adopt_positions(&node_log, workflow).await?;
         Ok(remote_buffer)
@@ -411,7 +418,8 @@ impl Engine {
             pipeline.enforce_quota();
         }
         if let Some((sink, node_id)) = dead_letter_sink {
-            pipeline.set_dead_letter_sink(sink, node_id);
+            let tombstone = self.preceding_tombstone(&pipeline.shared().plan.id);
+            pipeline.set_dead_letter_sink(sink, node_id, tombstone.discarded_epoch);
         }
         if let Some(cluster_log) = cluster_log {
             pipeline.set_log_revoked(cluster_log.revoked.clone());

@@ -61,6 +61,7 @@ use crate::{
     observe::{
         metrics::EngineMetrics,
         operators::OperatorStatuses,
+        run_series::RunSeries,
         status::{WorkflowRunState, WorkflowStatusReporter},
         tap::TapRegistry,
     },
@@ -80,6 +81,7 @@ pub(crate) struct PipelineShared {
     pub(crate) plan: ExecutionPlan,
     /// The same plan, as [`Workflow::plan`] returns it.
     public_plan: WorkflowPlan,
+    series: RunSeries,
     /// The workflow ID, or the scope of the orphaned buffer being drained.
     pub(crate) scope: Text,
     pub(crate) epoch: u64,
@@ -215,8 +217,8 @@ impl Pipeline {
         });
         let (source, ingresses) = inputs.transpose()?.unwrap_or_default();
         let metrics = &options.metrics;
-        init_metrics(&takeover.versions, &plan, &progress, metrics);
         let shared = PipelineShared {
+            series: init_metrics(&takeover.versions, &plan, &progress, metrics),
             start_seqs: next_seqs(&buffer, dead_letters.as_ref()),
             started_ms: clock::now_ms(),
             replay_coordinator,
@@ -272,13 +274,19 @@ impl Pipeline {
     }
 
     /// Copies every dead letter to `sink`, labeled with this node's ID.
-    pub(crate) fn set_dead_letter_sink(&mut self, sink: SinkPlan, node_id: u64) {
+    pub(crate) fn set_dead_letter_sink(
+        &mut self,
+        sink: SinkPlan,
+        node_id: u64,
+        discarded_epoch: u64,
+    ) {
         let dead_letters = self.shared.dead_letters.clone().zip(self.log.clone());
         self.dead_letter_sink = dead_letters.map(|(dead_letters, log)| {
             Arc::new(DeadLetterSinkSync {
                 workflow: self.shared.plan.id.clone(),
                 epoch: self.shared.epoch,
-                node: format!("{node_id:016x}"),
+                node: DeadLetterSinkSync::node_label(node_id, discarded_epoch),
+                discarded_epoch,
                 sink,
                 host: self.host.clone(),
                 dead_letters,
@@ -497,12 +505,13 @@ fn init_metrics(
     plan: &ExecutionPlan,
     progress: &DeliveryProgress,
     metrics: &EngineMetrics,
-) {
+) -> RunSeries {
     let source = [&*plan.id, &*plan.source.id];
     progress.count_successes(metrics.processed.with_label_values(&source));
     if let Some(current) = versions.current() {
         metrics.init_workflow(plan, &current.graph);
     }
+    RunSeries::new(metrics, plan)
 }
 
 fn replay_coordinator(auto_replays: bool, is_draining_orphan: bool) -> Arc<ReplayCoordinator> {

@@ -1,5 +1,7 @@
 //! Monotonic counters of a workflow run.
 
+use prometheus::IntCounter;
+
 use super::pipeline::Workflow;
 use crate::observe::metrics::EngineMetrics;
 
@@ -33,32 +35,27 @@ pub struct WorkflowTotals {
 
 impl Workflow {
     /// Returns the workflow's cumulative counters.
-    pub fn totals(&self, metrics: &EngineMetrics) -> WorkflowTotals {
-        let (plan, (first_seq, first_dead_letter)) = (self.plan(), self.start_seqs());
-        let (workflow, source) = (&*plan.id, &*plan.source.id);
-        let error_counter = |stage| metrics.errors.with_label_values(&[workflow, source, stage]);
-        let errors = ["read", "transform", "sink"].map(|stage| error_counter(stage).get());
-        let duration = metrics.duration.with_label_values(&[workflow]);
-        let sinks = plan.sinks.iter().zip(self.delivered());
-        let sinks = sinks.map(|(sink, delivered)| {
-            let errors = metrics
-                .sink_write_errors
-                .with_label_values(&[workflow, &*sink.id]);
-            (delivered, errors.get())
-        });
+    pub fn totals(&self, _metrics: &EngineMetrics) -> WorkflowTotals {
+        let (first_seq, first_dead_letter) = self.start_seqs();
+        let series = self.series();
+        let sinks = series
+            .write_errors
+            .iter()
+            .zip(self.delivered())
+            .map(|(errors, delivered)| (delivered, errors.get()));
         let dead_letters = self.dead_letters();
         let next_dead_letter = dead_letters.map_or(0, |dead_letters| dead_letters.bounds().1);
         let (read_records, delivered_records) = self.record_counts();
         WorkflowTotals {
             taken: self.next_seq().saturating_sub(first_seq),
             dead_letters: next_dead_letter.saturating_sub(first_dead_letter),
-            errors: errors.iter().sum(),
-            latency_seconds: duration.get_sample_sum(),
-            batches: duration.get_sample_count(),
+            errors: series.errors.iter().map(IntCounter::get).sum(),
+            latency_seconds: series.duration.get_sample_sum(),
+            batches: series.duration.get_sample_count(),
             sinks: sinks.collect(),
             read_records,
             delivered_records,
-            filtered: metrics.filtered.with_label_values(&[workflow]).get(),
+            filtered: series.filtered.get(),
         }
     }
 }

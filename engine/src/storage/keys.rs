@@ -36,6 +36,7 @@
 //! | `discarded/{workflow}` | register | tables and sinks of discarded dead letters, as JSON, until that status has them |
 //! | `outcomes/{workflow}/{part}` | register | what became of retained messages at each sink ([`crate::buffer::outcomes`]) |
 //! | `resend/{workflow}` | register | the latest job that resends retained messages, as JSON |
+//! | `deleted:{workflow}` | register | the tombstone that was applied before the ID was used again, as JSON ([`crate::buffer::tombstone`]) |
 //! | `node` | register | the node's random ID, u64 |
 //!
 //! Names contain no other `/`, because IDs are validated when a bundle is parsed. The entries of a
@@ -54,6 +55,11 @@ pub(crate) fn scope_of(name: &str) -> Option<&str> {
     let mut parts = name.split('/');
     parts.next().filter(|kind| *kind != "shape")?;
     parts.next()
+}
+
+/// The name has no `/` and therefore no scope: it stays when the workflow's data moves elsewhere.
+pub(crate) fn applied_tombstone(workflow: &str) -> String {
+    format!("deleted:{workflow}")
 }
 
 pub(crate) fn imported(workflow: &str) -> String {

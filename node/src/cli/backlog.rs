@@ -39,7 +39,7 @@ enum BacklogCommand {
     },
     /// Deliver the messages of a backlog previously marked as lost
     Release(BacklogTargetArgs),
-    /// Permanently delete an orphaned backlog
+    /// Permanently delete a backlog that is orphaned or has no workflow
     Discard(BacklogTargetArgs),
 }
 
@@ -111,6 +111,7 @@ fn print(response: &Value) {
         .map(|backlog| {
             let state = match (&backlog["barred"], &backlog["set_aside"]) {
                 (Value::Bool(true), _) => "declared lost",
+                _ if backlog["workflow_exists"] == false => "no workflow",
                 (_, Value::Bool(true)) => "orphaned",
                 _ => "in use",
             };

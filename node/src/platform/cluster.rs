@@ -17,4 +17,5 @@ pub(crate) mod removal;
 pub(crate) mod rpc;
 pub(crate) mod status;
 pub(crate) mod subscriptions;
+pub(crate) mod tombstones;
 pub(crate) mod worker_gateway;

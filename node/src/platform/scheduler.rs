@@ -5,6 +5,8 @@ pub(crate) mod backlogs;
 mod buffer_choice;
 mod checkpoint;
 pub(crate) mod cluster_status;
+pub(crate) mod deletion;
+mod discarded_buffers;
 pub(crate) mod grpc_sources;
 pub(crate) mod handover;
 pub(crate) mod ordering;

@@ -1,5 +1,7 @@
 //! Changing a workflow's buffer, or deleting the workflow, leaves no data behind unnoticed.
 
+mod deletion;
+
 use std::{fs, path::Path};
 
 use hermod_testkit::NatsTestServer;

@@ -6,6 +6,7 @@ mod buffer_lifecycle;
 mod buffer_operations;
 mod clocks;
 mod dead_letters;
+mod deletion;
 mod handover;
 mod handshakes;
 mod held_messages;

@@ -356,6 +356,19 @@ impl MetadataRegistry {
         precondition: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
+        self.delete_workflow_with(id, precondition, audit, StoreTransaction::new())
+            .await
+    }
+
+    /// Like [`delete_workflow`](Self::delete_workflow), and applies `extra_changes` in the same
+    /// transaction.
+    pub async fn delete_workflow_with(
+        &self,
+        id: &str,
+        precondition: ObjectPrecondition,
+        audit: &AuditAction,
+        extra_changes: StoreTransaction,
+    ) -> Result<Revision, RegistryError> {
         let key = ObjectKey::new(ObjectKind::Workflow, id);
         let Some(entity) = self.latest(ObjectKind::Workflow, id).await? else {
             return Err(RegistryError::Missing(key));
@@ -392,7 +405,7 @@ impl MetadataRegistry {
         for kind in [ObjectKind::Status, ObjectKind::Checkpoint] {
             transaction = transaction.delete(ObjectKey::new(kind, id), ObjectPrecondition::Any);
         }
-        self.commit(transaction).await
+        self.commit(transaction.and(extra_changes)).await
     }
 
     /// Returns the retained versions of a workflow, newest first.

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use hermod_sdk::{Message, SourceCommand};
+use hermod_storage::StoreTransaction;
 use serde_json::Value;
 
 use crate::{
@@ -73,7 +74,20 @@ pub trait WorkflowService: Send + Sync + 'static {
         false
     }
 
-    /// Has the replicated data of a workflow removed, after the workflow has been deleted. Its
+    /// Returns the changes to commit together with the deletion of a stopped workflow, from which
+    /// nodes learn to remove its data. That includes its backlog and dead letters if `discard` is set.
+    ///
+    /// # Errors
+    /// Fails if the metadata store cannot be read. The workflow is then not deleted.
+    async fn prepare_deletion(
+        &self,
+        _workflow: &str,
+        _discard: bool,
+    ) -> Result<StoreTransaction, PlatformError> {
+        Ok(StoreTransaction::new())
+    }
+
+    /// Has the data of a workflow removed, after the workflow has been deleted. Its
     /// backlog and dead letters are removed only if `discard` is set.
     ///
     /// # Errors

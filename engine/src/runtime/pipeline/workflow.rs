@@ -27,6 +27,7 @@ use crate::{
         counters::GraphCounts,
         flow::SinkFlow,
         operators::OperatorStatus,
+        run_series::RunSeries,
         status::{SinkStatus, SourceStatus, WorkflowRunState, WorkflowRunStatus},
         tap::{LiveTap, TapError},
     },
@@ -71,6 +72,10 @@ impl Workflow {
     /// Returns the next message and dead-letter sequence numbers as of the start of this run.
     pub(crate) fn start_seqs(&self) -> (u64, u64) {
         self.shared.start_seqs
+    }
+
+    pub(crate) fn series(&self) -> &RunSeries {
+        &self.shared.series
     }
 
     /// Returns the number of messages read, and delivered to each sink, without table events.

@@ -20,6 +20,7 @@ use super::{
     key_transfer,
     peers::{self, PeerNode},
     rpc::{NodeRuntimeRequest, buffer::BufferMigrationRequest, call_peer},
+    tombstones,
 };
 use crate::{
     admin::dead_letters::to_json,
@@ -91,7 +92,7 @@ pub(crate) async fn move_in(
 }
 
 /// A workflow's first owner creates its checkpoint, which is deleted with it.
-async fn has_never_run(context: &PlatformContext, workflow: &str) -> bool {
+pub(crate) async fn has_never_run(context: &PlatformContext, workflow: &str) -> bool {
     let (registry, prefix) = (context.registry(), format!("{workflow}/"));
     let checkpoints =
         registry.list_by_prefix(ObjectKind::Checkpoint, &prefix, ReadConsistency::Latest);
@@ -134,14 +135,7 @@ pub(crate) async fn handle(
     let engine = &context.engine;
     match request {
         BufferMigrationRequest::Manifest { workflow, since } => {
-            let store = context.metadata.id();
-            let retired = engine.retire_if_fenced(&workflow, &store, since).await;
-            retired.map_err(|error| conflict(&error))?;
-            to_json(
-                &engine
-                    .export_manifest(&workflow)
-                    .map_err(|error| conflict(&error))?,
-            )
+            manifest(context, &workflow, since).await
         }
         BufferMigrationRequest::Records { stream, from } => {
             let records = engine.export_records(&stream, from).await;
@@ -189,6 +183,27 @@ pub(crate) async fn handle(
         }
         BufferMigrationRequest::Release { workflow } => release(context, &workflow).await,
     }
+}
+
+async fn manifest(
+    context: &PlatformContext,
+    workflow: &str,
+    since: u64,
+) -> Result<Value, PlatformError> {
+    tombstones::apply(context, workflow, ReadConsistency::Latest)
+        .await
+        .map_err(|error| conflict(&error))?;
+
+    let engine = &context.engine;
+    engine
+        .retire_if_fenced(workflow, &context.metadata.id(), since)
+        .await
+        .map_err(|error| conflict(&error))?;
+    to_json(
+        &engine
+            .export_manifest(workflow)
+            .map_err(|error| conflict(&error))?,
+    )
 }
 
 async fn release(context: &PlatformContext, workflow: &str) -> Result<Value, PlatformError> {

@@ -3,6 +3,7 @@
 use hermod_storage::{ObjectKind, ReadConsistency, registry::RegistryError};
 use serde::{Deserialize, Serialize};
 
+use super::tombstones;
 use crate::platform::{base::node_id::hex, context::PlatformContext};
 
 /// A backlog on a node's disk, as recorded in the store.
@@ -16,6 +17,18 @@ pub(crate) struct ReportedBacklog {
     /// Whether it was orphaned by a newer owner, as far as its node knows.
     #[serde(rename = "set_aside")]
     pub(crate) is_orphaned: bool,
+}
+
+impl ReportedBacklog {
+    /// Returns whether it was discarded with its workflow, which its node may not know yet.
+    pub(crate) async fn is_discarded(&self, context: &PlatformContext) -> bool {
+        let Ok(tombstone) = tombstones::read(context, &self.workflow, ReadConsistency::Local).await
+        else {
+            return false;
+        };
+        let may_be_reused = tombstone.has_older_members && self.epoch > tombstone.epoch;
+        tombstone.discards_stream(&self.stream) && !may_be_reused
+    }
 }
 
 /// The backlogs that a node last reported.
@@ -48,16 +61,21 @@ pub(super) async fn orphaned_backlogs(
             .registry()
             .list_by_prefix(ObjectKind::Backlog, &hex(member.id), ReadConsistency::Local)
             .await?;
-        let orphaned = reports
+        let orphaned: Vec<_> = reports
             .iter()
             .filter_map(|report| serde_json::from_slice::<ReportedDisk>(&report.document).ok())
             .flat_map(|disk| disk.streams)
-            .filter(|stream| stream.is_orphaned && stream.end > stream.cursor);
-        backlogs.extend(orphaned.map(|stream| OrphanedBacklog {
-            node_id: member.id,
-            node_name: member.name.clone(),
-            workflow: stream.workflow,
-        }));
+            .filter(|stream| stream.is_orphaned && stream.end > stream.cursor)
+            .collect();
+        for stream in orphaned {
+            if !stream.is_discarded(context).await {
+                backlogs.push(OrphanedBacklog {
+                    node_id: member.id,
+                    node_name: member.name.clone(),
+                    workflow: stream.workflow,
+                });
+            }
+        }
     }
     Ok(backlogs)
 }

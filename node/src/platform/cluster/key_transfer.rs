@@ -6,10 +6,12 @@ use std::time::Duration;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use hermod_engine::{MigrationError, Workflow};
+use hermod_storage::ReadConsistency;
 
 use super::{
     peers::{self, PeerNode},
     rpc::{NodeRuntimeRequest, buffer::BufferMigrationRequest, call_peer},
+    tombstones,
 };
 use crate::platform::{context::PlatformContext, documents::compatibility::CLUSTER_BUFFER};
 
@@ -73,6 +75,10 @@ pub(crate) async fn send(
     workflow: &str,
     owner: u64,
 ) -> Result<(), MigrationError> {
+    tombstones::apply(context, workflow, ReadConsistency::Latest)
+        .await
+        .map_err(|error| failed(&error))?;
+
     let peer = &peers::find(context, owner).await;
     let store = move |record: Bytes| async move {
         let record = BASE64.encode(record);

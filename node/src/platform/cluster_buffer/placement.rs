@@ -70,15 +70,15 @@ pub(crate) async fn records(
     Ok(records.collect())
 }
 
-/// Requests the removal of a deleted workflow's data, if it has any in the cluster buffer.
-pub(crate) async fn mark_deleted(
+/// Returns the change that has a deleted workflow's data removed from the cluster buffer.
+pub(crate) async fn prepare_deletion(
     registry: &MetadataRegistry,
     workflow: &str,
     may_discard: bool,
-) -> Result<(), RegistryError> {
-    let (key, store) = (key(workflow), registry.store());
-    let Some(placed) = store.get(&key, ReadConsistency::Latest).await? else {
-        return Ok(());
+) -> Result<StoreTransaction, RegistryError> {
+    let key = key(workflow);
+    let Some(placed) = registry.store().get(&key, ReadConsistency::Latest).await? else {
+        return Ok(StoreTransaction::new());
     };
     let previous: PlacementRecord = serde_json::from_slice(&placed.document).unwrap_or_default();
     let record = PlacementRecord {
@@ -86,13 +86,7 @@ pub(crate) async fn mark_deleted(
         may_discard: may_discard || previous.may_discard,
         revision: None,
     };
-    let unchanged = ObjectPrecondition::Version(placed.version);
-    // A new workflow with this ID may already be running.
-    let workflow = ObjectKey::new(ObjectKind::Workflow, workflow);
-    let transaction = StoreTransaction::new()
-        .check(workflow, ObjectPrecondition::Absent)
-        .put(key, unchanged, json!(record).to_string());
-    registry.commit(transaction).await.map(drop)
+    Ok(StoreTransaction::new().put(key, ObjectPrecondition::Any, json!(record).to_string()))
 }
 
 /// Ends a deletion. If the data was kept, a new workflow with the same ID gets it.

@@ -85,6 +85,9 @@ const STEP_SETTINGS: u32 = 8;
 /// First level that reads blocks of snapshot rows in a buffer.
 pub(crate) const BLOCKS: u32 = 8;
 
+/// First level that applies the tombstones of deleted workflows.
+pub(crate) const TOMBSTONES: u32 = 9;
+
 /// The level of a member that publishes none.
 pub(crate) const FIRST: u32 = 1;
 
@@ -141,6 +144,15 @@ impl ClusterCompatibility {
         } else {
             u8::from(self.all_support(CONNECTORS))
         }
+    }
+
+    /// Returns whether a member is known not to support a level.
+    pub(crate) fn is_below(&self, name: &str, level: u32) -> bool {
+        let outdated = self.outdated.read().unwrap_or_else(PoisonError::into_inner);
+        outdated
+            .iter()
+            .flatten()
+            .any(|member| member.name == name && member.level < level)
     }
 
     /// Returns the member with the lowest level, if that is known to be below `level`.

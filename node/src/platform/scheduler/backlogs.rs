@@ -35,6 +35,9 @@ pub(crate) async fn all(context: &PlatformContext) -> Result<Vec<StreamBacklog>,
             continue;
         };
         for stream in disk.streams {
+            if stream.is_discarded(context).await {
+                continue;
+            }
             let lease = context.lease(&stream.workflow).await;
             let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
             let is_owner = owner.is_some_and(|owner| hex(owner.node) == *object.key.id);

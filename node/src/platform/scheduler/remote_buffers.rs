@@ -14,7 +14,7 @@ use serde_json::json;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::handover::lost_marker_key;
+use super::{discarded_buffers, handover::lost_marker_key};
 use crate::platform::context::{PlatformContext, workflow_lease_name};
 
 /// Key prefix of the records; the workflow ID follows. Older versions ignore them.
@@ -162,13 +162,22 @@ pub(super) async fn record_stop(
     }
 }
 
-/// Removes the record of a deleted workflow.
-pub(crate) async fn forget(context: &PlatformContext, workflow: &str) -> Result<(), RegistryError> {
-    if read(context, workflow).await?.is_none() {
-        return Ok(());
-    }
-    let transaction = StoreTransaction::new().delete(key(workflow), ObjectPrecondition::Any);
-    context.registry().commit(transaction).await.map(drop)
+/// Returns the changes that remove the record of a deleted workflow, and have its buffer emptied if
+/// its messages are discarded.
+pub(super) async fn prepare_deletion(
+    context: &PlatformContext,
+    workflow: &str,
+    discard: bool,
+) -> Result<StoreTransaction, RegistryError> {
+    let Some(stored) = read(context, workflow).await? else {
+        return Ok(StoreTransaction::new());
+    };
+    let request = if discard {
+        discarded_buffers::request(context, workflow, stored.buffer.sink).await?
+    } else {
+        discarded_buffers::cancel(workflow)
+    };
+    Ok(request.delete(key(workflow), ObjectPrecondition::Any))
 }
 
 /// Lists the remote buffers that keep their workflows from starting.

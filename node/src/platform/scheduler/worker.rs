@@ -111,6 +111,8 @@ pub(crate) struct WorkflowWorker {
     running: HashMap<String, OwnedWorkflow>,
     failed: HashMap<String, FailedWorkflow>,
     busy: HashSet<String>,
+    /// When this node last tried to empty a deleted workflow's remote buffer.
+    purge_attempts: HashMap<String, Instant>,
     tasks: JoinSet<WorkerTaskOutcome>,
     /// The workflow that each task in `work` operates on.
     task_workflows: HashMap<Id, String>,
@@ -141,6 +143,7 @@ impl WorkflowWorker {
             running: HashMap::new(),
             failed: HashMap::new(),
             busy: HashSet::new(),
+            purge_attempts: HashMap::new(),
             tasks: JoinSet::new(),
             task_workflows: HashMap::new(),
             // Each workflow ends once per run; the capacity allows all of them to end at once.
@@ -230,6 +233,7 @@ impl WorkflowWorker {
                 self.drain_requested(&desired);
                 self.start_desired(desired);
                 self.remove_deleted().await;
+                self.purge_remote_buffers().await;
                 self.orphans.tick(&self.active_ids()).await;
             }
             Err(error) => {

@@ -16,11 +16,11 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_api::{ErrorCode, SetupOffer};
-use hermod_engine::BufferBacklog;
+use hermod_engine::{BufferBacklog, internal::discard_workflow_data};
 use hermod_sdk::Secret;
 use hermod_storage::{
-    AuditEntryDraft, ObjectPrecondition, RaftStore, ReadConsistency, StoreArchive,
-    StoreTransaction,
+    AuditEntryDraft, ObjectKey, ObjectKind, ObjectPrecondition, RaftStore, ReadConsistency,
+    StoreArchive, StoreTransaction,
     registry::{self, AuditAction},
 };
 use serde_json::{Value, json};
@@ -292,21 +292,23 @@ impl PlatformControlHandler {
     async fn backlogs(&self) -> Result<Value, CommandError> {
         let mut rows = Vec::new();
         for backlog in self.context.engine.backlogs() {
-            if backlog.messages() == 0 && !backlog.is_orphaned() {
+            let has_workflow = self.has_workflow(&backlog, ReadConsistency::Local).await?;
+            if backlog.messages() == 0 && !backlog.is_orphaned() && has_workflow {
                 continue;
             }
             let is_lost = self.is_declared_lost(&backlog).await?;
             rows.push(json!({
                 "workflow": backlog.workflow, "stream": backlog.stream,
                 "messages": backlog.messages(), "set_aside": backlog.is_orphaned(), "barred": is_lost,
+                "workflow_exists": has_workflow,
             }));
         }
         Ok(Value::Array(rows))
     }
 
-    /// Discards an orphaned backlog and its messages.
+    /// Discards a backlog that is orphaned or has no workflow.
     async fn discard_backlog(&self, stream: &str) -> Result<Value, CommandError> {
-        let backlog = self.find_orphaned(stream)?;
+        let backlog = self.find_unused(stream).await?;
         let messages = backlog.messages();
         // Write the audit entry first, so that nothing is discarded without one.
         let audit = AuditAction::of_node("backlog.discard")
@@ -318,7 +320,12 @@ impl PlatformControlHandler {
             .record(entry)
             .await
             .map_err(store_error)?;
-        let discarded = self.context.engine.discard_orphaned(&backlog.scope).await;
+        let engine = &self.context.engine;
+        let discarded = if backlog.is_orphaned() {
+            engine.discard_orphaned(&backlog.scope).await
+        } else {
+            discard_workflow_data(engine, &backlog.workflow).await
+        };
         discarded.map_err(|error| CommandError::new(ErrorCode::Control, error))?;
         self.clear_lost_marker(&backlog, None).await?;
         Ok(json!({"stream": stream, "messages": messages}))
@@ -326,10 +333,13 @@ impl PlatformControlHandler {
 
     /// Allows a backlog that was declared lost to be drained after all.
     async fn release_backlog(&self, stream: &str) -> Result<Value, CommandError> {
-        let backlog = self.find_orphaned(stream)?;
+        let backlog = self.find_unused(stream).await?;
         if !self.is_declared_lost(&backlog).await? {
-            let message =
-                format!("`{stream}` was not declared lost, so it is drained automatically");
+            let message = format!(
+                "`{stream}` was not declared lost, so it is drained automatically while workflow \
+                 `{}` runs",
+                backlog.workflow
+            );
             return Err(CommandError::new(ErrorCode::NoSuchWorkflow, message));
         }
         let audit =
@@ -339,11 +349,33 @@ impl PlatformControlHandler {
         Ok(json!({"stream": stream, "messages": backlog.messages()}))
     }
 
-    fn find_orphaned(&self, stream: &str) -> Result<BufferBacklog, CommandError> {
-        let backlogs = self.context.engine.backlogs().into_iter();
-        let mut backlogs = backlogs.filter(|backlog| backlog.stream == stream);
-        match backlogs.next() {
+    async fn has_workflow(
+        &self,
+        backlog: &BufferBacklog,
+        consistency: ReadConsistency,
+    ) -> Result<bool, CommandError> {
+        let key = ObjectKey::new(ObjectKind::Workflow, backlog.workflow.as_str());
+        self.context
+            .store()
+            .get(&key, consistency)
+            .await
+            .map(|workflow| workflow.is_some())
+            .map_err(|error| CommandError::new(ErrorCode::Store, error))
+    }
+
+    /// Finds a backlog that is not the active buffer of a workflow.
+    async fn find_unused(&self, stream: &str) -> Result<BufferBacklog, CommandError> {
+        let found = self
+            .context
+            .engine
+            .backlogs()
+            .into_iter()
+            .find(|backlog| backlog.stream == stream);
+        match found {
             Some(backlog) if backlog.is_orphaned() => Ok(backlog),
+            Some(backlog) if !self.has_workflow(&backlog, ReadConsistency::Latest).await? => {
+                Ok(backlog)
+            }
             Some(backlog) => {
                 let workflow = &backlog.workflow;
                 let message = format!("`{stream}` is the active buffer of workflow `{workflow}`");

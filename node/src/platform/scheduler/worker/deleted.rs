@@ -1,20 +1,55 @@
-//! Removes the data of deleted workflows from the buffer groups that this node leads.
+//! Removes the data of deleted workflows from the buffer groups that this node leads, and from
+//! remote buffers. The node's own log is cleaned by [`tombstones`](crate::platform::cluster::tombstones).
 
 use std::time::Duration;
 
 use hermod_engine::ClusterReleaseError;
 use hermod_storage::{ReadConsistency, registry::RegistryError};
+use tokio::time::Instant;
 
 use super::{WorkflowWorker, state::WorkerTaskOutcome};
 use crate::platform::{
     cluster_buffer::{LedGroup, placement},
-    context::PlatformContext,
+    context::{PlatformContext, workflow_lease_name},
+    scheduler::discarded_buffers,
 };
 
 /// Delay before a failed removal is retried.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
+/// Interval between attempts to empty a remote buffer, whose server may be down for long.
+const PURGE_INTERVAL: Duration = Duration::from_secs(30);
+
 impl WorkflowWorker {
+    /// Starts emptying the remote buffers of deleted workflows. If the ID is in use again, that is
+    /// left to the start of the new workflow, whose lease must not move here.
+    pub(super) async fn purge_remote_buffers(&mut self) {
+        let Ok(pending) = discarded_buffers::pending(&self.context).await else {
+            return;
+        };
+        self.purge_attempts
+            .retain(|id, started| pending.contains(id) && started.elapsed() < PURGE_INTERVAL);
+
+        for id in pending {
+            if self.desired.exists(&id)
+                || self.busy.contains(&id)
+                || self.purge_attempts.contains_key(&id)
+            {
+                continue;
+            }
+            self.purge_attempts.insert(id.clone(), Instant::now());
+            let context = self.context.clone();
+            self.spawn_task(id.clone(), async move {
+                let lease = workflow_lease_name(&id);
+                if let Ok(Some(acquired)) = context.leases.acquire(&lease).await {
+                    discarded_buffers::purge(&context, &id, acquired.grant.epoch).await;
+                    context.leases.release(&lease).await;
+                }
+                WorkerTaskOutcome::Stopped(id)
+            });
+        }
+    }
+
     /// Starts the pending removals. A workflow with the same ID cannot start here meanwhile.
     pub(super) async fn remove_deleted(&mut self) {
         let Ok(mut records) = placement::records(self.context.registry()).await else {

@@ -24,6 +24,7 @@ use crate::platform::{
         node_id::hex,
         worker_record,
     },
+    cluster::tombstones,
     cluster_buffer::{
         LedGroup,
         placement::{self, RequestedBuffer},
@@ -273,7 +274,7 @@ impl DesiredStateReader {
     }
 
     /// Returns the unowned stateful workflows that last ran on another node and whose operator
-    /// state is also in the store.
+    /// state is also in the store, or that have none because the lease is a deleted workflow's.
     async fn resumable_workflows(
         &self,
         leases: &HashMap<String, Lease>,
@@ -283,10 +284,15 @@ impl DesiredStateReader {
         let workflows = self.workflows.iter();
         for (id, cached) in workflows.filter(|(_, cached)| cached.active && cached.has_local_state)
         {
-            let is_unowned = leases.get(&workflow_lease_name(id)).is_some_and(|lease| {
+            let Some(lease) = leases.get(&workflow_lease_name(id)).filter(|lease| {
                 lease.node != self.context.owner.node && lease.live_owner(now_ms).is_none()
-            });
-            if is_unowned && has_saved_state(&self.context, id, &cached.document).await {
+            }) else {
+                continue;
+            };
+            let is_new = tombstones::read(&self.context, id, ReadConsistency::Local)
+                .await
+                .is_ok_and(|tombstone| lease.epoch <= tombstone.discarded_epoch);
+            if is_new || has_saved_state(&self.context, id, &cached.document).await {
                 resumable.insert(id.clone());
             }
         }

@@ -17,6 +17,7 @@ use serde_json::Value;
 use tokio::{task::JoinSet, time::Instant};
 
 use crate::platform::{
+    cluster::tombstones,
     context::PlatformContext,
     documents::catalog,
     scheduler::{
@@ -226,6 +227,10 @@ impl OrphanDrainer {
         if !RegistryEntity::is(&entity, "active") {
             return Err("its workflow is stopped".to_owned());
         }
+        // If this discards the backlog, the drain below fails to find it.
+        tombstones::apply_before_use(context, &backlog.workflow)
+            .await
+            .map_err(|error| error.to_string())?;
         let bundle = context.registry().bundle_of(&entity.document).await;
         let bundle = bundle.map_err(|error| error.to_string())?;
         let validated = catalog::check(&context.decrypt_bundle(bundle.clone())?)
@@ -283,7 +288,7 @@ impl OrphanDrainer {
             Ok(ended) => ended,
             Err(error) => return tracing::error!(%error, "backlog drain task failed"),
         };
-        self.drains.remove(&scope);
+        let drain = self.drains.remove(&scope);
         self.context.engine.forget(&scope);
         let backlog = self
             .context
@@ -302,15 +307,15 @@ impl OrphanDrainer {
                 Ok(false) => {}
                 Err(error) => tracing::warn!(scope, %error, "cannot remove drained backlog"),
             }
-        } else {
+        } else if backlog.is_some() {
             tracing::warn!(scope, ended = %describe_end(&ended), "orphaned backlog was not fully drained; retrying");
             self.retry_at
                 .insert(scope.clone(), Instant::now() + RETRY_DELAY);
         }
-        if let Some(backlog) = backlog {
+        if let Some(drain) = drain {
             self.context
                 .leases
-                .release(&drain_lease(&backlog.stream))
+                .release(&drain_lease(&drain.stream))
                 .await;
         }
     }

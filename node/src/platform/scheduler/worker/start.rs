@@ -7,8 +7,8 @@ use hermod_engine::{Workflow, WorkflowOwnership, WorkflowPlan};
 use hermod_history::WorkflowStartRecord;
 use hermod_sdk::ConfigProblem;
 use hermod_storage::{
-    ObjectKey, ObjectPrecondition, ReadConsistency, StoreError, StoreErrorKind, StoreOperation,
-    StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreError, StoreErrorKind,
+    StoreOperation, StoreTransaction,
 };
 use serde_json::json;
 use tokio::sync::mpsc;
@@ -26,6 +26,7 @@ use crate::{
         cluster::{
             buffer_migration::{self, BufferMoveError},
             key_transfer, peers,
+            tombstones::{self, TombstoneError},
         },
         cluster_buffer::{GroupLease, LedGroup, placement},
         context::{PlatformContext, workflow_lease_name},
@@ -33,7 +34,8 @@ use crate::{
         metadata::leases::AcquiredLease,
         scheduler::{
             checkpoint::{StoredSourceCheckpoint, checkpoint_key},
-            handover, remote_buffers, resend_job, source_resources, stored_tables,
+            discarded_buffers, handover, remote_buffers, resend_job, source_resources,
+            stored_tables,
         },
     },
 };
@@ -83,6 +85,13 @@ impl WorkflowStarter {
                 return WorkerTaskOutcome::NotStarted(id, Box::new(desired), error.to_string());
             }
         };
+        // A deletion covers only the epochs before it, so the deleted workflow must not run in this one.
+        if !self.is_current(&id, &desired).await {
+            self.context.leases.release(&lease).await;
+            return WorkerTaskOutcome::LeaseUnavailable(id);
+        }
+        discarded_buffers::purge(&self.context, &id, acquired.grant.epoch).await;
+
         let _permit = self.limiter.start().await;
         if acquired.lost.is_cancelled() {
             return WorkerTaskOutcome::LeaseUnavailable(id);
@@ -103,9 +112,27 @@ impl WorkflowStarter {
         }
     }
 
-    /// Moves the workflow's data into or out of the cluster buffer if its buffer type has changed.
+    /// Returns whether the store still has the revision of the workflow that is being started.
+    async fn is_current(&self, id: &str, desired: &DesiredWorkflow) -> bool {
+        let key = ObjectKey::new(ObjectKind::Workflow, id);
+        let stored = self.context.store().get(&key, ReadConsistency::Local).await;
+        matches!(stored, Ok(Some(stored)) if stored.version == desired.revision.revision)
+    }
+
+    /// Removes the data of a deleted workflow with the same ID. Then moves this one's data into or
+    /// out of the cluster buffer if its buffer type has changed.
     async fn move_data(&self, id: &str, desired: &DesiredWorkflow) -> Result<(), BufferMoveError> {
         let context = &self.context;
+        if !self.is_current(id, desired).await {
+            return Err(BufferMoveError::Pending);
+        }
+        tombstones::apply_before_use(context, id)
+            .await
+            .map_err(|error| match error {
+                TombstoneError::Store(_) => BufferMoveError::Pending,
+                TombstoneError::Log(_) => BufferMoveError::Failed(error.to_string()),
+            })?;
+
         match &desired.group {
             Some(group) if group.log.holds(id) => Ok(()),
             Some(group) => buffer_migration::move_in(context, id, &group.log).await,

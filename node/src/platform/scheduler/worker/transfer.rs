@@ -10,6 +10,7 @@ use std::{
 };
 
 use hermod_engine::{DeadLetterChunk, MigrationError};
+use hermod_storage::ReadConsistency;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -18,6 +19,7 @@ use crate::platform::{
         buffer_migration, key_transfer,
         peers::{self, PeerNode},
         rpc::buffer::BufferMigrationRequest,
+        tombstones,
     },
     cluster_buffer::placement,
     context::PlatformContext,
@@ -144,6 +146,9 @@ async fn send_dead_letters(
         let peer = peers::find(context, successor).await;
         receiver.peer = Some(peer.ok_or_else(|| unknown(&"the next owner is unreachable"))?);
     }
+    tombstones::apply(context, workflow, ReadConsistency::Latest)
+        .await
+        .map_err(|error| unknown(&error))?;
     let (engine, node) = (&context.engine, context.owner.node);
     let sent = engine.hand_over_dead_letters(workflow, node, |chunk| receiver.adopt(chunk));
     sent.await?;

@@ -6,12 +6,13 @@ use hermod_api::{
     internal::{OutcomePage, OutcomeQuery, ResendCommand, ResendStatus},
     platform::{
         BufferedMessagePage, DocumentDiagnostic, EndpointClaim, MessageQuery, PlatformError,
-        ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand, TablePage, TableQuery,
-        TapPollResponse, TapQuery, WaitProgress, WorkflowService, WorkflowTraceView, extended,
+        PlatformErrorKind, ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand,
+        TablePage, TableQuery, TapPollResponse, TapQuery, WaitProgress, WorkflowService,
+        WorkflowTraceView, extended,
     },
 };
 use hermod_sdk::{Message, SourceCommand};
-use hermod_storage::ReadConsistency;
+use hermod_storage::{ReadConsistency, StoreTransaction};
 use serde_json::Value;
 
 use super::ApiBackend;
@@ -20,12 +21,13 @@ use crate::platform::{
     cluster::{
         rpc::{self, NodeRuntimeRequest},
         status::is_unreplicated,
+        tombstones,
     },
     cluster_buffer::{self, placement},
     documents::{catalog, trace},
     scheduler::{
         cluster_status::{self, WorkflowOwner},
-        grpc_sources, handover, ordering, remote_buffers, stored_resend_job,
+        deletion, grpc_sources, handover, ordering, stored_resend_job,
     },
     services::{
         handler::{list_retained, send_source_command},
@@ -51,6 +53,11 @@ impl WorkflowService for ApiBackend {
         &self,
         bundle: &Value,
     ) -> Result<EndpointClaim, Vec<DocumentDiagnostic>> {
+        let id = bundle["workflow"]["id"].as_str().unwrap_or_default();
+        if let Some(conflict) = deletion::check_id_reuse(&self.context, id).await {
+            return Err(vec![conflict]);
+        }
+
         self.context
             .paths
             .claim(self.context.registry(), bundle)
@@ -110,12 +117,21 @@ impl WorkflowService for ApiBackend {
         is_passing_on.await.unwrap_or(true)
     }
 
-    async fn remove_data(&self, workflow: &str, discard: bool) -> Result<(), PlatformError> {
-        let removal = async {
-            placement::mark_deleted(self.context.registry(), workflow, discard).await?;
-            remote_buffers::forget(&self.context, workflow).await
-        };
-        removal.await.map_err(|error| from_registry_error(&error))
+    async fn prepare_deletion(
+        &self,
+        workflow: &str,
+        discard: bool,
+    ) -> Result<StoreTransaction, PlatformError> {
+        deletion::prepare(&self.context, workflow, discard)
+            .await
+            .map_err(|error| from_registry_error(&error))
+    }
+
+    /// Removes this node's share before the response. Other nodes follow when they see the tombstone.
+    async fn remove_data(&self, workflow: &str, _discard: bool) -> Result<(), PlatformError> {
+        tombstones::apply(&self.context, workflow, ReadConsistency::Local)
+            .await
+            .map_err(|error| PlatformError::new(PlatformErrorKind::Unavailable, error.to_string()))
     }
 
     async fn tap(
