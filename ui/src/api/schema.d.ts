@@ -2538,6 +2538,11 @@ export interface components {
             valid: boolean;
             /** @description Errors and warnings. */
             problems: components["schemas"]["ProblemAt"][];
+            /**
+             * @description What moving to the latest edition would change. Present for a saved workflow of an earlier
+             *     edition.
+             */
+            edition_changes?: string[] | null;
         };
         /** @description A complete list that is short enough not to need pagination. */
         Whole3: {
@@ -3115,6 +3120,8 @@ export interface components {
         };
         /** @description An exported bundle, without secrets. */
         BundleView: {
+            /** @description The edition, if the workflow states one. */
+            edition?: unknown;
             /** @description The workflow. */
             workflow: {
                 [key: string]: unknown;
@@ -5043,6 +5050,11 @@ export interface components {
         };
         /** @description A workflow to save. Fields that are not listed here are stored too. */
         WorkflowDraft: {
+            /**
+             * @description The edition, 1 or 2, which selects the defaults. If omitted, a new workflow has edition 1, and
+             *     an existing one keeps its edition.
+             */
+            edition?: unknown;
             /** @description Workflow ID. Generated if omitted. */
             id?: string | null;
             /** @description Display name. */
@@ -5107,6 +5119,11 @@ export interface components {
         };
         /** @description A bundle: a workflow together with the sources and sinks that it uses. */
         BundleDraft: {
+            /**
+             * @description The edition, 1 or 2, which selects the defaults. If omitted, a new workflow has edition 1, and
+             *     an existing one keeps its edition.
+             */
+            edition?: unknown;
             /** @description The workflow. */
             workflow: components["schemas"]["WorkflowDraft"];
             /** @description Named connections to save with the workflow. Saved ones need not be listed. */
