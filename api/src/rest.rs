@@ -140,11 +140,7 @@ impl RestApi {
         };
         let routes = routes::routes();
         let (schemas, components) = openapi::request_schemas(&routes);
-        let validators =
-            RequestValidators::new(schemas, &components).map_err(|reason| ApiError::Option {
-                option: "routes",
-                reason,
-            })?;
+        let validators = RequestValidators::new(schemas, components);
         let options = Arc::new(options);
         let services = Arc::new(ApiServices {
             origins: AllowedOrigins::new(&options.allow_origins)?,
@@ -161,7 +157,7 @@ impl RestApi {
             status_cache: WorkflowStatusCache::default(),
             ingress_address: Arc::default(),
             permissions: routes.iter().map(ApiRoute::permission).collect(),
-            openapi_document: openapi::document(&routes),
+            openapi_document: std::sync::LazyLock::new(openapi),
             options: options.clone(),
             hsts,
         });
@@ -192,4 +188,18 @@ fn resolve_registration_token(token: &Secret) -> Result<String, ApiError> {
 /// Returns the OpenAPI 3.1 document of the API.
 pub fn openapi() -> Value {
     openapi::document(&routes::routes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_request_schema_compiles_and_rejects_a_number() {
+        let (schemas, components) = openapi::request_schemas(&routes::routes());
+        let validators = RequestValidators::new(schemas.clone(), components);
+        for (id, _) in schemas {
+            assert!(!validators.check(id, &7.into()).is_empty(), "{id}");
+        }
+    }
 }

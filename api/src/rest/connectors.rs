@@ -86,7 +86,7 @@ pub(crate) async fn openapi(
 ) -> Result<ApiResponse, HttpProblem> {
     Ok(ApiResponse::compressed_json(
         &request,
-        &context.openapi_document,
+        &*context.openapi_document,
     ))
 }
 

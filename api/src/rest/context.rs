@@ -3,7 +3,7 @@
 use std::{
     net::SocketAddr,
     ops::Deref,
-    sync::{Arc, OnceLock},
+    sync::{Arc, LazyLock, OnceLock},
 };
 
 use hermod_storage::registry::MetadataRegistry;
@@ -56,7 +56,7 @@ pub(crate) struct ApiServices {
     pub(super) status_cache: WorkflowStatusCache,
     pub(super) ingress_address: Arc<OnceLock<IngressAddresses>>,
     pub(super) permissions: Vec<RoutePermission>,
-    pub(super) openapi_document: Value,
+    pub(super) openapi_document: LazyLock<Value>,
 }
 
 /// The dedicated ingress addresses, with the ports that were actually bound.
