@@ -177,6 +177,7 @@ async fn sqlite_keeps_row_history() {
 }
 
 #[tokio::test]
+#[ignore = "long: repeats the scenario with another server"]
 async fn mysql_keeps_row_history() {
     let database = MariaDbTestServer::shared().database();
     let config = super::mysql::config(&database.url(), json!({"history": {}}));

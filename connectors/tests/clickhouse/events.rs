@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use hermod_sdk::{ErrorKind, Message};
-use hermod_testkit::ClickHouseTestServer;
+use hermod_testkit::{ClickHouseTestServer, is_long_run};
 use serde_json::json;
 
 use super::{HELD_REQUESTS, Target, Writer, assert_contains, event, truncate};
@@ -97,6 +97,7 @@ async fn i3_too_many_parts_pause_the_sink_and_name_the_table() {
 }
 
 #[tokio::test]
+#[ignore = "long: writes a thousand partitions"]
 async fn i3_an_insert_with_too_many_partitions_is_split() {
     let target = Target::with_table("(n Int32) ENGINE = MergeTree PARTITION BY n ORDER BY n");
     target.open().await.write(&numbers(1..=1001)).await;
@@ -180,10 +181,12 @@ async fn i3_rows_arrive_if_the_server_crashed_between_their_token_and_their_part
         "(n Int32 EPHEMERAL, m Int32 DEFAULT n) ENGINE = MergeTree ORDER BY m",
     ];
 
+    let count = if is_long_run() { definitions.len() } else { 2 };
+
     // The interrupted rows equal earlier ones. Without merges, every engine shows how many it got.
     let events = numbers(1..=3);
     let mut writers = Vec::new();
-    for (index, definition) in definitions.iter().enumerate() {
+    for (index, definition) in definitions[..count].iter().enumerate() {
         for table in [format!("lost{index}"), format!("kept{index}")] {
             server.query(&format!(
                 "CREATE TABLE {table} {definition} SETTINGS max_bytes_to_merge_at_max_space_in_pool = 0"

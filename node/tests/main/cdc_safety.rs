@@ -75,6 +75,7 @@ fn i11_table_without_key_is_rejected_with_fix_and_captured_after_fix_on_postgres
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with another server"]
 fn i11_mysql_8_4_cdc_works_with_documented_privileges() {
     let server = MySqlTestServer::start_with(&[]);
     server.sql(

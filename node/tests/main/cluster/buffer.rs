@@ -132,6 +132,7 @@ impl NodeProcessCluster {
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with further handovers"]
 fn i1_backlog_and_dead_letters_survive_losing_two_owners_and_their_disks() {
     let mut scenario = ClusterScenario::with_buffer(&Value::Null);
     scenario.dead_letter_range(0..5);

@@ -39,6 +39,7 @@ pub(super) fn assert_delivered(service: &MockHttpService, expected: &[&str]) {
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with another buffer"]
 fn i4_drained_workers_deliver_their_backlogs_in_order() {
     let (cluster, service) = start_with(&json!({"type": "file"}));
     let first = cluster.wait_for_owner();

@@ -166,6 +166,7 @@ fn rolling_restart_fails_no_request(buffer: &Value) {
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with another buffer"]
 fn rolling_restart_with_file_buffer_fails_no_request() {
     rolling_restart_fails_no_request(&json!({"type": "file"}));
 }

@@ -118,6 +118,7 @@ fn assert_survives_disk_loss(engine: &str, sink: &Value, servers: &mut [impl Buf
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with another buffer"]
 fn i1_messages_replicated_to_nats_survive_owner_disk_loss() {
     let mut servers = NatsTestServer::start_three();
     let url = servers.each_ref().map(NatsTestServer::url).join(",");

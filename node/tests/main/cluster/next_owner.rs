@@ -66,6 +66,7 @@ fn i4_key_stays_behind_its_dead_letter_across_handovers() {
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with further handovers"]
 fn i4_key_stays_behind_its_dead_letter_when_the_workflow_returns_to_a_former_owner() {
     let mut bundle = webhook_to_file();
     bundle["workflow"]["buffer"] = json!({"type": "file"});

@@ -110,6 +110,7 @@ fn assert_aggregation_resumes(mut scenario: ClusterScenario) {
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with another buffer"]
 fn aggregation_resumes_on_new_owner_with_replayable_source() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("orders.ndjson");

@@ -147,6 +147,7 @@ fn i6_messages_that_a_restored_disk_cost_the_group_are_reported_and_delivered() 
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with a younger group"]
 fn i6_messages_of_a_group_founded_after_the_snapshot_are_delivered() {
     let [intact, restored, behind] = [0, 1, 2];
     let mut scenario = ClusterScenario {

@@ -46,6 +46,7 @@ fn i12_databases_are_copied_verified_and_replaced() {
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with another server"]
 fn i12_followed_copy_applies_changes_across_a_kill() {
     let source = PostgresTestServer::start_with(&[("wal_level", "logical")]);
     source.psql("CREATE TABLE items (id int PRIMARY KEY, name text)");
@@ -73,6 +74,7 @@ fn i12_followed_copy_applies_changes_across_a_kill() {
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with another server"]
 fn file_is_loaded_appended_and_replaced() {
     let target = ClickHouseTestServer::start();
     let url = url(&target);
