@@ -6,7 +6,6 @@ use hermod_engine::{
     Workflow,
     internal::{CutoverError, wait_for_cutover, wait_for_sources},
 };
-use hermod_sdk::{ConnectorError, Position, ReadOutcome};
 use tokio::{
     sync::watch,
     time::{sleep, timeout},
@@ -16,7 +15,7 @@ use super::{
     document::{self, source_of},
     error::{ConnectorResult, details, failed},
     guard::TargetGuard,
-    readable::READ_LIMIT,
+    readable::read_to_end,
     report::{self, CopyCheck},
     stall::OUTAGE_MAX,
 };
@@ -154,21 +153,31 @@ async fn wait_for_file(workflow: &Workflow, check: &CopyCheck<'_>) -> Result<(),
     )?);
     let delivered = || workflow.delivered_position(&check.plan.sinks[0].id);
 
-    let end: Result<Option<Position>, ConnectorError> = async {
-        let mut reader = file.open(delivered(), cx).await?;
-        reader.mark_each(false);
-        let mut end = None;
-        while let ReadOutcome::Batch(batch) = reader.read(READ_LIMIT).await? {
-            end = Some(batch.position);
-        }
-        Ok(end)
-    }
-    .await;
+    loop {
+        let start = delivered();
+        let Some(end) = read_to_end(&*file, start.clone(), cx.clone())
+            .await
+            .at_source()?
+        else {
+            return Ok(());
+        };
 
-    if let Some(end) = end.at_source()? {
-        while !delivered().is_some_and(|position| file.covers(&position, &end).unwrap_or(false)) {
+        // Two readers' positions are comparable only if they have a common start, and may still
+        // differ by blank lines. The rest of the file is then read again.
+        loop {
             sleep(REFRESH_INTERVAL).await;
+            let Some(position) = delivered() else {
+                continue;
+            };
+            if file.covers(&position, &end).unwrap_or(false) {
+                return Ok(());
+            }
+            if start
+                .as_ref()
+                .is_none_or(|start| *start != position && workflow.status().buffered == 0)
+            {
+                break;
+            }
         }
     }
-    Ok(())
 }

@@ -12,9 +12,9 @@ use futures_util::future::BoxFuture;
 use hermod_engine::WorkflowPlan;
 use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ConnectorSpec,
-    DeliveryGuarantee, ErrorKind, ErrorPolicy, PreflightFinding, Sink, SinkCapabilities,
-    SinkContext, SinkFactory, SinkHost, SinkWriteResult, TableNotice, TableNoticeKind, Text,
-    scan::TableTarget,
+    DeliveryGuarantee, ErrorKind, ErrorPolicy, PreflightFinding, RecordOutcome, Sink,
+    SinkCapabilities, SinkContext, SinkFactory, SinkHost, SinkWriteResult, TableNotice,
+    TableNoticeKind, Text, scan::TableTarget,
 };
 use serde_json::{Map, Value};
 use tokio::{
@@ -25,7 +25,7 @@ use tokio::{
 use super::{
     error::{FOREIGN_ROWS_HINT, failed},
     ownership::{OwnershipError, TableOwnership},
-    table_write::TableWrite,
+    table_write::{TableWrite, split_at_snapshots},
 };
 use crate::error::CommandError;
 
@@ -135,6 +135,7 @@ impl GuardedSinkFactory {
         Box::new(GuardedSink {
             inner,
             guard: self.guard.clone(),
+            has_single_writer: self.inner.spec().kind == "sqlite",
             notices: Vec::new(),
         })
     }
@@ -185,11 +186,28 @@ impl SinkFactory for GuardedSinkFactory {
 struct GuardedSink {
     inner: Box<dyn Sink>,
     guard: Arc<TargetGuard>,
+    /// Whether a write locks the whole database, so that nobody can fill a table meanwhile.
+    has_single_writer: bool,
     /// Those of the inner sink that the engine has yet to take.
     notices: Vec<TableNotice>,
 }
 
 impl GuardedSink {
+    async fn write_part(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let guard = self.guard.clone();
+        let mut ownership = guard.ownership.lock().await;
+        let writes = TableWrite::of(batch);
+        ownership
+            .begin_write(&writes)
+            .await
+            .map_err(|error| guard.to_sink_error(error))?;
+
+        let result = self.inner.write(batch).await;
+        let is_written = result.as_ref().map(|_| true).map_err(ConnectorError::kind);
+        self.end_write(&mut ownership, &writes, is_written).await;
+        result
+    }
+
     /// Prints what a write has altered, and records whether it has written its rows.
     async fn end_write(
         &mut self,
@@ -218,18 +236,26 @@ impl GuardedSink {
 #[async_trait]
 impl Sink for GuardedSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        let guard = self.guard.clone();
-        let mut ownership = guard.ownership.lock().await;
-        let writes = TableWrite::of(batch);
-        ownership
-            .begin_write(&writes)
-            .await
-            .map_err(|error| guard.to_sink_error(error))?;
+        if self.has_single_writer {
+            return self.write_part(batch).await;
+        }
 
-        let result = self.inner.write(batch).await;
-        let is_written = result.as_ref().map(|_| true).map_err(ConnectorError::kind);
-        self.end_write(&mut ownership, &writes, is_written).await;
-        result
+        let mut written = 0;
+        for part in split_at_snapshots(batch) {
+            if let SinkWriteResult::Each(of_part) = self.write_part(&part).await? {
+                // I3: the sink's offset must not pass a row before its dead letter is durable.
+                let rest = RecordOutcome::Retry {
+                    reason: "an earlier message was not written".to_owned(),
+                    after: None,
+                };
+                let mut outcomes = vec![RecordOutcome::Written; written];
+                outcomes.extend(of_part);
+                outcomes.resize(batch.records.len(), rest);
+                return Ok(SinkWriteResult::Each(outcomes));
+            }
+            written += part.records.len();
+        }
+        Ok(SinkWriteResult::All)
     }
 
     async fn write_blocks(

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use hermod_engine::WorkflowPlan;
 use hermod_sdk::{
-    ConnectorError, ErrorKind, ReadLimit, ReadOutcome, Source, SourceContext, SourceFactory,
+    ConnectorError, ErrorKind, Position, ReadLimit, ReadOutcome, Source, SourceContext,
+    SourceFactory,
 };
 use tokio::time::{Instant, timeout};
 
@@ -15,7 +16,7 @@ use super::{
 };
 use crate::error::CommandError;
 
-pub(super) const READ_LIMIT: ReadLimit = ReadLimit {
+const READ_LIMIT: ReadLimit = ReadLimit {
     messages: 4096,
     bytes: 4 << 20,
 };
@@ -33,7 +34,7 @@ pub(super) async fn read_sqlite(plan: &WorkflowPlan) -> Result<(), CommandError>
     }
 
     for (_, member) in members {
-        read_to_end(&*member, cx.clone())
+        read_to_end(&*member, None, cx.clone())
             .await
             .map_err(|error| unreadable(&error))?;
     }
@@ -100,10 +101,21 @@ pub(super) async fn rehearse(
     Ok(())
 }
 
-async fn read_to_end(factory: &dyn SourceFactory, cx: SourceContext) -> Result<(), ConnectorError> {
-    let mut source = factory.open(None, cx).await?;
-    while let ReadOutcome::Batch(_) = source.read(READ_LIMIT).await? {}
-    source.close().await
+/// Reads a source that ends, and returns its last position if it had anything after `start`.
+pub(super) async fn read_to_end(
+    factory: &dyn SourceFactory,
+    start: Option<Position>,
+    cx: SourceContext,
+) -> Result<Option<Position>, ConnectorError> {
+    let mut source = factory.open(start, cx).await?;
+    source.mark_each(false);
+
+    let mut end = None;
+    while let ReadOutcome::Batch(batch) = source.read(READ_LIMIT).await? {
+        end = Some(batch.position);
+    }
+    source.close().await?;
+    Ok(end)
 }
 
 async fn read_until_started(source: &mut dyn Source) -> Result<(), ConnectorError> {

@@ -1,5 +1,7 @@
 //! What a batch is about to do to each of its tables.
 
+use std::borrow::Cow;
+
 use hermod_connectors::internal::expand_block;
 use hermod_sdk::{Batch, Column, Message, Operation, TableEvent};
 
@@ -80,4 +82,62 @@ impl<'a> TableWrite<'a> {
             .map(|row| expected_values(row, target))
             .collect()
     }
+}
+
+/// Splits a batch where the snapshot of another of a server's tables begins, so that no other
+/// table's slow write comes between the check of that table and its first rows.
+pub(super) fn split_at_snapshots(batch: &Batch) -> Vec<Cow<'_, Batch>> {
+    let records = &batch.records;
+    let mut tables: Vec<&Message> = Vec::new();
+    let mut ends = Vec::new();
+    for (index, record) in records.iter().enumerate() {
+        let message = &record.message;
+        if is_server_snapshot(message)
+            && !tables
+                .iter()
+                .rev()
+                .any(|table| table.has_same_table(message))
+        {
+            tables.push(message);
+            if index > 0 && records[index - 1].seq < record.seq {
+                ends.push(index);
+            }
+        }
+    }
+    if ends.is_empty() {
+        return vec![Cow::Borrowed(batch)];
+    }
+
+    let mut parts = Vec::new();
+    let mut start = 0;
+    for end in ends.into_iter().chain([records.len()]) {
+        let part = &records[start..end];
+        let mut token = batch.token.clone();
+        if end < records.len() {
+            token.last = records[end - 1].seq;
+            token.position = part
+                .iter()
+                .rev()
+                .find_map(|record| record.message.position.clone());
+        }
+        parts.push(Cow::Owned(Batch {
+            records: part.to_vec(),
+            token,
+        }));
+        start = end;
+    }
+    parts
+}
+
+/// The rows of a SQLite file stay together, because the target checks their foreign keys.
+fn is_server_snapshot(message: &Message) -> bool {
+    !message.database.is_empty()
+        && (message.operation == Operation::Snapshot
+            || matches!(
+                message.table_event(),
+                Some(TableEvent::Truncate {
+                    before_snapshot: true,
+                    ..
+                })
+            ))
 }

@@ -2,7 +2,8 @@
 
 use std::{fs::File, io::Write as _};
 
-use hermod_testkit::PostgresTestServer;
+use bson::doc;
+use hermod_testkit::{MongodbTestServer, PostgresTestServer};
 use rustix::process::Signal;
 
 use super::CopyDirectory;
@@ -104,4 +105,25 @@ fn i14_unreadable_source_ends_the_copy_and_replaces_nothing() {
     directory.sqlite("shop.db", "CREATE TABLE items AS SELECT 7 AS id");
     directory.copy(&format!("{sides} --replace"), 1, "nothing was deleted");
     assert_eq!(directory.rows("shop.db"), "{\"id\":7}\n");
+}
+
+#[test]
+#[ignore = "long: repeats the scenario with another server"]
+fn i12_ctrl_c_catches_up_with_mongodb() {
+    let source = MongodbTestServer::start();
+    let insert = |id: i32| source.run("shop", doc! {"insert": "items", "documents": [{"_id": id}]});
+    insert(1);
+    let directory = CopyDirectory::new();
+    directory.sqlite(
+        "shop.db",
+        "CREATE TABLE items (_id INTEGER PRIMARY KEY); INSERT INTO items VALUES (7)",
+    );
+    let copy = directory.follow(&format!(
+        "mongodb://127.0.0.1:{}/shop shop.db --follow --replace --verify",
+        source.port()
+    ));
+
+    insert(2);
+
+    copy.stop(Signal::INT, 0, "equal: 2 rows");
 }

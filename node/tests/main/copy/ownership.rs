@@ -134,3 +134,25 @@ fn copy_without_claims_resumes_only_in_its_own_target() {
     directory.sqlite("b.db", "DROP TABLE hermod_tokens");
     directory.copy("a.db b.db", 2, FOREIGN);
 }
+
+#[test]
+fn table_that_is_filled_while_another_is_written_is_kept() {
+    let source = source();
+    source.psql(
+        "CREATE TABLE notes (id int PRIMARY KEY, name text); INSERT INTO notes VALUES (1, 'old')",
+    );
+    let target = PostgresTestServer::shared().database();
+    // The default stands in for another client.
+    target.sql(
+        "CREATE TABLE notes (id int PRIMARY KEY, name text); \
+         CREATE FUNCTION fill() RETURNS int LANGUAGE sql AS $$INSERT INTO public.notes VALUES (1, 'mine') RETURNING 1$$; \
+         CREATE TABLE items (id int PRIMARY KEY, name text, extra int DEFAULT fill())",
+    );
+    let directory = CopyDirectory::new();
+
+    directory
+        .start(&format!("{} {} --follow", source.url(), target.url()))
+        .end(1, FOREIGN);
+
+    assert_eq!(target.sql("SELECT name FROM notes"), "mine");
+}
