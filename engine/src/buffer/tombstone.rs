@@ -28,8 +28,9 @@ pub struct WorkflowTombstone {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DataFate {
     Keep,
-    /// Its workflow was deleted, but nobody agreed to lose messages (I6).
-    RemoveIfDelivered,
+    /// Its workflow was deleted, but nobody agreed to lose data (I6). The next workflow with the ID
+    /// takes it over.
+    LeaveToSuccessor,
     Discard,
 }
 
@@ -49,7 +50,7 @@ impl WorkflowTombstone {
         if epoch <= self.discarded_epoch {
             DataFate::Discard
         } else if epoch <= self.epoch {
-            DataFate::RemoveIfDelivered
+            DataFate::LeaveToSuccessor
         } else {
             DataFate::Keep
         }
@@ -60,7 +61,7 @@ impl WorkflowTombstone {
         if applied.discarded_epoch < self.discarded_epoch {
             DataFate::Discard
         } else if applied.epoch < self.epoch {
-            DataFate::RemoveIfDelivered
+            DataFate::LeaveToSuccessor
         } else {
             DataFate::Keep
         }

@@ -17,8 +17,8 @@ use crate::{
     },
 };
 
-/// Stops what still runs of a deleted workflow, and removes its metrics and its data in the node's
-/// log. Repeating the call is cheap.
+/// Stops what still runs of a deleted workflow, and removes its metrics and, if it was discarded, its
+/// data in the node's log. Repeating the call is cheap.
 ///
 /// # Errors
 /// Fails if the log rejects the removal.
@@ -147,14 +147,16 @@ async fn remove_data(log: &DataLog, workflow: &str, fate: DataFate) -> Result<bo
 
     let messages = orphaned::undelivered(log.log(), workflow);
     let dead_letters = open_dead_letters(log.log(), workflow);
-    if fate == DataFate::RemoveIfDelivered && messages + dead_letters > 0 {
-        tracing::warn!(
-            workflow,
-            messages,
-            dead_letters,
-            "keeping the data of a workflow that was deleted without `discard=true`; create the \
+    if fate == DataFate::LeaveToSuccessor {
+        if messages + dead_letters > 0 {
+            tracing::warn!(
+                workflow,
+                messages,
+                dead_letters,
+                "keeping the data of a workflow that was deleted without `discard=true`; create the \
              workflow again to deliver it, or see `hermod backlog list`"
-        );
+            );
+        }
         return Ok(false);
     }
 

@@ -1,5 +1,7 @@
 //! A deleted workflow leaves nothing to a later one with its ID.
 
+use std::io::Write as _;
+
 use hermod_testkit::{KafkaTestBroker, NatsTestServer, PostgresTestServer};
 use serde_json::{Value, json};
 
@@ -171,4 +173,28 @@ fn i6_backlog_without_a_workflow_is_listed_and_kept() {
         run_json(directory, &["backlog", "list", "--output=json"]),
         json!([])
     );
+}
+
+#[test]
+fn namesake_continues_from_the_position_unless_it_was_discarded() {
+    let directory = tempfile::tempdir().unwrap();
+    let input = directory.path().join("in.ndjson");
+    let output = directory.path().join("out.ndjson");
+    let mut bundle = with_buffer("file");
+    bundle["sources"][0]["type"] = "file".into();
+    bundle["sources"][0]["config"] = json!({"local_path": input, "format": "ndjson"});
+    let platform = start_platform(directory.path());
+
+    let mut file = std::fs::File::create(&input).unwrap();
+    for (number, total, query) in [(1, 1, ""), (2, 2, "?discard=true"), (3, 5, "")] {
+        let row = json!({"n": number}).to_string();
+        writeln!(file, "{row}").unwrap();
+        platform.expect_start(&bundle);
+        wait_for("the row", || lines(&output).contains(&row));
+        assert_eq!(lines(&output).len(), total);
+
+        platform.stop_workflow("orders");
+        let deleted = platform.call("DELETE", &format!("{WORKFLOW}{query}"), &Value::Null);
+        assert_eq!(deleted.status, 204);
+    }
 }
