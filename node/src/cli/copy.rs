@@ -29,6 +29,7 @@ mod table_write;
 mod target;
 mod transfer;
 mod url;
+mod witness_keys;
 
 use clap::Arg;
 

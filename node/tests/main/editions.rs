@@ -177,3 +177,18 @@ fn templates_and_examples_have_the_latest_edition() {
         }
     }
 }
+
+#[test]
+fn copy_takes_an_edition() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("a.csv"), "id,name\n1,ann\n").unwrap();
+    let print = |edition| {
+        run(
+            directory.path(),
+            &["copy", "a.csv", "b.db", "--print", "--edition", edition],
+        )
+    };
+
+    assert!(text(&print("2").stdout).starts_with("edition: 2\n"));
+    assert_eq!(print("3").status.code(), Some(2));
+}

@@ -13,7 +13,7 @@ use super::{
     guard::TargetGuard,
     ownership::{Entitlement, OwnershipError, TableOwnership},
     preflight, readable,
-    report::{self, CopyCheck},
+    report::{self, CopyCheck, CopyVerdict},
     request::CopyRequest,
     state::{self, CopyRecord, CopyState},
     target::{self, OccupiedTable},
@@ -318,6 +318,12 @@ impl CopyAttempt {
         )
         .await?;
         let summary = &transfer.summary;
+        if summary.is_complete
+            && let Some(guard) = &self.guard
+        {
+            // Another client may have changed a finished table while the others were copied.
+            transfer::unless_interrupted(guard.check_all()).await?;
+        }
         // A file must not be replaced by one that lacks its table.
         if summary.is_complete && (request.to.is_database() || summary.omissions().next().is_none())
         {
@@ -338,14 +344,35 @@ impl CopyAttempt {
             self.state.discard_log()?;
         }
 
-        if has_succeeded && summary.is_complete && self.needs_check(summary).await {
-            transfer.verdict = Some(transfer::unless_interrupted(check.run()).await?);
+        if has_succeeded && summary.is_complete {
+            transfer.verdict =
+                transfer::unless_interrupted(self.verify_if_needed(&check, summary)).await?;
         }
         let verified = report::finish(request, summary, transfer.verdict.as_ref());
         if has_succeeded { Ok(verified) } else { exit }
     }
 
-    /// Returns whether a complete copy has to be verified before it counts as a success (I12).
+    /// Verifies a complete copy if that was requested, or if its success is in doubt (I12).
+    async fn verify_if_needed(
+        &self,
+        check: &CopyCheck<'_>,
+        summary: &RunSummary,
+    ) -> Result<Option<CopyVerdict>, CommandError> {
+        if self.needs_check(summary).await {
+            return check.run().await.map(Some);
+        }
+
+        if let Some(guard) = &self.guard
+            && !self.request.arguments.append
+            && guard.has_prepared_tables().await
+            && !check.target_has(summary.totals.delivered).await
+        {
+            note("verifying, because the target may have fewer rows than were written");
+            return check.run().await.map(Some);
+        }
+        Ok(None)
+    }
+
     async fn needs_check(&self, summary: &RunSummary) -> bool {
         // Only a count shows whether rows of the file have overwritten each other.
         let may_have_merged = self.record.has_target_key && self.record.rows_before == 0;

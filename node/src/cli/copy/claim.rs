@@ -116,6 +116,7 @@ impl TableClaim {
         let values: Vec<_> = value_hashes(row, indexes).collect();
         expected
             .iter()
+            .filter(|expected| !expected.is_empty())
             .any(|expected| expected.iter().all(|value| values.contains(value)))
     }
 }
@@ -160,7 +161,7 @@ fn value_hashes(row: &ScannedRow, indexes: &[usize]) -> impl Iterator<Item = u64
 }
 
 /// Ignores the padding of `char(n)`.
-fn value_hash(text: &str) -> u64 {
+pub(super) fn value_hash(text: &str) -> u64 {
     fingerprint(text.trim_end_matches(' ').as_bytes())
 }
 
@@ -198,6 +199,7 @@ mod tests {
             (ClaimState::Closed, 0..2, 0..3, Foreign),
             (ClaimState::Changing, 0..2, 2..5, Own),
             (filling.clone(), 0..0, 0..2, Own),
+            (ClaimState::Filling(vec![vec![]]), 0..0, 0..2, Foreign),
             (filling, 0..0, 2..4, Foreign),
         ] {
             let mut claim = TableClaim::default().renewed(&sample(witnesses));

@@ -197,10 +197,15 @@ fn workflow(request: &CopyRequest, id: &str, follow: bool) -> Result<Value, Comm
         .map(|source| with_options(source, &arguments.from_option))
         .collect::<Result<Vec<_>, _>>()?;
 
-    let mut document = match &sources[..] {
-        [source] => json!({"id": id, "source": source}),
-        _ => json!({"id": id, "sources": sources}),
-    };
+    let mut document = json!({});
+    if let Some(edition) = arguments.edition {
+        document["edition"] = json!(edition);
+    }
+    document["id"] = id.into();
+    match &sources[..] {
+        [source] => document["source"] = source.clone(),
+        _ => document["sources"] = json!(sources),
+    }
     if !request.to.is_database() && !request.sqlite_tables.iter().all(has_key) {
         document["steps"] = json!([{"mapping": format!("del(.{ROW_ID})")}]);
     }

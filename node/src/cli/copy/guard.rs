@@ -14,7 +14,9 @@ use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ConnectorSpec,
     DeliveryGuarantee, ErrorKind, ErrorPolicy, PreflightFinding, RecordOutcome, Sink,
     SinkCapabilities, SinkContext, SinkFactory, SinkHost, SinkWriteResult, TableNotice,
-    TableNoticeKind, Text, scan::TableTarget,
+    TableNoticeKind, Text,
+    internal::{FeedbackGuard, OutputRole},
+    scan::TableTarget,
 };
 use serde_json::{Map, Value};
 use tokio::{
@@ -87,6 +89,12 @@ impl TargetGuard {
             .map_or(true, |ownership| ownership.has_lost_rows)
     }
 
+    /// Returns whether the copy has written to a table that it did not create. Such a table can merge
+    /// or drop rows without an error, through its key, a conflict clause or a trigger.
+    pub(super) async fn has_prepared_tables(&self) -> bool {
+        self.ownership.lock().await.has_prepared_tables()
+    }
+
     /// Records the state of the tables for the next run.
     pub(super) async fn close(&self) {
         if let Ok(result) = timeout(CLOSE_TIMEOUT, async {
@@ -152,6 +160,13 @@ impl SinkFactory for GuardedSinkFactory {
         host: &'a SinkHost,
     ) -> ConnectorFuture<'a, Box<dyn Sink>> {
         Box::pin(async move { Ok(self.wrap(self.inner.open_in(cx, host).await?).await) })
+    }
+
+    fn guarded(&self, feedback: &FeedbackGuard, role: OutputRole) -> Option<Arc<dyn SinkFactory>> {
+        Some(Arc::new(Self {
+            inner: self.inner.guarded(feedback, role)?,
+            guard: self.guard.clone(),
+        }))
     }
 
     fn spec(&self) -> ConnectorSpec {

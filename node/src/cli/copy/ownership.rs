@@ -20,6 +20,7 @@ use super::{
     claim::{ClaimState, SampleVerdict, TableClaim, WITNESSES_MAX},
     table_write::TableWrite,
     target,
+    witness_keys::WitnessKeys,
 };
 
 /// Optional checks take one part in this many of the time, after a burst of [`CHECK_BURST`].
@@ -69,7 +70,7 @@ pub(super) struct TableOwnership {
     tables: BTreeMap<Text, OwnedTable>,
     /// When the time spent on optional checks will have been earned.
     budget_spent_until: Instant,
-    /// Whether a write may have cascaded, and so changed any table that references another.
+    /// Whether the latest write may have cascaded, and so changed any table that references another.
     has_cascaded: bool,
     /// Whether the sink has opened, and so completed any write that a killed run had begun.
     pub(super) has_sink_opened: bool,
@@ -83,6 +84,7 @@ struct OwnedTable {
     claim: TableClaim,
     /// The claim that the target has.
     stored: TableClaim,
+    witness_keys: WitnessKeys,
     /// The most witnesses that the copy may have changed.
     changed: usize,
     /// `None` until it has been checked for a write.
@@ -141,6 +143,7 @@ impl TableOwnership {
             table.claim = table.claim.renewed(&sample);
         }
         table.claim.is_created |= sample.columns.is_none();
+        table.witness_keys = WitnessKeys::of(&sample);
         table.changed = 0;
         table.checked_at = table.checked_at.map(|_| Instant::now());
         table.cascades = sample.cascades;
@@ -167,12 +170,18 @@ impl TableOwnership {
             let changes = match (is_empty, write.affects_all_rows) {
                 (false, true) => WITNESSES_MAX,
                 (false, false) if self.overwrites_rows => write.rows.len(),
-                _ => write.changes,
+                (false, false) => write
+                    .changes
+                    .iter()
+                    .filter(|change| table.witness_keys.may_match(change))
+                    .take(WITNESSES_MAX)
+                    .count(),
+                (true, _) => write.changes.len(),
             };
             table.changed += changes;
             table.is_being_written = true;
             table.checked_at.get_or_insert_with(Instant::now);
-            self.has_cascaded |= table.cascades && changes > 0;
+            self.has_cascaded |= table.cascades && (changes > 0 || !write.changes.is_empty());
 
             if table.may_lack_witnesses() {
                 table.claim.state = ClaimState::Changing;
@@ -197,6 +206,8 @@ impl TableOwnership {
         writes: &[TableWrite<'_>],
     ) -> Result<(), OwnershipError> {
         self.abandon_write();
+        // The claims of the referencing tables now say so, until they are renewed.
+        self.has_cascaded = false;
 
         let mut filled = Vec::new();
         for write in writes {
@@ -206,9 +217,11 @@ impl TableOwnership {
             // Where a snapshot and the change log overlap, even an insert replaces a row. Only in a
             // small table can that happen to every witness.
             if table.claim.witnesses.len() < WITNESSES_MAX {
-                table.changed += write.rows.len() - write.changes;
+                table.changed += write.rows.len() - write.changes.len();
             }
             if matches!(table.claim.state, ClaimState::Filling(_)) {
+                // The rows are known to be ours, even if a trigger has altered them.
+                table.changed += WITNESSES_MAX;
                 filled.push(write.source);
             }
         }
@@ -243,6 +256,11 @@ impl TableOwnership {
             self.check_within_budget(&source).await?;
         }
         Ok(self.save().await?)
+    }
+
+    /// Returns whether the copy has written to a table that it did not create.
+    pub(super) fn has_prepared_tables(&self) -> bool {
+        self.tables.values().any(|table| !table.claim.is_created)
     }
 
     /// Checks every table that is not being written.
@@ -393,6 +411,7 @@ impl TableOwnership {
             source,
             claim,
             stored,
+            witness_keys: WitnessKeys::default(),
             changed: 0,
             checked_at: None,
             columns: None,

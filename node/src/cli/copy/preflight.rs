@@ -1,5 +1,6 @@
 //! Connects to both sides and lists the source's tables, without changing anything.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::{
     collections::BTreeSet,
     io::{self, IsTerminal},
@@ -102,6 +103,12 @@ pub(super) async fn ensure_distinct(
     cx: &SourceContext,
 ) -> Result<(), CommandError> {
     let mut is_same = request.from.identity() == request.to.identity();
+    if let (CopyEndpoint::Sqlite(from), CopyEndpoint::Sqlite(to)) = (&request.from, &request.to)
+        && let (Ok(from), Ok(to)) = (from.metadata(), to.metadata())
+    {
+        // A hard link or a bind mount has another path.
+        is_same |= from.dev() == to.dev() && from.ino() == to.ino();
+    }
     if let (CopyEndpoint::Server(from), CopyEndpoint::Server(to)) = (&request.from, &request.to)
         && from.kind == to.kind
         && request.arguments.replace

@@ -80,6 +80,13 @@ impl CopyCheck<'_> {
         })
     }
 
+    /// Returns whether the target has at least `rows` rows. If it cannot be counted, it may not.
+    pub(super) async fn target_has(&self, rows: u64) -> bool {
+        target::count(self.plan, self.tables)
+            .await
+            .is_ok_and(|count| count >= rows)
+    }
+
     async fn compare_counts(&self) -> Result<CopyVerdict, CommandError> {
         let source_rows = self.count_source().await.at_source()?;
         let target_rows = match &self.request.to {
@@ -117,7 +124,7 @@ impl CopyCheck<'_> {
         Ok(CopyVerdict { exit, document })
     }
 
-    async fn count_source(&self) -> Result<u64, ConnectorError> {
+    pub(super) async fn count_source(&self) -> Result<u64, ConnectorError> {
         let (source, cx) = source_of(self.plan);
         let Some(catalog) = source.table_source(&cx) else {
             return count_records(&*source).await;

@@ -3,6 +3,7 @@
 use std::os::unix::fs::MetadataExt;
 
 use clap::Args;
+use hermod_engine::internal::Edition;
 use hermod_sdk::{Dataset, fingerprint};
 use serde_json::json;
 
@@ -70,6 +71,9 @@ pub(in crate::cli) struct CopyArgs {
     /// Set an option of the sink; can be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     pub(super) to_option: Vec<String>,
+    /// The edition whose defaults the source and the sink get [default: 1]
+    #[arg(long, value_name = "EDITION")]
+    pub(super) edition: Option<Edition>,
     /// Print the workflow instead of running it
     #[arg(long)]
     pub(super) print: bool,

@@ -19,8 +19,8 @@ pub(super) struct TableWrite<'a> {
     pub(super) source: &'a Message,
     /// The rows and blocks.
     pub(super) rows: Vec<&'a Message>,
-    /// Number of updates and deletes.
-    pub(super) changes: usize,
+    /// The updates and deletes among them.
+    pub(super) changes: Vec<&'a Message>,
     /// Whether an event truncates the table or rewrites its rows.
     pub(super) affects_all_rows: bool,
 }
@@ -37,7 +37,7 @@ impl<'a> TableWrite<'a> {
                 writes.push(Self {
                     source: message,
                     rows: Vec::new(),
-                    changes: 0,
+                    changes: Vec::new(),
                     affects_all_rows: false,
                 });
             }
@@ -48,10 +48,9 @@ impl<'a> TableWrite<'a> {
                 Some(_) => write.affects_all_rows = true,
                 None => {
                     write.rows.push(message);
-                    write.changes += usize::from(matches!(
-                        message.operation,
-                        Operation::Update | Operation::Delete
-                    ));
+                    if matches!(message.operation, Operation::Update | Operation::Delete) {
+                        write.changes.push(message);
+                    }
                 }
             }
         }
@@ -61,7 +60,7 @@ impl<'a> TableWrite<'a> {
     /// Returns whether it only continues a load, or ends it with the table's definition.
     pub(super) fn is_load(&self) -> bool {
         let rows: usize = self.rows.iter().map(|row| row.row_count()).sum();
-        self.changes == 0 && (rows == 0 || rows >= BULK_ROWS)
+        self.changes.is_empty() && (rows == 0 || rows >= BULK_ROWS)
     }
 
     /// Describes a few of the rows as they will read in a table with these columns.

@@ -62,6 +62,7 @@ pub(super) async fn run(
         check,
         guard: guard.map(Arc::as_ref),
         is_following: false,
+        has_all_rows: false,
         verdict: None,
     };
     let renewals = async {
@@ -174,6 +175,8 @@ struct TransferWatch<'a> {
     guard: Option<&'a TargetGuard>,
     /// Whether the existing rows are copied and, if requested, verified.
     is_following: bool,
+    /// Whether a count has shown that the target kept the existing rows.
+    has_all_rows: bool,
     verdict: Option<CopyVerdict>,
 }
 
@@ -234,7 +237,11 @@ impl TransferWatch<'_> {
         if let Some(guard) = self.guard {
             is_in_doubt |= guard.has_lost_rows().await;
         }
-        if check.request.arguments.verify || owes_verification || is_in_doubt {
+        if check.request.arguments.verify
+            || owes_verification
+            || is_in_doubt
+            || self.may_lack_rows().await
+        {
             self.verdict = Some(check.run().await?);
         }
         Ok(TransferEnd::Finished)
@@ -264,17 +271,38 @@ impl TransferWatch<'_> {
                 }
                 self.is_following = true;
                 note("the existing rows are copied; following changes until Ctrl-C cuts over");
-                if self.check.is_resumed && !request.arguments.verify {
-                    self.verify_resumed().await;
+                if !request.arguments.verify
+                    && (self.check.is_resumed || self.may_lack_rows().await)
+                {
+                    self.verify_while_following().await;
                 }
             }
         }
         pending().await
     }
 
-    /// Verifies a resumed copy that follows changes. It keeps following whatever the result, which
+    /// Returns whether the target has tables that the user created, and fewer rows than the source.
+    async fn may_lack_rows(&mut self) -> bool {
+        let check = self.check;
+        let Some(guard) = self.guard else {
+            return false;
+        };
+        if self.has_all_rows
+            || !check.request.from.is_database()
+            || !guard.has_prepared_tables().await
+        {
+            return false;
+        }
+
+        if let Ok(rows) = check.count_source().await {
+            self.has_all_rows = check.target_has(rows).await;
+        }
+        !self.has_all_rows
+    }
+
+    /// Verifies a copy that follows changes. It keeps following whatever the result, which
     /// becomes its exit status (I12).
-    async fn verify_resumed(&mut self) {
+    async fn verify_while_following(&mut self) {
         // The row count of a growing file is ahead of the target's.
         if !self.check.request.from.is_database() {
             note("the rows of earlier runs are not checked; `--replace` copies them again");
@@ -286,7 +314,7 @@ impl TransferWatch<'_> {
             CopyVerdict::inconclusive(&error)
         });
         match verdict.exit {
-            ProcessExit::Success => {}
+            ProcessExit::Success => self.has_all_rows = true,
             ProcessExit::Different => {
                 tracing::warn!("the target differs; stop, and copy again with `--replace`");
             }

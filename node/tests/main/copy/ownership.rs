@@ -156,3 +156,87 @@ fn table_that_is_filled_while_another_is_written_is_kept() {
 
     assert_eq!(target.sql("SELECT name FROM notes"), "mine");
 }
+
+#[test]
+fn refill_is_noticed_after_many_updates_of_other_rows() {
+    let source = source();
+    source.psql("INSERT INTO items (name) SELECT 'old' FROM generate_series(1, 199)");
+    let target = PostgresTestServer::shared().database();
+    let directory = CopyDirectory::new();
+    let copy = directory.follow(&format!("{} {} --follow", source.url(), target.url()));
+
+    // The table stays the copy's own if it changes every row itself.
+    source.psql("UPDATE items SET name = 'new'");
+    wait_for("the update", || {
+        target.sql("SELECT DISTINCT name FROM items") == "new"
+    });
+    wait_for("a renewed claim", || {
+        target.sql("SELECT count(*) FROM hermod_tokens WHERE position::text LIKE '%changing%'")
+            == "0"
+    });
+
+    // The trigger stands in for a client that replaces the rows during the next write.
+    target.sql(
+        "CREATE FUNCTION refill() RETURNS trigger LANGUAGE plpgsql AS \
+           $$BEGIN UPDATE public.items SET name = 'mine'; RETURN NULL; END$$; \
+         CREATE TRIGGER refill AFTER UPDATE ON items FOR EACH ROW \
+           WHEN (new.id = 150 AND new.name = 'newer') EXECUTE FUNCTION refill(); \
+         ALTER TABLE items ENABLE ALWAYS TRIGGER refill",
+    );
+    source.psql("UPDATE items SET name = 'newer' WHERE id BETWEEN 50 AND 150");
+    wait_for("the refill", || {
+        target.sql("SELECT name FROM items WHERE id = 1") == "mine"
+    });
+    copy.stop(Signal::INT, 1, FOREIGN);
+}
+
+#[test]
+fn i12_finished_table_is_checked_at_the_end_and_own_rows_may_be_altered_by_a_trigger() {
+    let tables = "CREATE TABLE items (id int PRIMARY KEY, name text); CREATE TABLE notes (id int PRIMARY KEY)";
+    let source = PostgresTestServer::shared().database();
+    source.sql(tables);
+    source.sql("INSERT INTO items VALUES (1, 'old'); INSERT INTO notes VALUES (1)");
+
+    for (table, action, exit_code, expected) in [
+        ("items", "new.name = upper(new.name)", 0, "2 delivered"),
+        ("notes", "UPDATE public.items SET name = 'mine'", 1, FOREIGN),
+    ] {
+        let target = PostgresTestServer::shared().database();
+        target.sql(&format!(
+            "{tables}; CREATE FUNCTION act() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN {action}; RETURN new; END$$; \
+             CREATE TRIGGER act BEFORE INSERT ON {table} FOR EACH ROW EXECUTE FUNCTION act()"
+        ));
+        let arguments = format!(
+            "{} {} --to-option apply_as=client",
+            source.url(),
+            target.url()
+        );
+        CopyDirectory::new().copy(&arguments, exit_code, expected);
+    }
+}
+
+#[test]
+fn i12_rows_that_a_prepared_table_drops_fail_the_copy() {
+    let source = source();
+    source.psql("INSERT INTO items (name) VALUES ('old')");
+    let table = "CREATE TABLE items (id INTEGER PRIMARY KEY, name TEXT UNIQUE ON CONFLICT IGNORE)";
+    let directory = CopyDirectory::new();
+
+    directory.sqlite("once.db", table);
+    directory.copy(&format!("{} once.db", source.url()), 3, "fewer rows");
+
+    directory.sqlite("live.db", table);
+    directory
+        .follow(&format!("{} live.db --follow", source.url()))
+        .stop(Signal::INT, 3, "missing");
+}
+
+#[test]
+fn i11_replace_refuses_a_hard_link_of_the_source() {
+    let directory = CopyDirectory::new();
+    directory.sqlite("a.db", "CREATE TABLE t AS SELECT 7 AS id");
+    fs::hard_link(directory.path("a.db"), directory.path("b.db")).unwrap();
+
+    directory.copy("a.db b.db --replace", 2, "the same database");
+    assert_eq!(directory.rows("a.db"), "{\"id\":7}\n");
+}
