@@ -1,9 +1,9 @@
 //! Connects to both sides and lists the source's tables, without changing anything.
 
-use std::os::unix::fs::MetadataExt as _;
 use std::{
     collections::BTreeSet,
     io::{self, IsTerminal},
+    os::unix::fs::MetadataExt as _,
 };
 
 use hermod_connectors::internal::{OFFSET_TABLE, TablePattern};

@@ -297,11 +297,14 @@ impl PlatformControlHandler {
                 continue;
             }
             let is_lost = self.is_declared_lost(&backlog).await?;
-            rows.push(json!({
+            let mut row = json!({
                 "workflow": backlog.workflow, "stream": backlog.stream,
                 "messages": backlog.messages(), "set_aside": backlog.is_orphaned(), "barred": is_lost,
-                "workflow_exists": has_workflow,
-            }));
+            });
+            if !has_workflow {
+                row["workflow_exists"] = false.into();
+            }
+            rows.push(row);
         }
         Ok(Value::Array(rows))
     }

@@ -194,7 +194,6 @@ fn namesake_continues_from_the_position_unless_it_was_discarded() {
         assert_eq!(lines(&output).len(), total);
 
         platform.stop_workflow("orders");
-        let deleted = platform.call("DELETE", &format!("{WORKFLOW}{query}"), &Value::Null);
-        assert_eq!(deleted.status, 204);
+        assert_eq!(platform.delete(query), 204);
     }
 }
