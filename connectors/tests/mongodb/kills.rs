@@ -263,6 +263,7 @@ fn disturb(rng: &mut SweepRng, server: &MongodbTestServer, shop: &Shop) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a fault sweep; the contract suite covers a restart"]
 async fn mirror_converges_despite_kills() {
     let mut server = killable_server().await;
     for seed in sweep_seeds(RUNS) {

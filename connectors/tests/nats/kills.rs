@@ -210,6 +210,7 @@ async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a fault sweep; the contract suite covers a restart"]
 async fn messages_arrive_exactly_once_and_in_order_despite_kills() {
     let mut faults: BTreeMap<_, u32> = BTreeMap::new();
     let seeds = sweep_seeds(if is_long_run() { RUNS } else { 1 });

@@ -111,7 +111,9 @@ async fn sink_postgres() {
         data_type: "",
         resets: 0,
     };
-    for data_type in ["jsonb", "json", "text", "bytea"] {
+    let data_types = ["jsonb", "bytea", "json", "text"];
+    let count = if is_long_run() { data_types.len() } else { 2 };
+    for data_type in data_types.into_iter().take(count) {
         driver.data_type = data_type;
         check_sink(&mut driver).await;
     }

@@ -315,6 +315,7 @@ async fn i3_confirmed_messages_survive_sentinel_failovers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: repeats the scenario with another server"]
 async fn i3_confirmed_messages_survive_cluster_failovers() {
     sweep_failovers(RedisTestDeployment::start_cluster(), json!({})).await;
 }

@@ -167,6 +167,7 @@ async fn read(sweep: &mut S3Sweep) -> Vec<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a fault sweep; the contract suite covers a restart"]
 async fn all_messages_are_stored_and_read_once_despite_faults() {
     let server = Arc::new(Mutex::new(S3TestServer::start()));
     let port = server.lock().unwrap().port();

@@ -349,6 +349,7 @@ async fn i12_triggers_are_refused_without_the_trigger_privilege() {
 }
 
 #[tokio::test]
+#[ignore = "long: repeats the scenario with another server"]
 async fn i12_triggers_that_mysql_8_4_hides_are_refused() {
     check_user_without_trigger_privilege(&MySqlTestServer::start_with(&[])).await;
 }

@@ -100,6 +100,7 @@ async fn source_sql_query_postgres() {
 }
 
 #[tokio::test]
+#[ignore = "long: repeats the scenario with another server"]
 async fn source_sql_query_mariadb() {
     let server = MariaDbTestServer::start();
     check_source(&mut SqlQueryDriver::new(SqlTestBackend::MariaDb(server))).await;

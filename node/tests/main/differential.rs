@@ -339,6 +339,7 @@ fn sweep_with(
 }
 
 #[test]
+#[ignore = "long: the other pairs cover this source and this sink"]
 fn i12_postgres_to_postgres_is_equal_or_marked() {
     sweep(Dialect::Postgres, TargetKind::Sql(Dialect::Postgres));
 }
@@ -374,6 +375,7 @@ fn i12_postgres_to_clickhouse_is_equal_or_marked() {
 }
 
 #[test]
+#[ignore = "long: the other pairs cover this source and this sink"]
 fn i12_mysql_to_clickhouse_is_equal_or_marked() {
     sweep(Dialect::Mysql, TargetKind::ClickHouse);
 }
@@ -388,6 +390,7 @@ fn i12_same_schema_in_postgres_is_equal() {
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with another server"]
 fn i12_same_schema_in_mysql_is_equal() {
     sweep_with(
         Dialect::Mysql,

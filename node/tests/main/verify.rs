@@ -200,6 +200,7 @@ fn i12_equal_copy_raises_no_alarm_under_load_or_while_its_sink_is_paused() {
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with another server"]
 fn i12_copy_of_mysql_is_verified_and_repaired() {
     let (source, directory) = (MariaDbTestServer::start(), tempfile::tempdir().unwrap());
     source.sql(

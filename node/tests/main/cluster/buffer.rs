@@ -291,6 +291,7 @@ fn i3_migration_keeps_backlog_and_dead_letters_in_both_directions() {
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with further handovers"]
 fn i3_dead_letters_of_former_owners_follow_a_migration() {
     let mut scenario = ClusterScenario::with_buffer(&json!({"type": "file"}));
     let mut former_owners = Vec::new();

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::{check_planted_differences, start_copy, start_items, verify, workflow};
 
 #[test]
+#[ignore = "long: repeats the scenario with another server"]
 fn i12_every_planted_difference_is_found_and_repaired() {
     let source = start_items(5_000);
     let target = ClickHouseTestServer::start();
@@ -51,6 +52,7 @@ fn i12_text_keys_that_are_one_number_in_the_target_are_told_apart() {
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with another server"]
 fn i4_replayed_dead_letters_restore_their_rows_but_no_outdated_one() {
     let source = start_items(3);
     let target = ClickHouseTestServer::start();

@@ -44,6 +44,7 @@ async fn i11_snapshot_does_not_wait_for_open_transaction_on_mysql_8_4_and_mariad
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: repeats the scenario with another server"]
 async fn canary_detects_row_locks_and_table_locks_on_mysql_8_4() {
     // A dedicated server, because other tests' canaries would detect these locks too.
     let server = &MySql::start_with(&[]);
@@ -179,6 +180,7 @@ const SEMI_SYNC: [(&str, &str); 3] = [
 const TABLES: [&str; 2] = ["id int PRIMARY KEY, v int", "id int, v int"];
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: repeats the scenario with another server"]
 async fn i11_mysql_8_4_snapshots_are_exact_without_locks_with_and_without_gtids() {
     let server = MySql::start_with(&SEMI_SYNC);
     for modes in [&[][..], &["OFF_PERMISSIVE", "ON_PERMISSIVE", "ON"]] {

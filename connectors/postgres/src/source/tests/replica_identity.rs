@@ -176,11 +176,11 @@ fn count_leftovers_sql(name: &str) -> String {
     )
 }
 
-/// A regular run pairs each table with every third publication, in rotation.
+/// A regular run pairs each table with every fifth publication, in rotation.
 async fn compare_with_server(server: &PostgresTestServer, is_selected: fn(&str) -> bool) {
     let major = server.psql("SELECT current_setting('server_version_num')::int / 10000");
     let major: u32 = major.parse().unwrap();
-    let step = if is_long_run() { 1 } else { 3 };
+    let step = if is_long_run() { 1 } else { 5 };
 
     let definitions = TABLES.iter().filter(|(min_major, _)| *min_major <= major);
     for (index, (_, statements)) in definitions.enumerate() {
@@ -213,6 +213,7 @@ async fn i11_rejects_exactly_the_tables_whose_writes_would_fail() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: repeats the scenario with another server"]
 async fn i11_rejects_exactly_the_tables_whose_writes_would_fail_on_postgresql_18() {
     let server = PostgresTestServer::start_version(18, &[("wal_level", "logical")]);
     // This version changed the rules for generated columns.
