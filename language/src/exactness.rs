@@ -2,8 +2,9 @@
 
 use std::sync::LazyLock;
 
-use hermod_sdk::Message;
+use hermod_sdk::{Decimal, Message};
 use proptest::prelude::*;
+use serde_json::{Number, Value};
 
 use crate::{Program, ProgramOutcome, ProgramPurpose};
 
@@ -25,7 +26,7 @@ fn number() -> impl Strategy<Value = String> {
 fn value() -> impl Strategy<Value = String> {
     let leaf = prop_oneof![
         number(),
-        any::<String>().prop_map(|text| serde_json::Value::from(text).to_string()),
+        any::<String>().prop_map(|text| Value::from(text).to_string()),
         prop_oneof![Just("null"), Just("true"), Just("false")].prop_map(str::to_owned),
     ];
     leaf.prop_recursive(3, 24, 5, |inner| {
@@ -42,8 +43,7 @@ fn object(inner: impl Strategy<Value = String>) -> impl Strategy<Value = String>
     let fields = prop::collection::hash_map("[a-zA-Z_. äß]{1,6}", inner, 0..6);
     fields.prop_map(|fields| {
         let fields = fields.iter();
-        let fields = fields
-            .map(|(name, value)| format!("{}:{value}", serde_json::Value::from(name.as_str())));
+        let fields = fields.map(|(name, value)| format!("{}:{value}", Value::from(name.as_str())));
         format!("{{{}}}", fields.collect::<Vec<_>>().join(","))
     })
 }
@@ -62,6 +62,35 @@ static COPYING: LazyLock<Program> = LazyLock::new(|| program(".b = .a"));
 
 fn program(text: &str) -> Program {
     Program::compile(text, ProgramPurpose::Change, "").unwrap()
+}
+
+/// Gives each number that VRL holds as a float the notation of the first that equals it.
+fn unify_notations(value: &mut Value, seen: &mut Vec<Number>) {
+    match value {
+        Value::Number(number) if number.as_str() == "-0" || !number.is_i64() => {
+            let first = seen.iter().find(|earlier| {
+                Decimal::parse(earlier.as_str())
+                    .zip(Decimal::parse(number.as_str()))
+                    .is_some_and(|(earlier, number)| earlier.compare(&number).is_eq())
+                    && earlier.as_str().starts_with('-') == number.as_str().starts_with('-')
+            });
+            match first {
+                Some(first) => number.clone_from(first),
+                None => seen.push(number.clone()),
+            }
+        }
+        Value::Array(items) => {
+            for item in items {
+                unify_notations(item, seen);
+            }
+        }
+        Value::Object(fields) => {
+            for field in fields.values_mut() {
+                unify_notations(field, seen);
+            }
+        }
+        _ => {}
+    }
 }
 
 proptest! {
@@ -84,8 +113,10 @@ proptest! {
         let mut message = Message::new("m", format!("{{\"a\":{value}}}"));
         if COPYING.change(&mut message).is_ok() {
             let copied = message.payload.value().unwrap();
-            // Only the order of an object's fields may differ.
-            prop_assert_eq!(&copied["b"], &copied["a"]);
+            let mut expected = copied["a"].clone();
+            unify_notations(&mut expected, &mut Vec::new());
+            // The order of an object's fields may differ.
+            prop_assert_eq!(&copied["b"], &expected);
         }
     }
 }
