@@ -98,7 +98,8 @@ def main() -> None:
         if runnable := [name for name in names if not any(marker in name for marker in skipped)]:
             suites.append(binary_suite(binary, flags + runnable))
     documented = [packages[directory].name for directory in selection.packages if packages[directory].has_doctests]
-    suites.append(documentation_suite(documented))
+    # It is long and uses one core, so it must not run alone at the end either.
+    suites.insert(len(suites) // 2, documentation_suite(documented))
 
     passed = run_suites(suites)
     if missing:

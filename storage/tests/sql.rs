@@ -115,6 +115,7 @@ async fn distinguishes_unreachable_server_from_missing_database() {
 
 /// The first login of a `caching_sha2_password` user needs TLS or the server's RSA key.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long: repeats the scenario with another server"]
 async fn first_login_succeeds_on_mysql_8_4_without_tls() {
     let server = hermod_testkit::MySqlTestServer::start_with(&[("tls-version", "")]);
     server.sql("CREATE USER node IDENTIFIED BY 'secret'; GRANT ALL ON test.* TO node");

@@ -3,15 +3,12 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import {
   apiRequest,
-  axeViolations,
+  auditPage,
   launchBrowser,
   MOBILE,
   openPage,
-  horizontalOverflow,
   completeSetup,
-  THEMES,
   newPage,
-  DESKTOP,
 } from "./fixtures/browser.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
@@ -121,20 +118,12 @@ test("a version's diff is one click from the timeline, and rollback takes two mo
 });
 
 test("the live view passes axe in every theme and width; the narrow layout has a table and can stop the workflow", async () => {
-  const problems = [];
-  for (const colorScheme of THEMES) {
-    await page.emulateMedia({ colorScheme });
-    for (const viewport of [DESKTOP, MOBILE]) {
-      await page.setViewportSize(viewport);
-      for (const search of ["", "?edge=in-mark", "?node=away", "?view=table"]) {
-        await openPage(page, `/workflows/orders${search}`);
-        const variant = `${search} ${colorScheme} ${viewport.width}`;
-        problems.push(...(await axeViolations(page)).map((violation) => `${variant}: ${violation}`));
-        if ((await horizontalOverflow(page)) > 0) problems.push(`${variant}: wider than the window`);
-      }
-    }
+  for (const search of ["", "?edge=in-mark", "?node=away", "?view=table"]) {
+    await openPage(page, `/workflows/orders${search}`);
+    assert.deepEqual(await auditPage(page), [], search);
   }
-  assert.deepEqual(problems, []);
+
+  await page.setViewportSize(MOBILE);
   await page.getByRole("table", { name: "Steps" }).waitFor();
   await page.getByRole("button", { name: "Stop orders" }).click();
   await page.getByRole("dialog").getByRole("button", { name: "Stop" }).click();
