@@ -50,9 +50,21 @@ pub(crate) async fn read(
     workflow: &str,
     consistency: ReadConsistency,
 ) -> Result<WorkflowTombstone, StoreError> {
-    let object = context.store().get(&key(workflow), consistency).await?;
-    let tombstone = object.and_then(|object| serde_json::from_slice(&object.document).ok());
-    Ok(tombstone.unwrap_or_default())
+    let Some(object) = context.store().get(&key(workflow), consistency).await? else {
+        return Ok(WorkflowTombstone::default());
+    };
+
+    // I6: data is kept unless a tombstone proves that it was discarded.
+    Ok(
+        serde_json::from_slice(&object.document).unwrap_or_else(|error| {
+            tracing::warn!(
+                workflow, %error,
+                "cannot read the tombstone of a deleted workflow, so its data is kept and may be \
+                 delivered; see `hermod backlog list`"
+            );
+            WorkflowTombstone::default()
+        }),
+    )
 }
 
 /// Removes what this node holds of the deleted workflows with an ID.
