@@ -123,6 +123,16 @@ pub enum SinkOrdering {
     Nothing,
 }
 
+/// What one request of a sink carries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RequestUnit {
+    /// One message.
+    Message,
+    /// One batch.
+    Batch,
+}
+
 /// Capabilities of a sink.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -149,6 +159,10 @@ pub struct SinkCapabilities {
     pub truncates_before_snapshot: bool,
     /// Whether the sink implements [`Sink::write_blocks`](crate::Sink::write_blocks).
     pub loads_blocks: bool,
+    /// Set if the sink's writes are independent requests, and its writers are cheap to open. The
+    /// engine then adapts the number of writers to the target, and repeats a failed request with
+    /// the same messages.
+    pub requests: Option<RequestUnit>,
 }
 
 /// Limits on unflushed data for a sink with deferred confirmation. Written messages count as
@@ -187,6 +201,7 @@ impl SinkCapabilities {
             replaces_rows: false,
             truncates_before_snapshot: false,
             loads_blocks: false,
+            requests: None,
         }
     }
 
@@ -244,6 +259,13 @@ impl SinkCapabilities {
     pub const fn with_parallel_lanes(mut self) -> Self {
         self.lanes = true;
         self
+    }
+
+    /// Declares that the sink's writes are independent requests, which allows several writers.
+    #[must_use]
+    pub const fn with_requests(mut self, unit: RequestUnit) -> Self {
+        self.requests = Some(unit);
+        self.with_parallel_lanes()
     }
 
     /// Defers the confirmation of writes until the next flush.

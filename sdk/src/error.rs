@@ -77,6 +77,21 @@ impl ErrorKind {
     }
 }
 
+/// How far a failed request got. It helps the engine to tell an outage from one failing message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RequestFailure {
+    /// There was no connection, so the request's content is not the cause.
+    NotSent,
+    /// No response arrived in time. The server may have processed the request.
+    TimedOut,
+    /// The connection broke before the response was complete. The server may have processed the
+    /// request.
+    Interrupted,
+    /// The server responded with an error.
+    Answered,
+}
+
 /// An error from a connector. The message says what failed and where, and never contains a payload
 /// or a secret.
 #[derive(Debug, thiserror::Error)]
@@ -89,6 +104,7 @@ pub struct ConnectorError {
     gap: bool,
     denied: bool,
     reopen: bool,
+    request_failure: Option<RequestFailure>,
     #[source]
     source: Option<Box<dyn Error + Send + Sync>>,
 }
@@ -104,6 +120,7 @@ impl ConnectorError {
             gap: false,
             denied: false,
             reopen: false,
+            request_failure: None,
             source: None,
         }
     }
@@ -169,11 +186,26 @@ impl ConnectorError {
         self.kind.name()
     }
 
-    /// Creates an error with another message, keeping only the kind and the
-    /// [`denied`](Self::denied) mark.
+    /// Creates an error with another message, keeping only the kind, the [`denied`](Self::denied)
+    /// mark and the [`RequestFailure`].
     #[must_use]
     pub fn reworded(&self, message: impl Into<String>) -> Self {
-        Self::new(self.kind, message).denied_if(self.is_denied())
+        Self {
+            request_failure: self.request_failure,
+            ..Self::new(self.kind, message).denied_if(self.is_denied())
+        }
+    }
+
+    /// States how far the request got. Without this, the error is never blamed on a message.
+    #[must_use]
+    pub fn with_request_failure(mut self, failure: RequestFailure) -> Self {
+        self.request_failure = Some(failure);
+        self
+    }
+
+    /// Returns how far the request got, if the connector has stated it.
+    pub fn request_failure(&self) -> Option<RequestFailure> {
+        self.request_failure
     }
 
     /// Adds a suggested fix, such as a statement that can be copied. It is appended to the report.

@@ -1,5 +1,10 @@
 //! Services that the engine provides to its sinks.
 
+use std::{
+    any::Any,
+    sync::{Arc, Mutex, PoisonError},
+};
+
 use crate::BroadcastRegistry;
 
 /// Services that an engine provides to its sinks. They are per engine, not per process, because a
@@ -11,4 +16,39 @@ use crate::BroadcastRegistry;
 pub struct SinkHost {
     /// The event streams served by Hermod itself.
     pub broadcasts: BroadcastRegistry,
+    writer_state: Option<Arc<Mutex<WriterState>>>,
+}
+
+/// The values that the writers of one sink share, at most one of each type.
+type WriterState = Vec<Arc<dyn Any + Send + Sync>>;
+
+impl SinkHost {
+    /// Returns the host for the concurrent writers of one sink.
+    #[must_use]
+    pub fn for_writers(&self) -> Self {
+        Self {
+            broadcasts: self.broadcasts.clone(),
+            writer_state: Some(Arc::default()),
+        }
+    }
+
+    /// Returns the value of a type that all writers of this sink share, such as a connection pool.
+    /// Unless the host is from [`for_writers`](Self::for_writers), each call returns a new value.
+    pub fn shared_by_writers<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
+        let Some(state) = &self.writer_state else {
+            return Arc::default();
+        };
+
+        let mut values = state.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(value) = values
+            .iter()
+            .find_map(|value| Arc::clone(value).downcast().ok())
+        {
+            return value;
+        }
+
+        let value = Arc::new(T::default());
+        values.push(value.clone());
+        value
+    }
 }

@@ -90,7 +90,7 @@ pub use broadcast::{
 };
 pub use bytestring::ByteString as Text;
 pub use capabilities::{
-    ResumeMode, SinkCapabilities, SinkOrdering, SourceBoundedness, SourceCapabilities,
+    RequestUnit, ResumeMode, SinkCapabilities, SinkOrdering, SourceBoundedness, SourceCapabilities,
     TRANSACTION_BYTES_MAX, UnflushedLimits,
 };
 pub use cause::cause_of_request;
@@ -105,7 +105,7 @@ pub use duration::parse_duration;
 pub use entry::{
     SinkEntry, SinkFactory, SourceEntry, SourceFactory, SourceOpener, sink_factory, source_factory,
 };
-pub use error::{ConnectorError, ErrorKind, ErrorPolicy};
+pub use error::{ConnectorError, ErrorKind, ErrorPolicy, RequestFailure};
 pub use format::{OutputFormat, OutputFormatError};
 pub use group::{SinkGroup, SinkGroupMember, SinkMemberRef};
 pub use host::SinkHost;

@@ -69,6 +69,12 @@ pub trait Lookup: Send + Sync {
     /// Dropping the future leaves no state behind that could affect a later call.
     async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError>;
 
+    /// Returns whether each key needs a request of its own. The engine then passes one key per
+    /// call, makes many calls at once, and retries each key separately.
+    fn requests_each_key(&self) -> bool {
+        false
+    }
+
     /// Returns whether numbers in the text of the results so far use a decimal comma, if known.
     fn decimal_comma(&self) -> Option<bool> {
         None
