@@ -20,6 +20,7 @@ mod compat;
 mod conda;
 mod daemon;
 mod database;
+mod delaying_proxy;
 mod http;
 mod jvm;
 mod kafka;
@@ -51,6 +52,7 @@ pub use clickhouse::ClickHouseTestServer;
 #[doc(hidden)]
 pub use compat::*;
 pub use database::{DatabaseServer, ScopedTestDatabase};
+pub use delaying_proxy::DelayingProxy;
 pub use http::{MockHttpAction, MockHttpServer, RecordedHttpRequest};
 pub use kafka::{KafkaTestBroker, KafkaTestRecord};
 pub use mariadb::MariaDbTestServer;
