@@ -220,19 +220,29 @@ bench-ui: ## Web UI against its performance budgets (MINUTES=n keeps a tab open 
 
 # Without NEMESIS, one node is killed CYCLES times. With it, three nodes behind a load balancer run ROUNDS rounds, or
 # for MINUTES. The long form is `make chaos NEMESIS=all RUNS=50 MINUTES=10`; its progress output names the FIRST to
-# resume from, and SEED=n repeats one run.
+# resume from, and SEED=n repeats one run. PROGRAM=file tests an existing binary, PROFILE=dev builds without
+# optimization, and LOAD=percent lightens the load. SLOW_SECONDS (60) is the length of a slowdown, and OWNER=1 aims
+# every round at the workflow's owner.
 ROUNDS ?= 10
+CHAOS_PROFILE = $(if $(filter file,$(origin PROFILE)),release,$(PROFILE))
+CHAOS_DIR = $(TARGET)/$(patsubst dev,debug,$(CHAOS_PROFILE))
+CHAOS_PROGRAM = $(or $(PROGRAM),$(CHAOS_DIR)/hermod)
+# As in `debug`, `--examples` selects the features that the tests are built with.
+CHAOS_BUILD = $(CARGO) build --profile $(CHAOS_PROFILE) $(if $(filter dev,$(CHAOS_PROFILE)),--examples) \
+	$(if $(PROGRAM),,-p hermod-node --bin hermod)
 BUFFER ?= cluster
 CHAOS_RUNS = $(if $(SEED),--seed $(SEED),$(if $(FIRST),--seed $(FIRST)) $(if $(filter-out file,$(origin RUNS)),--runs $(RUNS)))
-chaos: ## Kills a node under load CYCLES (1000) times; NEMESIS=all|kill,wipe,... ROUNDS=n|MINUTES=n RUNS=n FIRST=s tests a three-node cluster
+chaos: ## Kills a node under load CYCLES (1000) times; NEMESIS=all|slow|kill,wipe,... ROUNDS=n|MINUTES=n RUNS=n FIRST=s tests a three-node cluster
 ifdef NEMESIS
 	@scripts/servers chaos
-	@$(CARGO) build --release --bin hermod --bin hermod-chaos -p hermod-node -p hermod-chaos
-	@$(TARGET)/release/hermod-chaos --nemesis $(NEMESIS) --buffer $(BUFFER) \
+	@$(CHAOS_BUILD) -p hermod-chaos --bin hermod-chaos
+	@$(CHAOS_DIR)/hermod-chaos --nemesis $(NEMESIS) --buffer $(BUFFER) \
 		$(if $(MINUTES),--minutes $(MINUTES),--rounds $(ROUNDS)) $(CHAOS_RUNS) \
-		--program $(TARGET)/release/hermod
+		$(if $(LOAD),--load $(LOAD)) $(if $(SLOW_SECONDS),--slow-seconds $(SLOW_SECONDS)) $(if $(OWNER),--owner) \
+		--program $(CHAOS_PROGRAM)
 else
-	$(CARGO) run --release --bin hermod -- prove --cycles $(CYCLES)
+	$(if $(PROGRAM),,$(CHAOS_BUILD))
+	$(CHAOS_PROGRAM) prove --cycles $(CYCLES)
 endif
 
 sweep-postgres: ## Fault-injection sweep for PostgreSQL CDC, RUNS (100) rounds; FIRST=n starts at a seed, SEED=n repeats one

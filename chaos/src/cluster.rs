@@ -14,6 +14,7 @@ use crate::prove::RunDir;
 
 mod balancer;
 mod client;
+mod cpu_limit;
 mod database;
 mod deployment;
 mod disk;
@@ -21,26 +22,31 @@ mod drain;
 mod effects;
 mod history;
 mod key_order;
+mod link_delay;
 mod nemesis;
 mod network;
 mod node;
 mod options;
 mod process;
+mod progress;
 mod pushes;
 mod registers;
 mod report;
 mod rounds;
+mod slowdown;
+mod sync_delay;
 mod workflows;
 
 #[doc(hidden)]
 pub use crate::compat::cluster::*;
 pub use nemesis::FaultKind;
 pub use options::{ClusterTestOptions, TestServers, TestedBuffer};
+pub use progress::ProgressReport;
 pub use report::{ChaosReport, ClusterTestReport, DurationSummary, FaultSummary};
 
 use deployment::ChaosCluster;
 use history::RunClock;
-use nemesis::RoundPlanner;
+use nemesis::{RoundPlanner, VictimSelector};
 use pushes::PushLoad;
 use registers::RegisterLoad;
 use rounds::RoundRunner;
@@ -92,7 +98,7 @@ fn execute(
     let clock = RunClock::start();
     let mut cluster = ChaosCluster::start(options, dir)?;
     let route = cluster.balancer.route();
-    let pushes = PushLoad::start(route.clone(), clock, SENDERS, KEYS);
+    let pushes = PushLoad::start(route.clone(), clock, SENDERS, KEYS, options.pace());
     let registers = RegisterLoad::start(
         route,
         &cluster.token,
@@ -100,14 +106,26 @@ fn execute(
         WRITERS,
         REGISTERS,
         rng.random(),
+        options.pace(),
     );
     let mut planner = RoundPlanner::new(&options.faults, rng);
-    let mut rounds = RoundRunner::new(&mut cluster, &pushes, &registers, clock);
+    let mut rounds = RoundRunner::new(
+        &mut cluster,
+        &pushes,
+        &registers,
+        clock,
+        options.slowdown_duration,
+    );
     rounds.wait_until_busy()?;
     let started = std::time::Instant::now();
     let mut completed = 0;
     while !options.is_finished(completed, started.elapsed()) {
-        let round = planner.next_round();
+        let mut round = planner.next_round();
+        if options.targets_owner {
+            round.victim = VictimSelector::Owner;
+            round.is_brief = false;
+        }
+
         completed += 1;
         rounds
             .run_round(completed, round)

@@ -12,12 +12,15 @@ use hermod_chaos::cluster::{self, ClusterTestOptions, FaultKind, TestServers, Te
 #[command(
     after_help = "External servers require HAProxy and PostgreSQL (Debian: haproxy, postgresql). Partitions require \
  root, iproute2 and nftables. Slow disks, full disks and power loss require root, e2fsprogs and \
- xfsprogs. Each run's verdict is printed to standard output as one line of JSON.\n\
+ xfsprogs. Slow syncs require a C compiler, and CPU limits root. \
+ Each run's verdict is printed to standard output as one line of JSON.\n\
  Exit code: 0 if all guarantees held; 1 if any was violated or no verdict was reached."
 )]
 struct ChaosArgs {
     /// Comma-separated faults: kill, pause, partition, wipe, slow-disk, full-disk, power-loss,
-    /// membership, rolling-restart, cut-link; `mix` for the first three; `all`
+    /// membership, rolling-restart, cut-link; `mix` for the first three; `all` for these ten.
+    /// Slowdowns: slow-sync, slow-sync-all, stalled-sync-all, slow-cpu, slow-cpu-all, slow-links;
+    /// `slow` for these six
     #[arg(long, value_name = "FAULTS", default_value = "kill")]
     nemesis: String,
     /// The buffer of the workflows
@@ -41,9 +44,18 @@ struct ChaosArgs {
     /// Seed of the first run [default: random, shown in the report]
     #[arg(long, value_name = "SEED")]
     seed: Option<u64>,
-    /// Lease TTL, in seconds
-    #[arg(long, value_name = "SECONDS", default_value_t = 8, value_parser = clap::value_parser!(u64).range(8..))]
+    /// Lease TTL, in seconds. The default is the nodes' own
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(8..))]
     lease_ttl: u64,
+    /// Duration of each slowdown
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(20..))]
+    slow_seconds: u64,
+    /// Rate of messages and metadata changes, relative to the full load
+    #[arg(long, value_name = "PERCENT", default_value_t = 100)]
+    load: u32,
+    /// Target the workflow's owner in every round
+    #[arg(long)]
+    owner: bool,
     /// Working directory of a single run, which must be empty or not exist and is kept afterward
     /// [default: a temporary directory, kept if a guarantee is violated]
     #[arg(long, value_name = "DIR", conflicts_with = "runs")]
@@ -74,6 +86,9 @@ fn run(arguments: ChaosArgs) -> anyhow::Result<bool> {
     options.rounds = arguments.rounds;
     options.duration = arguments.minutes.map(u64::from).map(Duration::from_mins);
     options.lease_ttl = Duration::from_secs(arguments.lease_ttl);
+    options.slowdown_duration = Duration::from_secs(arguments.slow_seconds);
+    options.load_percent = arguments.load;
+    options.targets_owner = arguments.owner;
     options.dir = arguments.dir;
     let first_seed = arguments.seed.unwrap_or_else(rand::random);
     for completed in 0..arguments.runs {

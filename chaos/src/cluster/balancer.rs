@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, path::Path, sync::Arc};
 
-use super::TestServers;
+use super::{ClusterTestOptions, TestServers};
 
 mod haproxy;
 mod pool;
@@ -25,13 +25,14 @@ pub(super) enum Route {
 
 impl LoadBalancer {
     pub(super) fn start(
-        servers: TestServers,
+        options: &ClusterTestOptions,
         dir: &Path,
         nodes: &[SocketAddr],
     ) -> anyhow::Result<Self> {
-        Ok(match servers {
-            TestServers::External => Self::Haproxy(Haproxy::start(dir, nodes)?),
-            TestServers::Embedded => Self::ClientSide(NodePool::start(nodes)),
+        let check_timeout = options.health_check_timeout();
+        Ok(match options.servers {
+            TestServers::External => Self::Haproxy(Haproxy::start(dir, nodes, check_timeout)?),
+            TestServers::Embedded => Self::ClientSide(NodePool::start(nodes, check_timeout)),
         })
     }
 

@@ -14,7 +14,7 @@ mod postgres;
 mod sqlite;
 
 /// The tables that the sinks write to, each named after its workflow.
-const OUTPUT_TABLES: [&str; 2] = ["pushed", "generated"];
+pub(super) const OUTPUT_TABLES: [&str; 2] = ["pushed", "generated"];
 
 /// A database with a view `TABLE_in_commit_order (seq, xact, key, n)` for each output table, and a
 /// table `token_history (serial, xact, workflow, stream, epoch)`. `xact` identifies a transaction.

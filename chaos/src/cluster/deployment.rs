@@ -47,9 +47,8 @@ impl ChaosCluster {
         } else {
             ChaosNetwork::Loopback
         };
-        let has_own_disk = faults.iter().any(|fault| fault.needs_own_disks());
         let mut nodes = (0..node_count)
-            .map(|index| ChaosNode::allocate(dir, index, &network, has_own_disk))
+            .map(|index| ChaosNode::allocate(dir, index, &network, faults))
             .collect::<anyhow::Result<Vec<_>>>()?;
         let peers: Vec<String> = nodes[..NODES].iter().map(ChaosNode::peer).collect();
         let settings = ClusterNodeSettings {
@@ -68,7 +67,7 @@ impl ChaosCluster {
             node.wait_ready()?;
         }
         let addresses: Vec<SocketAddr> = nodes.iter().map(ChaosNode::address).collect();
-        let balancer = LoadBalancer::start(options.servers, dir, &addresses)?;
+        let balancer = LoadBalancer::start(options, dir, &addresses)?;
         let password_file = dir.join("admin.password");
         let password = write_secret_file(&password_file)?;
         let password_file = password_file.to_string_lossy();
@@ -85,7 +84,12 @@ impl ChaosCluster {
             token,
         };
         let mut client = cluster.node_client(0).with_timeout(OPERATION_TIMEOUT);
-        workflows::create(&mut client, &*cluster.database, cluster.buffer)?;
+        workflows::create(
+            &mut client,
+            &*cluster.database,
+            cluster.buffer,
+            options.pace(),
+        )?;
         Ok(cluster)
     }
 

@@ -20,6 +20,10 @@ impl RunClock {
     pub(super) fn now(self) -> Micros {
         self.0.elapsed().as_micros() as Micros
     }
+
+    pub(super) fn since(self, time: Micros) -> Duration {
+        Duration::from_micros(self.now().saturating_sub(time))
+    }
 }
 
 /// Tracks successful requests after a fault: the first one that started after it, and the longest

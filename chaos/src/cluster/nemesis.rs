@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use rand::{RngExt as _, rngs::StdRng};
 
-use super::{NODES, TestedBuffer, network::PartitionKind};
+use super::{NODES, TestedBuffer, network::PartitionKind, slowdown::Slowdown};
 
 /// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,10 +31,22 @@ pub enum FaultKind {
     RollingRestart,
     /// Cuts the link between two nodes that both reach the third, and then kills one of the two.
     CutLink,
+    /// Makes each sync of one node take 1 s.
+    SlowSync,
+    /// Makes each sync of every node take 300 ms.
+    SlowSyncAll,
+    /// Makes each sync of every node take 5 s.
+    StalledSyncAll,
+    /// Limits one node to a tenth of a core.
+    SlowCpu,
+    /// Limits every node to a tenth of a core.
+    SlowCpuAll,
+    /// Delays the traffic between nodes by 20 ms in each direction.
+    SlowLinks,
 }
 
 impl FaultKind {
-    const ALL: [Self; 10] = [
+    const FAILURES: [Self; 10] = [
         Self::Kill,
         Self::Pause,
         Self::Partition,
@@ -47,7 +59,16 @@ impl FaultKind {
         Self::CutLink,
     ];
 
-    /// The faults that do not require root.
+    const SLOWDOWNS: [Self; 6] = [
+        Self::SlowSync,
+        Self::SlowSyncAll,
+        Self::StalledSyncAll,
+        Self::SlowCpu,
+        Self::SlowCpuAll,
+        Self::SlowLinks,
+    ];
+
+    /// The failures that do not require root.
     pub(super) const UNPRIVILEGED: [Self; 5] = [
         Self::Kill,
         Self::Pause,
@@ -69,22 +90,37 @@ impl FaultKind {
             Self::Membership => "membership",
             Self::RollingRestart => "rolling-restart",
             Self::CutLink => "cut-link",
+            Self::SlowSync => "slow-sync",
+            Self::SlowSyncAll => "slow-sync-all",
+            Self::StalledSyncAll => "stalled-sync-all",
+            Self::SlowCpu => "slow-cpu",
+            Self::SlowCpuAll => "slow-cpu-all",
+            Self::SlowLinks => "slow-links",
         }
     }
 
-    /// Parses comma-separated names. `mix` stands for `kill,pause,partition`, and `all` for every
-    /// fault that `buffer` should tolerate.
+    /// Parses comma-separated names. `mix` stands for `kill,pause,partition`, `slow` for the
+    /// slowdowns, and `all` for every other fault that `buffer` should tolerate.
     pub fn parse_list(text: &str, buffer: TestedBuffer) -> anyhow::Result<Vec<Self>> {
         let mut faults = Vec::new();
         for name in text.split(',').map(str::trim) {
-            let mut all = Self::ALL.into_iter();
+            let failures = Self::FAILURES.into_iter();
+            let known = failures.clone().chain(Self::SLOWDOWNS);
             match name {
                 "mix" => faults.extend([Self::Kill, Self::Pause, Self::Partition]),
-                "all" => faults.extend(all.filter(|fault| fault.is_tolerated_by(buffer))),
-                _ => faults.push(all.find(|fault| fault.name() == name).ok_or_else(|| {
-                    let names = Self::ALL.map(Self::name).join("`, `");
-                    anyhow!("unknown fault `{name}`; expected `{names}`, `mix` or `all`")
-                })?),
+                "slow" => faults.extend(Self::SLOWDOWNS),
+                "all" => faults.extend(failures.filter(|fault| fault.is_tolerated_by(buffer))),
+                _ => faults.push(
+                    known
+                        .clone()
+                        .find(|fault| fault.name() == name)
+                        .ok_or_else(|| {
+                            let names = known.map(Self::name).collect::<Vec<_>>().join("`, `");
+                            anyhow!(
+                                "unknown fault `{name}`; expected `{names}`, `mix`, `slow` or `all`"
+                            )
+                        })?,
+                ),
             }
         }
         Ok(faults)
@@ -92,6 +128,12 @@ impl FaultKind {
 
     pub(super) fn is_tolerated_by(self, buffer: TestedBuffer) -> bool {
         buffer == TestedBuffer::Cluster || !matches!(self, Self::Wipe | Self::Membership)
+    }
+
+    pub(super) fn needs_root(self) -> bool {
+        self.needs_own_networks()
+            || self.needs_own_disks()
+            || self.slowdown() == Some(Slowdown::Cpu)
     }
 
     /// Returns whether each node needs its own network namespace.
@@ -105,7 +147,15 @@ impl FaultKind {
     }
 
     pub(super) fn affects_all_nodes(self) -> bool {
-        matches!(self, Self::PowerLoss | Self::RollingRestart)
+        matches!(
+            self,
+            Self::PowerLoss
+                | Self::RollingRestart
+                | Self::SlowSyncAll
+                | Self::StalledSyncAll
+                | Self::SlowCpuAll
+                | Self::SlowLinks
+        )
     }
 }
 
@@ -191,7 +241,7 @@ mod tests {
     use super::*;
 
     fn plan(seed: u64) -> Vec<RoundPlan> {
-        let mut planner = RoundPlanner::new(&FaultKind::ALL, StdRng::seed_from_u64(seed));
+        let mut planner = RoundPlanner::new(&FaultKind::FAILURES, StdRng::seed_from_u64(seed));
         (0..200).map(|_| planner.next_round()).collect()
     }
 
@@ -226,8 +276,8 @@ mod tests {
 
     #[test]
     fn first_pass_aims_every_fault_at_an_owner_with_a_backlog() {
-        let first_pass = &plan(5)[..FaultKind::ALL.len()];
-        for fault in FaultKind::ALL {
+        let first_pass = &plan(5)[..FaultKind::FAILURES.len()];
+        for fault in FaultKind::FAILURES {
             let round = first_pass
                 .iter()
                 .find(|round| round.fault == fault)
@@ -240,7 +290,10 @@ mod tests {
     #[test]
     fn all_omits_the_faults_that_the_buffer_cannot_survive() {
         let parse = FaultKind::parse_list;
-        assert_eq!(parse("all", TestedBuffer::Cluster).unwrap(), FaultKind::ALL);
+        assert_eq!(
+            parse("all", TestedBuffer::Cluster).unwrap(),
+            FaultKind::FAILURES
+        );
         assert!(
             !parse("all", TestedBuffer::File)
                 .unwrap()

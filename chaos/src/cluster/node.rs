@@ -13,15 +13,21 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use super::{
-    OPERATION_TIMEOUT,
+    FaultKind, OPERATION_TIMEOUT,
     disk::LoopDisk,
+    link_delay::LinkDelay,
     network::ChaosNetwork,
     process::{self, ChildServer},
+    slowdown::Slowdown,
+    sync_delay::SyncDelay,
 };
 use crate::http;
 
 /// Time allowed for a node to become ready on a machine that it shares with two others.
 const READY_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// The lease TTL of a node that does not configure one.
+const DEFAULT_LEASE_TTL: Duration = Duration::from_secs(10);
 
 /// Settings shared by all nodes.
 pub(super) struct ClusterNodeSettings {
@@ -38,12 +44,14 @@ pub(super) struct ChaosNode {
     index: usize,
     dir: PathBuf,
     address: SocketAddr,
-    cluster_address: SocketAddr,
+    cluster_listen: SocketAddr,
     /// The member to join through, if the node's data is not that of a founding member.
     join: Option<SocketAddr>,
     server: Option<ChildServer>,
     /// Dropped after the process that uses it.
     disk: Option<LoopDisk>,
+    sync_delay: Option<SyncDelay>,
+    link_delay: Option<LinkDelay>,
 }
 
 impl ChaosNode {
@@ -52,7 +60,7 @@ impl ChaosNode {
         dir: &Path,
         index: usize,
         network: &ChaosNetwork,
-        has_own_disk: bool,
+        faults: &[FaultKind],
     ) -> anyhow::Result<Self> {
         let name = format!("n{}", index + 1);
         let dir = dir.join(&name);
@@ -60,13 +68,26 @@ impl ChaosNode {
         let host = network.node_address(index);
         let port = crate::prove::node::free_port()?;
         let cluster_port = crate::prove::node::free_port()?;
+        let cluster_listen = SocketAddr::from((host, cluster_port));
+
+        let has_own_disk = faults.iter().any(|fault| fault.needs_own_disks());
+        let has_slow_links = faults.contains(&FaultKind::SlowLinks);
+        let has_slow_syncs = faults
+            .iter()
+            .any(|fault| matches!(fault.slowdown(), Some(Slowdown::Syncs(_))));
         Ok(Self {
             name,
             index,
             disk: has_own_disk.then(|| LoopDisk::create(&dir)).transpose()?,
+            sync_delay: has_slow_syncs
+                .then(|| SyncDelay::create(&dir))
+                .transpose()?,
+            link_delay: has_slow_links
+                .then(|| LinkDelay::start(cluster_listen))
+                .transpose()?,
             dir,
             address: SocketAddr::from((host, port)),
-            cluster_address: SocketAddr::from((host, cluster_port)),
+            cluster_listen,
             join: None,
             server: None,
         })
@@ -77,11 +98,28 @@ impl ChaosNode {
     }
 
     pub(super) fn peer(&self) -> String {
-        format!("{}={}", self.name, self.cluster_address)
+        format!("{}={}", self.name, self.cluster_address())
     }
 
     pub(super) fn cluster_address(&self) -> SocketAddr {
-        self.cluster_address
+        self.link_delay
+            .as_ref()
+            .map_or(self.cluster_listen, LinkDelay::address)
+    }
+
+    pub(super) fn pid(&self) -> anyhow::Result<u32> {
+        let server = self.server.as_ref().context("the node is not running")?;
+        Ok(server.pid())
+    }
+
+    pub(super) fn sync_delay(&self) -> anyhow::Result<&SyncDelay> {
+        self.sync_delay
+            .as_ref()
+            .context("the node's syncs cannot be delayed")
+    }
+
+    pub(super) fn link_delay(&self) -> anyhow::Result<&LinkDelay> {
+        self.link_delay.as_ref().context("the node has no relay")
     }
 
     pub(super) fn disk(&self) -> anyhow::Result<&LoopDisk> {
@@ -116,12 +154,20 @@ impl ChaosNode {
         fs::write(self.dir.join("hermod.toml"), self.configuration(settings))?;
         let mut command = network.command(self.index, &settings.program);
         command.current_dir(&self.dir);
+        if let Some(sync_delay) = &self.sync_delay {
+            sync_delay.preload_into(&mut command);
+        }
+
         self.server = Some(ChildServer::start(&mut command, &self.log())?);
         Ok(())
     }
 
     fn configuration(&self, settings: &ClusterNodeSettings) -> String {
-        let lease_ttl = format!("{}s", settings.lease_ttl.as_secs());
+        let lease_ttl = if settings.lease_ttl == DEFAULT_LEASE_TTL {
+            String::new()
+        } else {
+            format!("lease_ttl = \"{}s\"\n", settings.lease_ttl.as_secs())
+        };
         let (discovery_key, members) = match self.join {
             Some(member) => ("join", member.to_string()),
             None => ("peers", settings.peers.clone()),
@@ -129,7 +175,8 @@ impl ChaosNode {
         let text = [
             ("mode", "standalone"),
             ("node_name", &self.name),
-            ("cluster_listen", &self.cluster_address.to_string()),
+            ("cluster_listen", &self.cluster_listen.to_string()),
+            ("cluster_address", &self.cluster_address().to_string()),
             (discovery_key, &members),
             (
                 "cluster_secret_file",
@@ -137,12 +184,11 @@ impl ChaosNode {
             ),
             ("listen", &self.address.ip().to_string()),
             ("grpc_port", "off"),
-            ("lease_ttl", &lease_ttl),
             ("data_dir", &self.data_dir().display().to_string()),
         ]
         .map(|(key, value)| format!("{key} = {}\n", json!(value)))
         .concat();
-        format!("{text}port = {}\n", self.address.port())
+        format!("{text}{lease_ttl}port = {}\n", self.address.port())
     }
 
     /// Waits until the node reports that it is ready.

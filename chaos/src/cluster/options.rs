@@ -54,6 +54,26 @@ pub struct ClusterTestOptions {
     /// Working directory, which must be empty or not exist. `None` uses a temporary directory,
     /// which is kept unless the run passes.
     pub dir: Option<PathBuf>,
+    /// How long slow syncs, CPU limits and slow links last.
+    pub slowdown_duration: Duration,
+    /// The rate of messages and metadata changes, from 1 to 100 percent of the full load.
+    pub load_percent: u32,
+    /// Whether every round targets the workflow's owner and outlasts the failover.
+    pub targets_owner: bool,
+}
+
+/// Scales the load to a percentage.
+#[derive(Clone, Copy)]
+pub(super) struct LoadPace(u32);
+
+impl LoadPace {
+    pub(super) fn pause(self, at_full_load: Duration) {
+        std::thread::sleep(at_full_load * 100 / self.0);
+    }
+
+    pub(super) fn rate(self, at_full_load: u64) -> u64 {
+        (at_full_load * u64::from(self.0)).div_ceil(100)
+    }
 }
 
 impl ClusterTestOptions {
@@ -70,23 +90,49 @@ impl ClusterTestOptions {
             seed: None,
             lease_ttl: Duration::from_secs(8),
             dir: None,
+            slowdown_duration: Duration::from_mins(1),
+            load_percent: 100,
+            targets_owner: false,
         }
     }
 
     pub(super) fn validate(&self) -> anyhow::Result<()> {
         ensure!(self.rounds > 0, "at least one round is required");
         ensure!(!self.faults.is_empty(), "at least one fault is required");
+        ensure!(
+            (1..=100).contains(&self.load_percent),
+            "the load must be from 1 to 100 percent"
+        );
+
         for fault in &self.faults {
             let name = fault.name();
             if !fault.is_tolerated_by(self.buffer) {
                 bail!("`{name}` discards a disk, which only the cluster buffer survives");
             }
-            let needs_root = !FaultKind::UNPRIVILEGED.contains(fault);
-            if needs_root && !rustix::process::geteuid().is_root() {
+            if fault.needs_own_networks() && self.faults.contains(&FaultKind::SlowLinks) {
+                bail!(
+                    "`{name}` cannot be combined with `slow-links`, whose relays would bypass it"
+                );
+            }
+            if fault.needs_root() && !rustix::process::geteuid().is_root() {
                 bail!("`{name}` requires root");
             }
         }
         Ok(())
+    }
+
+    pub(super) fn pace(&self) -> LoadPace {
+        LoadPace(self.load_percent)
+    }
+
+    /// Returns how long the load balancer waits for `/readyz`. It must not take slow nodes for dead
+    /// ones, or the senders would see its errors instead of the cluster's.
+    pub(super) fn health_check_timeout(&self) -> Duration {
+        if self.faults.iter().any(|fault| fault.slowdown().is_some()) {
+            Duration::from_secs(5)
+        } else {
+            Duration::from_millis(500)
+        }
     }
 
     pub(super) fn is_strict(&self) -> bool {

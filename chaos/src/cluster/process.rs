@@ -31,6 +31,10 @@ impl ChildServer {
         Ok(self.0.try_wait()?)
     }
 
+    pub(super) fn pid(&self) -> u32 {
+        self.0.id()
+    }
+
     /// Sends a signal.
     pub(super) fn signal(&self, signal: rustix::process::Signal) -> anyhow::Result<()> {
         let pid = i32::try_from(self.0.id())

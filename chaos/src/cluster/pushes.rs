@@ -5,6 +5,7 @@ use std::{
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering},
+        mpsc,
     },
     thread::JoinHandle,
     time::{Duration, Instant},
@@ -16,6 +17,8 @@ use super::{
     balancer::Route,
     client::ChaosApiClient,
     history::{Micros, RecoveryTracker, RunClock},
+    options::LoadPace,
+    progress::PushAttempt,
 };
 
 /// Response timeout, after which a sender treats the outcome as unknown.
@@ -58,6 +61,7 @@ pub(super) struct PushHistory {
 pub(super) struct PushLoad {
     shared: Arc<PushLoadState>,
     senders: Vec<JoinHandle<anyhow::Result<PushHistory>>>,
+    attempts: mpsc::Receiver<PushAttempt>,
 }
 
 struct PushLoadState {
@@ -71,6 +75,8 @@ struct PushLoadState {
     /// How often keys have been retired.
     key_generation: AtomicU32,
     padding_bytes: AtomicUsize,
+    pace: LoadPace,
+    attempts: mpsc::Sender<PushAttempt>,
     stopping: AtomicBool,
     abandoned: AtomicBool,
 }
@@ -83,7 +89,14 @@ struct SenderClients {
 
 impl PushLoad {
     /// Starts the senders, each with its own set of keys.
-    pub(super) fn start(balancer: Route, clock: RunClock, senders: u32, keys: u32) -> Self {
+    pub(super) fn start(
+        balancer: Route,
+        clock: RunClock,
+        senders: u32,
+        keys: u32,
+        pace: LoadPace,
+    ) -> Self {
+        let (attempt_sender, attempts) = mpsc::channel();
         let shared = Arc::new(PushLoadState {
             balancer,
             clock,
@@ -93,6 +106,8 @@ impl PushLoad {
             keys,
             key_generation: AtomicU32::new(0),
             padding_bytes: AtomicUsize::new(0),
+            pace,
+            attempts: attempt_sender,
             stopping: AtomicBool::new(false),
             abandoned: AtomicBool::new(false),
         });
@@ -102,7 +117,11 @@ impl PushLoad {
             std::thread::spawn(move || shared.send(&keys, index == 0))
         };
         let senders = (0..senders).map(sender).collect();
-        Self { shared, senders }
+        Self {
+            shared,
+            senders,
+            attempts,
+        }
     }
 
     /// Returns the recovery tracker for pushes.
@@ -117,6 +136,11 @@ impl PushLoad {
     /// Returns how many requests got no 200, not counting those of the impatient sender.
     pub(super) fn failed_requests(&self) -> u64 {
         self.shared.failed_requests.load(Ordering::Acquire)
+    }
+
+    /// Returns the requests that ended since the last call, except those of the impatient sender.
+    pub(super) fn take_attempts(&self) -> impl Iterator<Item = PushAttempt> {
+        self.attempts.try_iter()
     }
 
     /// Replaces half of the keys with new ones. Otherwise later messages would repair the final
@@ -168,7 +192,7 @@ impl PushLoadState {
                 let push =
                     self.send_until_acknowledged(key, n, &mut sender, &mut history.status_counts)?;
                 history.pushes.push(push);
-                std::thread::sleep(SEND_INTERVAL);
+                self.pace.pause(SEND_INTERVAL);
             }
         }
         Ok(history)
@@ -218,6 +242,15 @@ impl PushLoadState {
             let response = client.call("POST", "/api/webhooks/chaos", &headers, &body);
             let status = response.as_ref().map_or(0, |response| response.status);
             *status_counts.entry(status).or_default() += 1;
+            if sender.impatient.is_none() {
+                let attempt = PushAttempt {
+                    started_at: started,
+                    ended_at: self.clock.now(),
+                    status,
+                };
+                self.attempts.send(attempt).ok();
+            }
+
             if status == 200 {
                 let now = self.clock.now();
                 push.acknowledged_at = Some(now);
@@ -228,7 +261,7 @@ impl PushLoadState {
             if sender.impatient.is_none() {
                 self.failed_requests.fetch_add(1, Ordering::Release);
             }
-            std::thread::sleep(RETRY_DELAY);
+            self.pace.pause(RETRY_DELAY);
         }
         Ok(push)
     }

@@ -23,6 +23,7 @@ use super::{
     balancer::Route,
     client::ChaosApiClient,
     history::{Micros, RecoveryTracker, RunClock},
+    options::LoadPace,
 };
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -83,6 +84,7 @@ struct RegisterLoadState {
     recovery: RecoveryTracker,
     next_value: AtomicU64,
     registers: usize,
+    pace: LoadPace,
     stopping: AtomicBool,
 }
 
@@ -107,6 +109,7 @@ impl RegisterLoad {
         writers: u64,
         registers: usize,
         seed: u64,
+        pace: LoadPace,
     ) -> Self {
         let shared = Arc::new(RegisterLoadState {
             balancer,
@@ -115,6 +118,7 @@ impl RegisterLoad {
             recovery: RecoveryTracker::default(),
             next_value: AtomicU64::new(1),
             registers,
+            pace,
             stopping: AtomicBool::new(false),
         });
         let writer = |index: u64| {
@@ -159,8 +163,8 @@ impl RegisterLoadState {
         while !self.stopping.load(Ordering::Acquire) {
             let register = rng.random_range(0..self.registers);
             match self.read_modify_write(register, &mut client, &mut history) {
-                Some(RegisterWriteOutcome::Acknowledged) => std::thread::sleep(WRITE_INTERVAL),
-                _ => std::thread::sleep(RETRY_DELAY),
+                Some(RegisterWriteOutcome::Acknowledged) => self.pace.pause(WRITE_INTERVAL),
+                _ => self.pace.pause(RETRY_DELAY),
             }
         }
         history

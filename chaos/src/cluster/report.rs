@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, time::Duration};
 use serde::Serialize;
 
 use super::{
-    ClusterTestOptions, TestedBuffer, key_order::KeyOrderVerdict, rounds::RoundMeasurements,
+    ClusterTestOptions, ProgressReport, TestedBuffer, key_order::KeyOrderVerdict,
+    rounds::RoundMeasurements,
 };
 
 /// Maximum number of examples that a report lists per kind of violation.
@@ -143,7 +144,7 @@ pub struct FaultSummary {
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct ClusterTestReport {
-    /// Names of the fields that should be 0 and are not.
+    /// Names of the fields that should be 0 and are not, and `progress` if a round missed its goal.
     pub violations: Vec<&'static str>,
     /// The buffer of the workflows.
     pub buffer: TestedBuffer,
@@ -160,6 +161,8 @@ pub struct ClusterTestReport {
     pub totals: ChaosReport,
     /// Downtime by kind of fault.
     pub faults: BTreeMap<&'static str, FaultSummary>,
+    /// The progress during each round of slowness.
+    pub progress: Vec<ProgressReport>,
 }
 
 impl ClusterTestReport {
@@ -186,6 +189,11 @@ impl ClusterTestReport {
         let regressions = key_order.regressions.len() as u64;
         let stale_keys = key_order.stale_keys.len() as u64;
         let mut checks = totals.checks();
+        let missed_goals = measurements
+            .progress
+            .iter()
+            .flat_map(|round| &round.violations);
+        checks.push(("progress", missed_goals.count() as u64));
         if options.is_strict() {
             checks.extend([
                 ("duplicated", totals.duplicated),
@@ -204,6 +212,7 @@ impl ClusterTestReport {
             stale_key_values: first(key_order.stale_keys),
             totals,
             faults: faults.collect(),
+            progress: measurements.progress,
         }
     }
 

@@ -8,7 +8,7 @@ use std::{
 use anyhow::{Context as _, anyhow, bail};
 
 use super::{
-    ChaosCluster, FaultKind, OPERATION_TIMEOUT,
+    ChaosCluster, FaultKind, OPERATION_TIMEOUT, ProgressReport,
     history::{RecoveryTracker, RunClock},
     nemesis::{RoundPlan, VictimSelector},
     pushes::PushLoad,
@@ -16,6 +16,7 @@ use super::{
 };
 
 mod faults;
+mod slowness;
 
 /// How long the sink is blocked before a fault that should find a backlog, and again after it.
 const BACKLOG_PERIOD: Duration = Duration::from_millis(800);
@@ -30,6 +31,7 @@ pub(super) struct RoundMeasurements {
     pub(super) workflow_gap: Vec<Duration>,
     pub(super) victims: BTreeMap<&'static str, u32>,
     pub(super) by_fault: BTreeMap<&'static str, FaultMeasurements>,
+    pub(super) progress: Vec<ProgressReport>,
 }
 
 /// What the senders noticed of one kind of fault.
@@ -46,6 +48,7 @@ pub(super) struct RoundRunner<'a> {
     pushes: &'a PushLoad,
     registers: &'a RegisterLoad,
     clock: RunClock,
+    slowdown_duration: Duration,
     measurements: RoundMeasurements,
 }
 
@@ -83,12 +86,14 @@ impl<'a> RoundRunner<'a> {
         pushes: &'a PushLoad,
         registers: &'a RegisterLoad,
         clock: RunClock,
+        slowdown_duration: Duration,
     ) -> Self {
         Self {
             cluster,
             pushes,
             registers,
             clock,
+            slowdown_duration,
             measurements: RoundMeasurements::default(),
         }
     }
@@ -112,6 +117,10 @@ impl<'a> RoundRunner<'a> {
         self.pushes.recovery().arm(now);
         self.registers.recovery().arm(now);
         let failed_before = self.pushes.failed_requests();
+        if round.fault.slowdown().is_some() {
+            self.wait_until_steady()?;
+        }
+
         let victim = self.choose_victim(round.victim)?;
         self.inject_with_backlog(round, victim)?;
         let recovery = self.wait_for_recovery()?;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{
     OPERATION_TIMEOUT, REGISTERS, TestedBuffer, client::ChaosApiClient, database::SinkDatabase,
-    registers,
+    options::LoadPace, registers,
 };
 
 /// Messages per second from the generator source.
@@ -18,11 +18,13 @@ pub(super) fn create(
     client: &mut ChaosApiClient,
     database: &dyn SinkDatabase,
     buffer: TestedBuffer,
+    pace: LoadPace,
 ) -> anyhow::Result<()> {
     let webhook =
         json!({"id": "hook", "type": "webhook", "config": {"path": "chaos", "key_field": "key"}});
+    let rate = pace.rate(GENERATED_RATE);
     let generator =
-        json!({"id": "made", "type": "generator", "config": {"rate": GENERATED_RATE, "size": 100}});
+        json!({"id": "made", "type": "generator", "config": {"rate": rate, "size": 100}});
     let mut start = |id: &str, acknowledge: &str, source: Value| {
         let mut workflow = workflow(id, acknowledge, &source["id"], id);
         workflow["buffer"] = json!({"type": buffer});

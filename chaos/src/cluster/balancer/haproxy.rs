@@ -6,6 +6,7 @@ use std::{
     net::{Ipv4Addr, SocketAddr},
     path::Path,
     process::Command,
+    time::Duration,
 };
 
 use anyhow::Context as _;
@@ -19,10 +20,14 @@ pub(in crate::cluster) struct Haproxy {
 }
 
 impl Haproxy {
-    pub(super) fn start(dir: &Path, nodes: &[SocketAddr]) -> anyhow::Result<Self> {
+    pub(super) fn start(
+        dir: &Path,
+        nodes: &[SocketAddr],
+        check_timeout: Duration,
+    ) -> anyhow::Result<Self> {
         let port = crate::prove::node::free_port()?;
         let path = dir.join("haproxy.cfg");
-        fs::write(&path, haproxy_config(port, nodes))?;
+        fs::write(&path, haproxy_config(port, nodes, check_timeout))?;
         // Debian installs it in a directory that is not on every user's `PATH`.
         let binary = ["/usr/sbin/haproxy", "/usr/local/sbin/haproxy"]
             .into_iter()
@@ -47,14 +52,15 @@ impl Haproxy {
 }
 
 /// Returns the HAProxy configuration. Health checks run twice a second and two failures mark a node
-/// down, so an unreachable or stalled node is removed within 1.5 s. Its sessions are then closed,
+/// down, so an unreachable node is removed within 1.5 s. Its sessions are then closed,
 /// so that senders retry elsewhere. HAProxy retries only failed connections, because it cannot know
 /// the outcome of a request that was sent.
-fn haproxy_config(port: u16, nodes: &[SocketAddr]) -> String {
+fn haproxy_config(port: u16, nodes: &[SocketAddr], check_timeout: Duration) -> String {
+    let check_ms = check_timeout.as_millis();
     let mut text = format!(
         "global\n    maxconn 4096\n\
          defaults\n    mode http\n    timeout connect 500ms\n    timeout client 60s\n    timeout server 35s\n    \
-         timeout check 500ms\n    retries 3\n    option redispatch 1\n    retry-on conn-failure\n    \
+         timeout check {check_ms}ms\n    retries 3\n    option redispatch 1\n    retry-on conn-failure\n    \
          option httpchk GET /readyz?drain=404\n    http-check disable-on-404\n    \
          default-server inter 500ms fall 2 rise 1 on-marked-down shutdown-sessions\n\
          listen hermod\n    bind 127.0.0.1:{port}\n    balance roundrobin\n"

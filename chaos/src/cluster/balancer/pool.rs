@@ -11,7 +11,7 @@ use std::{
 
 use crate::http;
 
-/// Interval between health checks, and their timeout.
+/// Interval between health checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Consecutive failed checks after which a node gets no requests.
@@ -25,7 +25,7 @@ pub(in crate::cluster) struct NodePool {
 
 impl NodePool {
     /// Starts checking the nodes, until the pool is dropped.
-    pub(super) fn start(addresses: &[SocketAddr]) -> Arc<Self> {
+    pub(super) fn start(addresses: &[SocketAddr], check_timeout: Duration) -> Arc<Self> {
         let nodes = addresses.iter().map(|address| (*address, 0.into()));
         let pool = Arc::new(Self {
             nodes: nodes.collect(),
@@ -33,7 +33,7 @@ impl NodePool {
         });
         for index in 0..addresses.len() {
             let pool = Arc::downgrade(&pool);
-            std::thread::spawn(move || check_node(&pool, index));
+            std::thread::spawn(move || check_node(&pool, index, check_timeout));
         }
         pool
     }
@@ -51,10 +51,10 @@ impl NodePool {
     }
 }
 
-fn check_node(pool: &Weak<NodePool>, index: usize) {
+fn check_node(pool: &Weak<NodePool>, index: usize, timeout: Duration) {
     while let Some(pool) = pool.upgrade() {
         let (address, failed) = &pool.nodes[index];
-        if http::is_ready(*address, CHECK_INTERVAL) {
+        if http::is_ready(*address, timeout) {
             failed.store(0, Ordering::Relaxed);
         } else {
             failed.fetch_add(1, Ordering::Relaxed);

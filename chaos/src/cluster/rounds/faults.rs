@@ -67,6 +67,12 @@ impl RoundRunner<'_> {
             FaultKind::PowerLoss => self.cut_power(),
             FaultKind::Membership => self.replace_member(round, node),
             FaultKind::RollingRestart => self.restart_each_node(node),
+            FaultKind::SlowSync
+            | FaultKind::SlowSyncAll
+            | FaultKind::StalledSyncAll
+            | FaultKind::SlowCpu
+            | FaultKind::SlowCpuAll
+            | FaultKind::SlowLinks => self.slow_down(round.fault, node),
         }
     }
 
