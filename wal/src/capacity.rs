@@ -62,10 +62,9 @@ pub(crate) fn create_urgent(
     } else {
         SpareFilePurpose::Urgent
     };
-    let fallback_bytes = URGENT_SEGMENT_BYTES
-        .min(shared.segment_bytes)
-        .max(min_bytes);
-    let full_bytes = shared.segment_bytes.max(min_bytes);
+    let usual_bytes = shared.pool.sizes.segment_bytes;
+    let fallback_bytes = URGENT_SEGMENT_BYTES.min(usual_bytes).max(min_bytes);
+    let full_bytes = usual_bytes.max(min_bytes);
     // Retry with a new file after any error, including an interruption by a signal. The second
     // attempt determines the outcome.
     let spare = create_spare(shared, full_bytes, purpose, FileAllocationMode::Preallocate)
@@ -193,6 +192,7 @@ fn fill_file(
 pub(crate) fn run(shared: &Arc<SharedLogState>) {
     let mut reclaimer = SegmentReclaimer::default();
     while !shared.pool.is_stopping() {
+        quota::refresh_if_stale(shared);
         let started = Instant::now();
         let schedule = reclaimer.run(shared);
         let elapsed = started.elapsed();

@@ -75,6 +75,16 @@ pub trait Disk: Send + Sync + Debug + 'static {
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
     /// Returns the capacity of the file system that holds `dir`.
     fn space(&self, dir: &Path) -> io::Result<DiskCapacity>;
+    /// Returns how much other logs store in the [space](Self::space) that the log in `dir` uses.
+    /// It counts against the default limit of every [`QuotaGroup`](crate::QuotaGroup).
+    fn neighbor_bytes(&self, _dir: &Path) -> u64 {
+        0
+    }
+    /// Returns a smaller size for segment files, if many logs share little space: even an empty log
+    /// keeps two segments. Large batches still get files of the full segment size.
+    fn preferred_file_bytes(&self, _dir: &Path) -> Option<u64> {
+        None
+    }
     /// Returns a previously unused number, for a segment's salt.
     fn entropy(&self) -> u64;
 }

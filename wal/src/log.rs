@@ -233,8 +233,14 @@ impl Log {
         quota::set_group(self.shared(), group);
     }
 
+    /// Adds streams to the quota group of `member`, if it belongs to one.
+    pub fn extend_quota_group(&self, member: StreamId, streams: &[StreamId]) {
+        self.shared().state().extend_group(member, streams);
+    }
+
     /// Returns the usage of the quota group that a stream belongs to, if it belongs to one.
     pub fn quota_usage(&self, stream: StreamId) -> Option<QuotaUsage> {
+        quota::refresh_if_stale(self.shared());
         let state = self.shared().state();
         let group = state.stream(stream)?.quota_group.as_ref()?;
         Some(state.usage(group))
@@ -427,7 +433,7 @@ fn start(
     let segment_bytes = options.effective_segment_bytes(disk.as_ref());
     let reserve = options.reserve_files(disk.as_ref(), segment_bytes);
     let pool = SpareFilePool::new(
-        segment_bytes,
+        options.usual_file_bytes(disk.as_ref(), segment_bytes),
         reserve,
         options.spare_segments,
         options.quota_bytes,

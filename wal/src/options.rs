@@ -117,6 +117,14 @@ impl LogOptions {
         bytes - bytes % format::PAGE_BYTES
     }
 
+    /// Returns the size of a segment's file, unless its batches need a larger one.
+    pub(crate) fn usual_file_bytes(&self, disk: &dyn Disk, segment_bytes: u32) -> u32 {
+        let preferred = disk.preferred_file_bytes(&self.dir).unwrap_or(u64::MAX);
+        // The table takes up to 1/8 of a full segment, and must leave space for batches.
+        let bytes = preferred.clamp(u64::from(segment_bytes / 4), u64::from(segment_bytes));
+        (bytes as u32).next_multiple_of(format::PAGE_BYTES)
+    }
+
     /// Returns the size and number of the reserve files. They are segment files, but no larger than
     /// needed. Together they take at most 1/16 of the file system and of the quota, unless one
     /// segment is larger than that.

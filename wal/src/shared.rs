@@ -1,5 +1,6 @@
 //! State shared by a log's handles, its writer and its capacity thread.
 
+mod budget;
 pub(crate) mod cache;
 mod indexes;
 pub(crate) mod pool;

@@ -54,6 +54,14 @@ fn group_shares_its_limit_and_dependent_streams_cannot_block_it() {
     write(&log, a, 2000).unwrap();
 }
 
+fn stream_with_default_quota(log: &Log, name: &str) -> StreamId {
+    let stream = log.stream(name).unwrap();
+    let mut group = QuotaGroup::default();
+    group.streams = vec![stream];
+    log.set_quota_group(group);
+    stream
+}
+
 /// A disk on which the capacity thread is slow to prepare files, so that the writer outruns it.
 #[derive(Debug)]
 struct SlowPrefillDisk(NativeDisk);
@@ -114,12 +122,7 @@ fn write_past_a_stuck_group(disk: Arc<dyn Disk>) {
         ..small_options_in(&dir)
     };
     let log = Log::open_on(options, disk).unwrap();
-    let [stuck, healthy] = ["stuck", "healthy"].map(|name| {
-        let mut group = QuotaGroup::default();
-        group.streams = vec![log.stream(name).unwrap()];
-        log.set_quota_group(group.clone());
-        group.streams[0]
-    });
+    let [stuck, healthy] = ["stuck", "healthy"].map(|name| stream_with_default_quota(&log, name));
     while !is_over_quota(write(&log, stuck, 100_000)) {}
     let used = log.quota_usage(stuck).unwrap().used_bytes;
     assert!((8 << 20..16 << 20).contains(&used), "{used}");
@@ -127,5 +130,124 @@ fn write_past_a_stuck_group(disk: Arc<dyn Disk>) {
     for _ in 0..256 {
         wait_for("room in the log", || write(&log, healthy, 250_000));
         clear(&log, healthy);
+    }
+}
+
+/// One of several logs in the subdirectories of `root`, which share [`SharedDisk::BYTES`].
+#[derive(Debug)]
+struct SharedDisk {
+    root: std::path::PathBuf,
+}
+
+impl SharedDisk {
+    const BYTES: u64 = 32 << 20;
+
+    fn bytes_outside(&self, except: &Path, prefix: &str) -> u64 {
+        std::fs::read_dir(&self.root)
+            .unwrap()
+            .map(|dir| dir.unwrap().path())
+            .filter(|dir| dir != except)
+            .flat_map(|dir| std::fs::read_dir(dir).unwrap().flatten())
+            .filter(|file| file.file_name().to_string_lossy().starts_with(prefix))
+            .filter_map(|file| Some(file.metadata().ok()?.len()))
+            .sum()
+    }
+}
+
+impl Disk for SharedDisk {
+    fn space(&self, _dir: &Path) -> io::Result<DiskCapacity> {
+        Ok(DiskCapacity {
+            total_bytes: Self::BYTES,
+            available_bytes: Self::BYTES.saturating_sub(self.bytes_outside(&self.root, "")),
+        })
+    }
+    fn neighbor_bytes(&self, dir: &Path) -> u64 {
+        self.bytes_outside(dir, "segment-")
+    }
+    fn preferred_file_bytes(&self, _dir: &Path) -> Option<u64> {
+        Some(Self::BYTES / 128)
+    }
+    fn open(&self, path: &Path, access: FileAccessMode) -> io::Result<Arc<dyn DiskFile>> {
+        if access == FileAccessMode::Fill && self.space(path)?.available_bytes == 0 {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        NativeDisk.open(path, access)
+    }
+    fn create_dir(&self, dir: &Path) -> io::Result<()> {
+        NativeDisk.create_dir(dir)
+    }
+    fn list(&self, dir: &Path) -> io::Result<Vec<DiskDirEntry>> {
+        NativeDisk.list(dir)
+    }
+    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn DiskLockGuard>>> {
+        NativeDisk.lock(path)
+    }
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        NativeDisk.rename(from, to)
+    }
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        NativeDisk.link(from, to)
+    }
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        NativeDisk.remove(path)
+    }
+    fn sync_dir(&self, dir: &Path) -> io::Result<()> {
+        NativeDisk.sync_dir(dir)
+    }
+    fn entropy(&self) -> u64 {
+        NativeDisk.entropy()
+    }
+}
+
+fn open_shared_logs(root: &Path, count: usize) -> Vec<Log> {
+    (0..count)
+        .map(|number| {
+            let options = LogOptions {
+                reserve_bytes: 256 << 10,
+                spare_segments: 1,
+                sync: hermod_wal::SyncPolicy::Os,
+                ..LogOptions::new(root.join(number.to_string()))
+            };
+            Log::open_on(options, Arc::new(SharedDisk { root: root.into() })).unwrap()
+        })
+        .collect()
+}
+
+#[test]
+fn i13_many_stuck_groups_block_no_log_on_their_disk() {
+    const RECORD_BYTES: usize = 64 << 10;
+
+    // With a turn of one record the groups fill together, and otherwise one after another.
+    for (log_count, turn) in [(1, 1), (1, usize::MAX), (6, 1), (6, usize::MAX)] {
+        let dir = tempfile::tempdir().unwrap();
+        let logs = open_shared_logs(dir.path(), log_count);
+        let mut filling: Vec<_> = (0..30)
+            .zip(logs.iter().cycle())
+            .map(|(number, log)| (log, stream_with_default_quota(log, &number.to_string())))
+            .collect();
+        while !filling.is_empty() {
+            filling.retain(|(log, stream)| {
+                (0..turn).all(|_| write(log, *stream, RECORD_BYTES).is_ok())
+            });
+        }
+
+        // Write as much as the disk holds while the stuck records remain.
+        let count = SharedDisk::BYTES as usize / RECORD_BYTES;
+        for log in logs.iter().cycle().take(count) {
+            let healthy = stream_with_default_quota(log, "healthy");
+            wait_for("space in the log", || write(log, healthy, RECORD_BYTES));
+            clear(log, healthy);
+        }
+    }
+}
+
+#[test]
+fn small_files_do_not_lower_the_maximum_batch_size() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_shared_logs(dir.path(), 1).remove(0);
+    let stream = log.stream("a").unwrap();
+
+    for bytes in [800_000, 10, 800_000, 200_000, 10, 800_000] {
+        write(&log, stream, bytes).unwrap();
     }
 }

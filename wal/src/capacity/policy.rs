@@ -8,6 +8,7 @@ pub(super) struct SpaceUsage {
     active_segment: u64,
     sealed_bytes: u64,
     live_bytes: u64,
+    is_short_of_space: bool,
 }
 
 impl SpaceUsage {
@@ -16,16 +17,30 @@ impl SpaceUsage {
         let active_segment = active.map_or(0, |active| active.header.number);
         let sealed = state.live.range(..active_segment);
         let streams = state.streams.values();
+        let sealed_bytes = sealed.map(|(_, segment)| segment.bytes).sum();
         Self {
             active_segment,
-            sealed_bytes: sealed.map(|(_, segment)| segment.bytes).sum(),
+            sealed_bytes,
             live_bytes: streams.map(|stream| stream.durable.contents.bytes).sum(),
+            is_short_of_space: state
+                .default_quota
+                .is_some_and(|quota| quota.is_short_of_space(sealed_bytes)),
         }
+    }
+
+    /// Returns whether there is enough garbage to compact the log when space is short.
+    pub(super) fn has_some_garbage(self) -> bool {
+        self.live_bytes <= self.sealed_bytes / 4 * 3
+    }
+
+    fn is_worth_compacting(self) -> bool {
+        self.live_bytes <= self.sealed_bytes / 2
+            || (self.is_short_of_space && self.has_some_garbage())
     }
 }
 
 /// Allows compaction while at least half of the sealed segments' space is garbage, so that each
-/// byte moved frees at least one.
+/// byte moved frees at least one. When space is short, a quarter is enough.
 ///
 /// Records that are large for their segments leave gaps, which look like garbage but survive every
 /// move. So a pass over the whole log that frees nothing is not repeated until the log changes.
@@ -41,7 +56,7 @@ impl CompactionPolicy {
     /// Returns whether to move records out of the `oldest` segment. `appended_bytes` is the total
     /// that has been written, other than by compaction.
     pub(super) fn allows(&mut self, oldest: u64, usage: SpaceUsage, appended_bytes: u64) -> bool {
-        if usage.live_bytes > usage.sealed_bytes / 2 || self.futile_at == Some(usage) {
+        if !usage.is_worth_compacting() || self.futile_at == Some(usage) {
             return false;
         }
 
@@ -76,6 +91,7 @@ mod tests {
             active_segment,
             sealed_bytes,
             live_bytes,
+            is_short_of_space: false,
         }
     }
 

@@ -18,7 +18,7 @@ use crate::{Seq, StreamId};
 pub(crate) struct SegmentReclaimer {
     /// The oldest segment, and where each stream ended in it.
     oldest: Option<(u64, Vec<(StreamId, Seq)>)>,
-    /// Whether the oldest segment is being compacted.
+    /// Whether the oldest segment is being compacted, or may be without a further trim.
     compacting: bool,
     policy: CompactionPolicy,
     /// Whether the directory sync failed after a removal, so that the file may reappear after a
@@ -69,14 +69,21 @@ impl SegmentReclaimer {
             if self.is_needed(shared) {
                 let state = shared.state();
                 let appended_bytes = state.counts.bytes.saturating_sub(state.counts.moved_bytes);
-                self.compacting =
-                    self.policy
-                        .allows(number, SpaceUsage::of(&state), appended_bytes);
+                let usage = SpaceUsage::of(&state);
+                let has_budget = state.default_quota.is_some();
                 drop(state);
 
-                if !self.compacting {
-                    return ReclaimSchedule::AfterTrim;
+                if !self.policy.allows(number, usage, appended_bytes) {
+                    // Other logs can make space short while this one is idle, so keep checking.
+                    self.compacting = has_budget && usage.has_some_garbage();
+                    return if self.compacting {
+                        ReclaimSchedule::Soon
+                    } else {
+                        ReclaimSchedule::AfterTrim
+                    };
                 }
+
+                self.compacting = true;
                 let Some((_, ends)) = &mut self.oldest else {
                     return ReclaimSchedule::AfterTrim;
                 };

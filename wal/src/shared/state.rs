@@ -71,6 +71,8 @@ pub(crate) struct LogStreamState {
     pub(crate) quota_bytes: Option<u64>,
     /// The quota shared with other streams.
     pub(crate) quota_group: Option<Arc<QuotaGroup>>,
+    /// Bytes trimmed recently. They raise the default limit of the quota group.
+    pub(crate) drained_bytes: u64,
     /// One more than the LSN of the last batch that rewound or restarted the stream.
     pub(crate) rewound_by: u64,
     pub(crate) arrivals: Vec<ArrivalWaiter>,
@@ -134,6 +136,7 @@ impl LogStreamState {
             declared,
             quota_bytes: None,
             quota_group: None,
+            drained_bytes: 0,
             rewound_by: 0,
             arrivals: Vec::new(),
             runs: tail::TailRuns::new(),

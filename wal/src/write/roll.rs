@@ -61,7 +61,13 @@ impl LogSegmentWriter {
         table: &[u8],
     ) -> Result<ActiveSegment, SegmentRollError> {
         let bytes_min = (TABLE_OFFSET + table.len() + needed_bytes + 2 * MARKER_BYTES) as u64;
-        let spare = self.acquire_spare(bytes_min, reserved)?;
+        self.shared.pool.enable_prefill();
+        self.shared.pool.record_write_rate(self.active.end);
+        let spare = match self.acquire_larger_spare(bytes_min) {
+            Some(spare) => spare,
+            None => self.acquire_spare(bytes_min, reserved)?,
+        };
+
         let position = NewSegmentPosition {
             number: self.active.header.number + 1,
             previous: self.active.header.number,
@@ -81,12 +87,23 @@ impl LogSegmentWriter {
         })
     }
 
+    /// Obtains a file above the usual size if the disk prefers small files, and batches like the
+    /// next one would leave more than an eighth of those unused.
+    fn acquire_larger_spare(&self, bytes_min: u64) -> Option<SpareFile> {
+        let pool = &self.shared.pool;
+        let bytes = (bytes_min * 8).min(u64::from(self.shared.segment_bytes));
+        if bytes <= u64::from(pool.sizes.segment_bytes) || bytes < bytes_min {
+            return None;
+        }
+
+        pool.take(bytes, false)
+            .or_else(|| create_urgent(&self.shared, bytes, false).ok())
+    }
+
     /// Obtains a file for the next segment: a ready one, a newly created one, or one from the
     /// reserve.
     fn acquire_spare(&self, bytes_min: u64, reserved: bool) -> Result<SpareFile, SegmentRollError> {
         let pool = &self.shared.pool;
-        pool.enable_prefill();
-        pool.record_write_rate(self.active.end);
         loop {
             if let Some(spare) = pool.take(bytes_min, false) {
                 return Ok(spare);

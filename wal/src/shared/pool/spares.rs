@@ -120,14 +120,16 @@ impl SpareInventory {
         self.file_started = Instant::now();
     }
 
+    fn is_needed_in_reserve(&self, capacity: u32) -> bool {
+        let reserve_bytes = self.sizes.reserve_bytes;
+        let sizes = [reserve_bytes, reserve_bytes.max(self.sizes.segment_bytes)];
+        sizes.contains(&capacity) && self.missing_reserve() > 0
+    }
+
     /// Returns whether the pool would keep a file of this size.
     fn would_keep(&self, capacity: u32) -> bool {
-        let SparePoolSizes {
-            segment_bytes,
-            reserve_bytes,
-            ..
-        } = self.sizes;
-        if [segment_bytes, reserve_bytes].contains(&capacity) && self.missing_reserve() > 0 {
+        let segment_bytes = self.sizes.segment_bytes;
+        if self.is_needed_in_reserve(capacity) {
             return true;
         }
         if capacity == segment_bytes {
@@ -145,8 +147,7 @@ impl SpareInventory {
             return;
         }
         // I8: fill the reserve first, so that it exists when the disk is full.
-        let fits = capacity == self.sizes.segment_bytes || capacity == self.sizes.reserve_bytes;
-        if fits && self.missing_reserve() > 0 {
+        if self.is_needed_in_reserve(capacity) {
             self.reserve.push(spare);
             return;
         }

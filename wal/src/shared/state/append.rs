@@ -60,6 +60,11 @@ impl LogMemoryState {
         if result.is_ok() {
             for stream_state in &staged {
                 if let Some(stream) = self.streams.get_mut(&stream_state.stream) {
+                    let freed = stream
+                        .appended
+                        .bytes
+                        .saturating_sub(stream_state.contents.bytes);
+                    stream.drained_bytes = stream.drained_bytes.saturating_add(freed);
                     stream.appended = stream_state.contents;
                     stream.exists = stream_state.exists;
                 }
