@@ -21,6 +21,7 @@ mod message;
 pub(crate) mod outcome;
 mod payload;
 mod replica_conflict;
+mod secret_mismatch;
 pub(crate) mod secret_pointers;
 mod service;
 mod sink_control;
@@ -60,6 +61,7 @@ pub use job::{
 pub use message::{MessageView, SampleMessageInput};
 pub use payload::{EncodedPayload, PayloadTextEncoding};
 pub use replica_conflict::ReplicaConflict;
+pub use secret_mismatch::SecretMismatch;
 pub use service::{
     ClusterService, ConnectorService, DeadLetterService, EndpointClaim, PlatformServices,
     SecretService, WorkflowService,

@@ -6,6 +6,7 @@ mod counters;
 mod identity;
 mod link;
 mod listener;
+mod mismatches;
 mod router;
 mod service;
 mod tasks;

@@ -70,6 +70,11 @@ impl ClusterOverview {
 
     /// Suggests how to improve fault tolerance, or keep it with fewer voters.
     pub fn advice(&self) -> Option<String> {
+        if self.is_quorum_lost() && self.voters() == 0 {
+            return Some(
+                "Check that the nodes in `peers` or `join` are running and reachable.".to_owned(),
+            );
+        }
         if self.is_quorum_lost() {
             return Some(
                 "Start the missing voters, or restore network connectivity to them. If they are \

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{BufferGroupState, BufferGroupStatus, ClusterOverview, ReplicaConflict};
+use super::{
+    BufferGroupState, BufferGroupStatus, ClusterOverview, ReplicaConflict, SecretMismatch,
+};
 
 /// The cluster as seen by one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -30,6 +32,9 @@ pub struct ClusterStatus {
     /// The pairs of running nodes that cannot reach each other directly.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cut_links: Vec<[String; 2]>,
+    /// The nodes whose cluster secret differs from that of the reporting node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub secret_mismatches: Vec<SecretMismatch>,
     /// The workflows whose acknowledged messages are on only one disk.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreplicated_workflows: Vec<String>,
@@ -53,6 +58,7 @@ impl ClusterStatus {
             advice: overview.advice(),
             quorum_lost: Some(overview.is_quorum_lost()),
             limited_by: None,
+            secret_mismatches: Vec::new(),
             unreplicated_workflows: Vec::new(),
             clock_skew_ms: BTreeMap::new(),
             conflicts: Vec::new(),
@@ -88,6 +94,19 @@ impl ClusterStatus {
             _ => format!("Tolerates {failures} more failures: {reason}."),
         });
         self.limited_by = Some(reason);
+    }
+
+    /// Records the nodes that have a different cluster secret. They are running and reachable, so
+    /// this replaces the advice to recover the cluster or to check the network.
+    pub fn set_secret_mismatches(&mut self, mismatches: Vec<SecretMismatch>) {
+        if let Some(description) = SecretMismatch::describe(&mismatches) {
+            self.advice = Some(format!("Nodes cannot connect: {description}."));
+        }
+
+        for node in mismatches.iter().flat_map(|mismatch| &mismatch.node) {
+            self.cut_links.retain(|link| !link.contains(node));
+        }
+        self.secret_mismatches = mismatches;
     }
 
     fn limit_by_group(&mut self, group: &BufferGroupStatus) {

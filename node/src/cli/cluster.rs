@@ -113,7 +113,8 @@ pub(super) fn run(
         }
     }
     let has_conflicts = response["conflicts"][0].is_object();
-    if (is_quorum_lost || has_conflicts)
+    let has_wrong_secret = response["secret_mismatches"][0].is_object();
+    if (is_quorum_lost || has_wrong_secret || has_conflicts)
         && matches!(arguments.action, ClusterCommand::Status { .. })
     {
         return Ok(ProcessExit::Failed);

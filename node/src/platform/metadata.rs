@@ -11,6 +11,7 @@ pub(crate) mod mesh;
 mod raft;
 mod relay;
 mod remote;
+mod secret;
 mod server;
 mod shared;
 mod sqlite;
@@ -23,7 +24,7 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_api::ErrorCode;
+use hermod_api::{ErrorCode, platform::SecretMismatch};
 use hermod_engine::TaskGroup;
 use hermod_storage::{
     IDENTITY, ObjectKey, ObjectKind, RaftError, RaftStore, ReadConsistency, SqliteStore, Store,
@@ -45,6 +46,7 @@ use loopback::LoopbackChannel;
 use mesh::{MeshChannel, MeshRelay};
 use relay::RelayChannel;
 use remote::RemotePlatform;
+use secret::SecretMonitor;
 
 pub(crate) use bootstrap::{
     PendingStoreKey, create_store, rekey, rekey_store, replace_directory, store_key, store_location,
@@ -73,6 +75,8 @@ pub(super) struct NodeMetadata {
     pub(super) relay: Arc<RelayChannel>,
     /// Which peers this node reaches, directly or through another.
     pub(super) links: Arc<LinkTable>,
+    /// Set if the node has a cluster secret.
+    secret_monitor: Option<SecretMonitor>,
     /// The address advertised to other nodes.
     address: OnceLock<String>,
     /// The port of this node's HTTP server, once it is bound.
@@ -205,6 +209,9 @@ impl NodeMetadata {
             links: links.clone(),
         };
 
+        let secret_monitor = transport
+            .as_ref()
+            .map(|transport| SecretMonitor::start(&transport.identity, &links, &tasks));
         let address = transport
             .as_ref()
             .map(|transport| transport.address.clone());
@@ -238,6 +245,7 @@ impl NodeMetadata {
             channel: relay.clone(),
             relay,
             links,
+            secret_monitor,
             replication_channel,
             address: address.map_or_else(OnceLock::new, OnceLock::from),
             http_port: OnceLock::new(),
@@ -265,6 +273,7 @@ impl NodeMetadata {
             channel: relay.clone(),
             relay,
             links: Arc::default(),
+            secret_monitor: None,
             replication_channel: Arc::new(NoPeersChannel),
             address: OnceLock::new(),
             http_port: OnceLock::new(),
@@ -280,6 +289,13 @@ impl NodeMetadata {
             Some(remote) => remote.address(),
             None => self.address.get().cloned(),
         }
+    }
+
+    /// Returns the nodes whose cluster secret differs from this one's.
+    pub(super) fn secret_mismatches(&self) -> Vec<SecretMismatch> {
+        self.secret_monitor
+            .as_ref()
+            .map_or_else(Vec::new, SecretMonitor::mismatches)
     }
 
     /// Returns the platform connection, if this is a remote worker.

@@ -11,6 +11,7 @@ mod handover;
 mod handshakes;
 mod held_messages;
 mod held_requests;
+mod kafka_topic;
 mod key_rotation;
 mod lost_disks;
 mod next_owner;
@@ -19,6 +20,7 @@ mod recovery;
 mod replacement;
 mod resend_job;
 mod restored_disks;
+mod secret;
 mod snapshot_blocks;
 mod streams;
 mod test_message;
@@ -49,6 +51,7 @@ use crate::{
     },
 };
 
+const SECRET: &str = "the secret of the cluster";
 const NAMES: [&str; 3] = ["n1", "n2", "n3"];
 
 /// An HTTP service that all nodes write to. It can be made unavailable or set to reject every
@@ -152,7 +155,7 @@ impl NodeProcessCluster {
     fn with_binaries(binaries: [PathBuf; 3]) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let peers = NAMES.map(|name| (name.to_owned(), format!("127.0.0.1:{}", free_port())));
-        fs::write(directory.path().join("secret"), "the secret of the cluster").unwrap();
+        fs::write(directory.path().join("secret"), SECRET).unwrap();
         for name in NAMES {
             fs::create_dir(directory.path().join(name)).unwrap();
         }

@@ -82,13 +82,35 @@ impl NodeProcess {
 
     /// Starts a node from a prepared command and waits until it is ready.
     pub(crate) fn start_with_command(
-        mut command: Command,
+        command: Command,
         directory: &Path,
         arguments: &[&str],
     ) -> Self {
+        let mut node = Self::spawn_on(0, command, directory, arguments);
+        node.address = wait_for("the node to be ready", || {
+            if let Some(status) = node.child.try_wait().unwrap() {
+                panic!("node exited with {status}: {}", node.stderr());
+            }
+            let ready = find_log_line(&node.stderr_path, "ready")?;
+            Some(ready["address"].as_str().unwrap().parse().unwrap())
+        });
+        node
+    }
+
+    /// Starts a node without waiting for it.
+    pub(crate) fn spawn(directory: &Path, arguments: &[&str]) -> Self {
+        Self::spawn_on(
+            hermod_testkit::free_port(),
+            hermod(directory),
+            directory,
+            arguments,
+        )
+    }
+
+    fn spawn_on(port: u16, mut command: Command, directory: &Path, arguments: &[&str]) -> Self {
         command
             .args(arguments)
-            .args(["--port", "0", "--log-format", "json"]);
+            .args(["--port", &port.to_string(), "--log-format", "json"]);
         // Each start logs to its own file, so that output from an earlier process is not mistaken
         // for this one's.
         let stderr_path = (0..10_000)
@@ -98,21 +120,10 @@ impl NodeProcess {
         command
             .stdout(Stdio::null())
             .stderr(File::create(&stderr_path).unwrap());
-        let mut child = command.spawn().unwrap();
-        let address = wait_for("the node to be ready", || {
-            if let Some(status) = child.try_wait().unwrap() {
-                panic!(
-                    "node exited with {status}: {}",
-                    fs::read_to_string(&stderr_path).unwrap()
-                );
-            }
-            let ready = find_log_line(&stderr_path, "ready")?;
-            Some(ready["address"].as_str().unwrap().parse().unwrap())
-        });
         Self {
-            child,
+            child: command.spawn().unwrap(),
             stderr_path,
-            address,
+            address: SocketAddr::from(([127, 0, 0, 1], port)),
         }
     }
 

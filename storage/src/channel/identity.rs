@@ -3,7 +3,7 @@
 //! Every node derives the same certificate authority key from the secret (HKDF-SHA256, RFC 5869,
 //! then Ed25519) and never stores it. On each start, a node generates its own key pair and signs
 //! its certificate with the authority's key. A peer is trusted if and only if that authority signed
-//! its certificate.
+//! its certificate or, while the secret is rotated, the authority of another accepted secret did.
 //!
 //! Anyone who can connect can use a certificate to test guesses of the secret offline, so the
 //! secret must be random rather than chosen by a person.
@@ -24,6 +24,8 @@ use rustls::{
     version::TLS13,
 };
 use sha2::Sha256;
+
+use super::mismatches::SecretMismatches;
 
 /// Minimum length of the cluster secret, in bytes. 16 random bytes cannot be guessed.
 pub const SECRET_BYTES_MIN: usize = 16;
@@ -71,6 +73,8 @@ pub struct NodeTlsIdentity {
     node: Arc<str>,
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
+    /// Shared by all connections that use this identity.
+    pub(super) mismatches: Arc<SecretMismatches>,
 }
 
 impl NodeTlsIdentity {
@@ -82,12 +86,29 @@ impl NodeTlsIdentity {
     /// Fails if the secret is shorter than [`SECRET_BYTES_MIN`] or the system's random number
     /// generator fails.
     pub fn from_secret(secret: &[u8], node: &str) -> Result<Self, IdentityError> {
-        if secret.len() < SECRET_BYTES_MIN {
-            return Err(IdentityError::ShortSecret {
-                bytes: secret.len(),
-            });
+        Self::from_secrets(secret, &[], node)
+    }
+
+    /// Like [`Self::from_secret`], but also trusts the peers that use one of the `accepted` secrets.
+    /// Two nodes connect if each trusts the secret that the other uses.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::from_secret`], for any of the secrets.
+    pub fn from_secrets(
+        secret: &[u8],
+        accepted: &[&[u8]],
+        node: &str,
+    ) -> Result<Self, IdentityError> {
+        let bytes = accepted
+            .iter()
+            .map(|other| other.len())
+            .fold(secret.len(), usize::min);
+        if bytes < SECRET_BYTES_MIN {
+            return Err(IdentityError::ShortSecret { bytes });
         }
-        build_identity(secret, node).map_err(|source| IdentityError::Certificate {
+
+        build_identity(secret, accepted, node).map_err(|source| IdentityError::Certificate {
             node: node.to_owned(),
             source,
         })
@@ -96,6 +117,12 @@ impl NodeTlsIdentity {
     /// Returns the name of the node.
     pub fn node(&self) -> &str {
         &self.node
+    }
+
+    /// Returns the addresses that this node has recently failed to connect to because one side does
+    /// not trust the other's secret.
+    pub fn secret_mismatches(&self) -> Vec<String> {
+        self.mismatches.addresses()
     }
 
     pub(super) fn server(&self) -> Arc<ServerConfig> {
@@ -123,20 +150,20 @@ impl fmt::Debug for NodeTlsIdentity {
 
 fn build_identity(
     secret: &[u8],
+    accepted: &[&[u8]],
     node: &str,
 ) -> Result<NodeTlsIdentity, Box<dyn Error + Send + Sync>> {
-    let authority_key = authority_key(secret)?;
-    let authority = authority_params();
-    let root = authority.self_signed(&authority_key)?;
-    let issuer = Issuer::new(authority, authority_key);
-
+    let issuer = Issuer::new(authority_params(), authority_key(secret)?);
     let key = KeyPair::generate_for(&PKCS_ED25519)?;
     let certificate = member_params(node)?.signed_by(&key, &issuer)?;
     let chain: Vec<CertificateDer<'static>> = vec![certificate.der().clone()];
     let key = || PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
 
     let mut roots = RootCertStore::empty();
-    roots.add(root.der().clone())?;
+    for trusted in accepted.iter().chain([&secret]) {
+        let root = authority_params().self_signed(&authority_key(trusted)?)?;
+        roots.add(root.der().clone())?;
+    }
     let roots = Arc::new(roots);
     let provider: Arc<CryptoProvider> = Arc::new(rustls::crypto::ring::default_provider());
 
@@ -163,6 +190,7 @@ fn build_identity(
         node: node.into(),
         server: Arc::new(server),
         client: Arc::new(client),
+        mismatches: Arc::default(),
     })
 }
 

@@ -19,6 +19,7 @@ use hyper::{
 };
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::{
+    io::AsyncBufReadExt as _,
     sync::{Semaphore, watch},
     time::timeout,
 };
@@ -29,6 +30,7 @@ use tracing::debug;
 use super::{
     BoxedIo, ConnectionSide, NodeTlsIdentity, PeerDialer,
     listener::{CONNECTION_WINDOW, STREAM_WINDOW, STREAMS_MAX},
+    mismatches::is_secret_mismatch,
     tasks::RpcTaskGroup,
 };
 
@@ -121,16 +123,10 @@ impl PeerLink {
         let link = Arc::clone(self);
         let connection_tasks = tasks.clone();
         tasks.spawn(async move {
-            let connect_timeout = link.dialer.patience();
-            let connected = match timeout(connect_timeout, link.connect(connection_tasks)).await {
-                Ok(Ok(connection)) => Ok(connection),
-                Ok(Err(error)) => Err(format_error_chain(&*error)),
-                Err(_) => Err(format!(
-                    "connection timed out after {} s",
-                    connect_timeout.as_secs()
-                )
-                .into()),
-            };
+            let connected = link
+                .connect(connection_tasks)
+                .await
+                .map_err(|error| format_error_chain(&*error));
             *link.state() = match &connected {
                 Ok(connection) => PeerLinkState::Open(connection.clone()),
                 Err(_) => PeerLinkState::Closed,
@@ -144,16 +140,46 @@ impl PeerLink {
         &self,
         tasks: RpcTaskGroup,
     ) -> Result<PeerConnection, Box<dyn Error + Send + Sync>> {
-        let stream = self.dialer.dial(&self.address).await?;
-        let stream = ConnectionSide::Dialled
-            .tls_handshake(stream, &self.identity)
-            .await?;
-        Ok(http2_handshake(stream, &self.address, &tasks).await?)
+        match self.authenticate().await {
+            Ok(stream) => {
+                self.identity.mismatches.clear(&self.address);
+                Ok(http2_handshake(stream, &self.address, &tasks).await?)
+            }
+            Err(error) if is_secret_mismatch(&error) => {
+                self.identity.mismatches.record(&self.address);
+                Err("its certificate comes from a different secret than this node's".into())
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Opens a connection on which each side has accepted the other's certificate.
+    async fn authenticate(&self) -> io::Result<TlsStream<BoxedIo>> {
+        let handshake = async {
+            let stream = self.dialer.dial(&self.address).await?;
+            ConnectionSide::Dialled
+                .tls_handshake(stream, &self.identity)
+                .await
+        };
+        let mut stream = within(self.dialer.patience(), handshake).await?;
+
+        // In TLS 1.3, the client's handshake ends before the server has checked its certificate.
+        // The server then sends either an alert or its HTTP/2 settings, which stay in the buffer.
+        within(KEEPALIVE_TIMEOUT, stream.fill_buf()).await?;
+        Ok(stream)
     }
 
     fn state(&self) -> MutexGuard<'_, PeerLinkState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Limits the duration of one step of connecting.
+async fn within<T>(limit: Duration, step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    timeout(limit, step).await.map_err(|_| {
+        let message = format!("connection timed out after {} s", limit.as_secs());
+        io::Error::new(io::ErrorKind::TimedOut, message)
+    })?
 }
 
 /// Performs the HTTP/2 client handshake on a connection.

@@ -1,6 +1,13 @@
 //! Accepts connections from cluster members.
 
-use std::{convert::Infallible, io, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
+use std::{
+    convert::Infallible,
+    io,
+    net::SocketAddr,
+    pin::pin,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
 
 use hyper::{server::conn::http2, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -8,14 +15,15 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore},
-    time::{sleep, timeout},
+    time::{Instant, sleep, timeout},
 };
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
 use super::{
-    NodeTlsIdentity, RpcHandler, RpcListenerCounters, service::RpcService, tasks::RpcTaskGroup,
+    NodeTlsIdentity, RpcHandler, RpcListenerCounters, mismatches::is_secret_mismatch,
+    service::RpcService, tasks::RpcTaskGroup,
 };
 
 /// Maximum number of connections, including those in the handshake (I9). Each member opens two.
@@ -51,6 +59,9 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 const LOG_EVERY_NTH: u64 = 1000;
 const LOG_FIRST_N: u64 = 10;
 
+/// Minimum time between warnings about nodes with another secret, which retry many times a second.
+const MISMATCH_LOG_INTERVAL: Duration = Duration::from_mins(1);
+
 /// Error returned when the listener cannot bind its address.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot listen for nodes on `{address}`")]
@@ -69,6 +80,7 @@ pub struct RpcListener {
     acceptor: TlsAcceptor,
     service: RpcService,
     counters: Arc<RpcListenerCounters>,
+    mismatch_logged_at: Arc<Mutex<Option<Instant>>>,
     tasks: RpcTaskGroup,
 }
 
@@ -101,6 +113,7 @@ impl RpcListener {
             acceptor: TlsAcceptor::from(identity.server()),
             service: RpcService::new(handler, Arc::clone(&counters)),
             counters,
+            mismatch_logged_at: Arc::default(),
             tasks: RpcTaskGroup::default(),
         })
     }
@@ -174,6 +187,7 @@ impl RpcListener {
         let acceptor = self.acceptor.clone();
         let service = self.service.clone();
         let counters = Arc::clone(&self.counters);
+        let mismatch_logged_at = Arc::clone(&self.mismatch_logged_at);
         let tasks = self.tasks.clone();
         self.tasks.spawn(async move {
             let _connection = connection;
@@ -185,7 +199,12 @@ impl RpcListener {
             drop(handshake);
             match handshake_result {
                 None => {}
-                Some(Err(error)) => record_rejection(&counters, peer, &error),
+                Some(Err(error)) => {
+                    record_rejection(&counters, peer, &error);
+                    if is_secret_mismatch(&error) {
+                        warn_of_mismatch(&mismatch_logged_at, peer);
+                    }
+                }
                 Some(Ok(stream)) => {
                     counters.record_connection();
                     if let Err(error) = serve_connection(stream, service, tasks, cancel).await {
@@ -221,6 +240,14 @@ fn record_rejection(
     let total = counters.record_rejected_connection();
     if total <= LOG_FIRST_N || total.is_multiple_of(LOG_EVERY_NTH) {
         debug!(%peer, %reason, total, "connection refused");
+    }
+}
+
+fn warn_of_mismatch(logged_at: &Mutex<Option<Instant>>, peer: SocketAddr) {
+    let mut logged_at = logged_at.lock().unwrap_or_else(PoisonError::into_inner);
+    if logged_at.is_none_or(|at| at.elapsed() >= MISMATCH_LOG_INTERVAL) {
+        *logged_at = Some(Instant::now());
+        warn!(%peer, "refused a node that has a different cluster secret");
     }
 }
 

@@ -3,3 +3,4 @@ mod calls;
 mod limits;
 mod network_faults;
 mod node;
+mod rotation;

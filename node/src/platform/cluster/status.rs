@@ -31,6 +31,7 @@ pub(crate) async fn gather(
     let cut_links = context.metadata.links.cut_links(&context.name);
     let spare_voters = overview.survives;
     let mut status = ClusterStatus::new(overview, &groups, cut_links);
+    status.set_secret_mismatches(context.metadata.secret_mismatches());
     status.clock_skew_ms = skews;
     status.conflicts = context.cluster_buffer.conflicts().await;
     limit_by_rebuilding(&mut status, spare_voters, &rebuilding);

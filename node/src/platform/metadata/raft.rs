@@ -8,9 +8,8 @@ use hermod_storage::{
     RaftOptions, RaftStore,
     channel::{NodeTlsIdentity, RpcChannel, RpcListener, RpcRouter, RpcTopic},
 };
-use zeroize::Zeroizing;
 
-use super::config_error;
+use super::secret;
 use crate::{
     config::NodeConfig,
     data_dir::{DataDir, store_dir},
@@ -40,8 +39,7 @@ impl ClusterTransport {
             let message = "`peers` and `join` require `cluster_listen`, the address at which other nodes reach this one";
             return Err(CommandError::new(ErrorCode::Configuration, message));
         };
-        let identity = NodeTlsIdentity::from_secret(secret(config)?.trim().as_bytes(), name);
-        let identity = identity.map_err(config_error)?;
+        let identity = secret::identity(config, name)?;
         let router = Arc::new(RpcRouter::new());
         let handler: Arc<dyn hermod_storage::channel::RpcHandler> = router.clone();
         let listener = RpcListener::bind(listen, &identity, handler).await;
@@ -81,20 +79,6 @@ fn advertised_address(
         return Err(CommandError::new(ErrorCode::Configuration, message));
     }
     Ok(bound.to_string())
-}
-
-/// Reads the cluster secret.
-fn secret(config: &NodeConfig) -> Result<Zeroizing<String>, CommandError> {
-    let Some(path) = &config.cluster_secret_file else {
-        let message = "`cluster_listen` requires `cluster_secret_file`, a file with the same secret on every \
-         node; generate one with `openssl rand -hex 32`, for example";
-        return Err(CommandError::new(ErrorCode::Configuration, message));
-    };
-    let text = hermod_sdk::read_text(path).map_err(|error| {
-        let message = format!("`cluster_secret_file` `{}`: {error}", path.display());
-        CommandError::new(ErrorCode::Configuration, message)
-    })?;
-    Ok(Zeroizing::new(text))
 }
 
 pub(super) fn options(

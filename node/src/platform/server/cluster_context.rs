@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_api::{
     ForwardOutcome, ForwardedRequest, HoldQueue, LeaseState, PushSourceLocation, SsePollRequest,
-    SsePollResponse, StoreState, WorkerCounts,
+    SsePollResponse, StoreState, WorkerCounts, platform::SecretMismatch,
 };
 use hermod_sdk::{PushProtocol, PushRequest};
 use hermod_storage::{
@@ -120,6 +120,13 @@ impl ClusterContext for PlatformClusterContext {
             health.writable = false;
             health.reason = Some("an administrator's password reset is being applied".to_owned());
         }
+        if let Some(mismatch) = SecretMismatch::describe(&metadata.secret_mismatches()) {
+            health.reason = Some(match health.reason {
+                Some(reason) => format!("{mismatch} ({reason})"),
+                None => mismatch,
+            });
+        }
+
         StoreState {
             writable: health.writable,
             role: match health.role {

@@ -103,10 +103,14 @@ impl ChannelTestNode {
     }
 
     pub(super) async fn start_at(address: &str) -> Self {
+        Self::start_as(address, &identity()).await
+    }
+
+    pub(super) async fn start_as(address: &str, identity: &NodeTlsIdentity) -> Self {
         let script = ScriptedHandler::default();
         let waiting = Arc::clone(&script.waiting);
         let release = script.release.clone();
-        let listener = RpcListener::bind(address, &identity(), Arc::new(script))
+        let listener = RpcListener::bind(address, identity, Arc::new(script))
             .await
             .unwrap();
         let cancel = CancellationToken::new();
