@@ -10,6 +10,7 @@ mod applied_writes;
 mod backup;
 mod checkpoint;
 mod commit_marker;
+mod damage;
 mod receive;
 mod replace;
 mod reset;
@@ -28,18 +29,18 @@ use std::{
     },
 };
 
-use hermod_wal::disk::{Disk, DiskCapacity, DiskFile, FileAccessMode};
+use hermod_wal::disk::{Disk, DiskCapacity, DiskFile, DiskLockGuard, FileAccessMode};
 use tokio::sync::{Notify, watch};
 use tokio_util::task::TaskTracker;
 
 use crate::{
-    repair::DamageReports,
     state::GroupState,
     sync::lock,
     type_config::{CommandOutcome, GroupEntry, PaddedBytes, SegmentOp},
 };
 use applied_writes::AppliedWrites;
 pub(crate) use backup::BackupPin;
+use damage::DamageReports;
 pub(crate) use receive::SegmentChunk;
 pub(crate) use reset::ignore_missing;
 
@@ -66,6 +67,12 @@ fn file_number(name: &str, prefix: &str) -> Option<u64> {
     let digits = name.strip_prefix(prefix)?.strip_suffix(".wal")?;
     u64::from_str_radix(digits, 16).ok()
 }
+
+/// Sessions exclude each other, and the node locks its data directory.
+#[derive(Debug)]
+pub(crate) struct SessionLock;
+
+impl DiskLockGuard for SessionLock {}
 
 /// The files of one replica.
 pub(crate) struct ReplicaFiles {

@@ -1,6 +1,7 @@
 //! This node's replica of a buffer group, restarted whenever it fails.
 
 pub(crate) mod resolution;
+mod status;
 
 use std::{io, path::Path, sync::Arc, time::Duration};
 
@@ -21,7 +22,7 @@ use crate::{
     rpc::{GroupClient, ProbeResponse},
     scrub,
     session::{GroupSession, ResignRequest, SessionDriver},
-    status::{self, GroupStatus},
+    status::GroupStatus,
     type_config::{GroupId, GroupMember, is_voter, members, quorum_value},
 };
 

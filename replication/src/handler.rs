@@ -9,16 +9,23 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_storage::channel::{RpcHandler, RpcRequest, RpcTopic};
-use openraft::raft::AppendEntriesResponse;
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
+};
 
 use crate::{
     codec,
+    files::SegmentChunk,
     host::ReplicaHost,
     repair,
     replica::Replica,
-    rpc::{AppendResponse, GroupMessage, GroupRequest, ProbeResponse},
+    rpc::{
+        AppendResponse, Elect, GroupMessage, GroupRequest, GroupRpc, Install, Keepalive,
+        LatestCheckpoint, MissingSegments, Probe, ProbeResponse, Recipient, SegmentRange, Survey,
+    },
     survey,
     sync::{blocking, lock},
+    type_config::GroupTypes,
 };
 
 /// Serves the buffer groups' RPCs. They use the same topics as the metadata store's Raft group and
@@ -43,7 +50,7 @@ impl ReplicationRpcHandler {
 
 fn find_replica(host: &ReplicaHost, request: &GroupRequest) -> Result<Arc<Replica>, String> {
     // A node that lost its directory must not answer for the replica that it used to be.
-    if host.member().replica != request.replica {
+    if request.recipient != Recipient::Replica(host.member().replica) {
         return Err("the replica no longer exists on this node".to_owned());
     }
     let group = host.group(request.group);
@@ -63,10 +70,10 @@ impl RpcHandler for ReplicationRpcHandler {
         if !host.is_cluster_member(call.from) {
             return Err("the caller is not a member of the cluster".to_owned());
         }
-        let response = if let GroupMessage::Survey = request.message {
+        let response = if let GroupMessage::Survey(Survey) = request.message {
             let replicas = host.groups().into_iter().flat_map(|group| group.replica());
             let reports = replicas.map(|replica| survey::report(&replica, call.from));
-            codec::encode(&reports.collect::<Vec<_>>())
+            reply::<Survey>(&reports.collect())
         } else {
             let replica = find_replica(&host, &request)?;
             drop(host);
@@ -86,7 +93,7 @@ impl RpcHandler for ReplicationRpcHandler {
 /// I6: a replica with a conflicting history gets no vote and no data, and may overwrite nothing.
 async fn refuse(replica: &Replica, message: &GroupMessage) -> io::Result<Vec<u8>> {
     match message {
-        GroupMessage::Probe => codec::encode(&ProbeResponse {
+        GroupMessage::Probe(Probe) => reply::<Probe>(&ProbeResponse {
             is_conflicting: true,
             ..replica.probe().await?
         }),
@@ -94,63 +101,97 @@ async fn refuse(replica: &Replica, message: &GroupMessage) -> io::Result<Vec<u8>
     }
 }
 
+/// Encodes the response to a request of type `R`.
+fn reply<R: GroupRpc>(response: &R::Response) -> io::Result<Vec<u8>> {
+    codec::encode(response)
+}
+
 async fn respond(replica: &Replica, message: GroupMessage) -> io::Result<Vec<u8>> {
-    let (raft, files) = (&replica.raft, Arc::clone(&replica.files));
+    let files = Arc::clone(&replica.files);
     match message {
         GroupMessage::Append(request) => {
-            let result = replica.append_entries(request).await?;
-            if !matches!(result, AppendEntriesResponse::HigherVote(_)) {
-                replica.liveness.record_leader();
-            }
-            codec::encode(&AppendResponse {
-                result,
-                available_bytes: replica.available_bytes(),
-                sync_time: replica.log.sync_times.sustained(),
-            })
+            reply::<AppendEntriesRequest<_>>(&append(replica, request).await?)
         }
-        GroupMessage::Vote(request) => {
-            let bound = || io::Error::other("the replica has recently heard from a leader");
-            if replica.liveness.is_bound_to_leader() {
-                return Err(bound());
-            }
-            if request.last_log_id < replica.log.vote_floor()? {
-                return Err(io::Error::other("the candidate's log is outdated"));
-            }
-            let response = raft.vote(request).await.map_err(io::Error::other)?;
-            if response.vote_granted && !replica.liveness.try_grant(response.vote) {
-                return Err(bound());
-            }
-            codec::encode(&response)
+        GroupMessage::Vote(request) => reply::<VoteRequest<_>>(&vote(replica, request).await?),
+        GroupMessage::Keepalive(Keepalive(vote)) => {
+            let is_confirmed = replica.metrics().vote == vote && replica.liveness.try_confirm(vote);
+            reply::<Keepalive>(&is_confirmed)
         }
-        GroupMessage::Keepalive(vote) => {
-            codec::encode(&(replica.metrics().vote == vote && replica.liveness.try_confirm(vote)))
-        }
-        GroupMessage::Probe => codec::encode(&replica.probe().await?),
-        GroupMessage::Elect if !replica.may_campaign().await? => {
-            Err(io::Error::other("the replica has not caught up"))
-        }
-        GroupMessage::Elect => {
-            codec::encode(&raft.trigger().elect().await.map_err(io::Error::other)?)
-        }
-        GroupMessage::MissingSegments(state) => {
-            codec::encode(&blocking(move || files.prepare_transfer(&state)).await?)
+        GroupMessage::Probe(Probe) => reply::<Probe>(&replica.probe().await?),
+        GroupMessage::Elect(Elect) => reply::<Elect>(&elect(replica).await?),
+        GroupMessage::MissingSegments(MissingSegments(state)) => {
+            reply::<MissingSegments>(&blocking(move || files.prepare_transfer(&state)).await?)
         }
         GroupMessage::Chunk(chunk) => {
-            codec::encode(&blocking(move || files.receive(&chunk)).await?)
+            reply::<SegmentChunk>(&blocking(move || files.receive(&chunk)).await?)
         }
-        GroupMessage::Install { vote, state } => {
-            let snapshot = state.to_snapshot()?;
-            if !blocking(move || Ok(files.missing_segments(&state).is_empty())).await? {
-                return Err(io::Error::other("a segment of the snapshot is incomplete"));
-            }
-            let installed = raft.install_full_snapshot(vote, snapshot).await;
-            codec::encode(&installed.map_err(io::Error::other)?)
+        GroupMessage::Install(request) => reply::<Install>(&install(replica, request).await?),
+        GroupMessage::Read(range) => {
+            reply::<SegmentRange>(&repair::read_range(replica, range).await?)
         }
-        GroupMessage::Read(range) => codec::encode(&repair::read_range(replica, range).await?),
-        GroupMessage::Checkpoint => {
+        GroupMessage::Checkpoint(LatestCheckpoint) => {
             let checkpoint = files.checkpoints().borrow().clone();
-            codec::encode(&(checkpoint, replica.metrics().vote))
+            reply::<LatestCheckpoint>(&(checkpoint, replica.metrics().vote))
         }
-        GroupMessage::Survey => Err(io::Error::other("a survey is answered by the host")),
+        GroupMessage::Survey(Survey) => Err(io::Error::other("a survey is answered by the host")),
     }
+}
+
+async fn append(
+    replica: &Replica,
+    request: AppendEntriesRequest<GroupTypes>,
+) -> io::Result<AppendResponse> {
+    let result = replica.append_entries(request).await?;
+    if !matches!(result, AppendEntriesResponse::HigherVote(_)) {
+        replica.liveness.record_leader();
+    }
+
+    Ok(AppendResponse {
+        result,
+        available_bytes: replica.available_bytes(),
+        sync_time: replica.log.sync_times.sustained(),
+    })
+}
+
+async fn vote(replica: &Replica, request: VoteRequest<u64>) -> io::Result<VoteResponse<u64>> {
+    let bound = || io::Error::other("the replica has recently heard from a leader");
+    if replica.liveness.is_bound_to_leader() {
+        return Err(bound());
+    }
+    if request.last_log_id < replica.log.vote_floor()? {
+        return Err(io::Error::other("the candidate's log is outdated"));
+    }
+
+    let response = replica.raft.vote(request).await.map_err(io::Error::other)?;
+    if response.vote_granted && !replica.liveness.try_grant(response.vote) {
+        return Err(bound());
+    }
+    Ok(response)
+}
+
+async fn elect(replica: &Replica) -> io::Result<()> {
+    if !replica.may_campaign().await? {
+        return Err(io::Error::other("the replica has not caught up"));
+    }
+    replica
+        .raft
+        .trigger()
+        .elect()
+        .await
+        .map_err(io::Error::other)
+}
+
+async fn install(replica: &Replica, request: Install) -> io::Result<SnapshotResponse<u64>> {
+    let Install { vote, state } = request;
+    let snapshot = state.to_snapshot()?;
+    let files = Arc::clone(&replica.files);
+    if !blocking(move || Ok(files.missing_segments(&state).is_empty())).await? {
+        return Err(io::Error::other("a segment of the snapshot is incomplete"));
+    }
+
+    replica
+        .raft
+        .install_full_snapshot(vote, snapshot)
+        .await
+        .map_err(io::Error::other)
 }

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use crate::{
     replica::Replica,
-    rpc::GroupMessage,
+    rpc::Keepalive,
     timing::{HEARTBEAT_INTERVAL, PROBE_TIMEOUT},
     type_config::{GroupMember, GroupVote, members},
 };
@@ -34,7 +34,7 @@ pub(crate) async fn run(replica: &Replica) -> Infallible {
 
 async fn send(replica: &Replica, to: GroupMember, vote: GroupVote) {
     let sent_at = replica.liveness.now();
-    let response = (replica.client).call(to, GroupMessage::Keepalive(vote), PROBE_TIMEOUT);
+    let response = (replica.client).call(to, Keepalive(vote), PROBE_TIMEOUT);
     let confirmed_at = response.await.unwrap_or(false).then_some(sent_at);
     replica
         .liveness

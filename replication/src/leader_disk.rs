@@ -14,7 +14,7 @@ use hermod_wal::disk::{Disk, DiskCapacity, DiskDirEntry, DiskFile, DiskLockGuard
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    files::{QUARANTINE_PREFIX, ReplicaFiles, segment_name, segment_number},
+    files::{QUARANTINE_PREFIX, ReplicaFiles, SessionLock, segment_name, segment_number},
     proposal::{MAX_ENTRY_BYTES, ProposalQueue, deposed},
     sync::lock,
     type_config::{PaddedBytes, SegmentOp},
@@ -102,12 +102,6 @@ fn is_spare(path: &Path) -> bool {
     let name = path.file_name().and_then(|name| name.to_str());
     name.is_some_and(|name| name.starts_with("spare-") || name.starts_with("filling-"))
 }
-
-/// Sessions exclude each other, and the node locks its data directory.
-#[derive(Debug)]
-pub(crate) struct SessionLock;
-
-impl DiskLockGuard for SessionLock {}
 
 impl Disk for LeaderDisk {
     fn create_dir(&self, dir: &Path) -> io::Result<()> {

@@ -9,7 +9,7 @@ use crate::{
     error::ReplicationError,
     liveness::FollowerAck,
     replica::{Replica, replica_nodes},
-    rpc::GroupMessage,
+    rpc::Elect,
     sync_times::is_much_slower,
     timing::{HEARTBEAT_INTERVAL, PROBE_TIMEOUT, VOTER_LEASE},
     type_config::{GroupMember, GroupMetrics, is_voter, members, next_index, quorum_value},
@@ -155,9 +155,7 @@ pub(crate) async fn transfer(replica: &Replica, to: GroupMember) -> Result<(), R
         sleep(VOTER_LEASE + HEARTBEAT_INTERVAL).await;
         Some(pause)
     };
-    let elect = replica
-        .client
-        .call::<()>(to, GroupMessage::Elect, PROBE_TIMEOUT);
+    let elect = replica.client.call(to, Elect, PROBE_TIMEOUT);
     elect.await.map_err(ReplicationError::unavailable)?;
 
     let deposed =

@@ -27,7 +27,7 @@ use crate::{
     files::ReplicaFiles,
     liveness::{FollowerAck, PeerLiveness},
     raft_log::GroupRaftLog,
-    rpc::{AppendResponse, GroupClient, GroupMessage, ProbeResponse},
+    rpc::{AppendResponse, GroupClient, Probe},
     sync::lock,
     timing::{HEARTBEAT_INTERVAL, MAX_STALL, PROBE_TIMEOUT},
     transfer::{self, TransferPacer},
@@ -97,8 +97,8 @@ impl ReplicaClient {
             client, suspects, ..
         } = &self.network;
         let claim = lock(&client.history).claim(Some(vote));
-        let response: ProbeResponse = client
-            .call_with_claim(self.target, GroupMessage::Probe, Some(claim), PROBE_TIMEOUT)
+        let response = client
+            .call_with_claim(self.target, Probe, Some(claim), PROBE_TIMEOUT)
             .await
             .map_err(|error| Unreachable::new(&error))?;
 
@@ -132,8 +132,8 @@ impl ReplicaClient {
             )
         });
 
-        let mut response: AppendResponse = client
-            .call_with_claim(self.target, GroupMessage::Append(request), claim, timeout)
+        let mut response = client
+            .call_with_claim(self.target, request, claim, timeout)
             .await
             .map_err(|error| Unreachable::new(&error))?;
         self.is_compared = covers_term;
@@ -248,7 +248,7 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
         option: RPCOption,
     ) -> Result<VoteResponse<u64>, RaftRpcError> {
         let client = &self.network.client;
-        let response = client.call(self.target, GroupMessage::Vote(request), option.hard_ttl());
+        let response = client.call(self.target, request, option.hard_ttl());
         response.await.map_err(|error| unreachable(&error))
     }
 
@@ -261,10 +261,16 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
     ) -> Result<SnapshotResponse<u64>, StreamingError<GroupTypes, Fatal<u64>>> {
         self.compare_histories(vote).await?;
 
+        let GroupNetwork {
+            client,
+            files,
+            pacer,
+            ..
+        } = &self.network;
         let data = snapshot.snapshot.into_inner();
         tokio::select! {
             closed = cancel => Err(closed.into()),
-            sent = transfer::send_snapshot(&self.network, self.target, vote, &data) => {
+            sent = transfer::send_snapshot(client, files, pacer, self.target, vote, &data) => {
                 sent.map_err(|error| Unreachable::new(&error).into())
             }
         }

@@ -4,19 +4,14 @@
 //! as lost. The next session replaces the file before it opens the log. Only if no intact copy can
 //! be had does the log get to report the loss.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io,
-    sync::Arc,
-    time::Duration,
-};
+use std::{io, sync::Arc};
 
-use tokio::{sync::watch, time::timeout};
+use tokio::time::timeout;
 
 use crate::{
     files::ignore_missing,
     replica::Replica,
-    rpc::{GroupMessage, SegmentRange},
+    rpc::SegmentRange,
     state::GroupState,
     sync::{blocking, lock},
     timing::APPEND_TIMEOUT,
@@ -24,65 +19,14 @@ use crate::{
     type_config::{GroupMember, PaddedBytes, members, next_index},
 };
 
-/// Maximum number of repairs of one segment, each of which costs a session.
-const MAX_ATTEMPTS: u8 = 3;
-
-/// How long a transfer waits for the repair of the segment that it is about to send.
-const REPAIR_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The segments in which damage has been found.
-#[derive(Default)]
-pub(crate) struct DamageReports(watch::Sender<ReportedSegments>);
-
-#[derive(Default)]
-struct ReportedSegments {
-    pending: BTreeSet<u64>,
-    attempts: BTreeMap<u64, u8>,
-}
-
-impl DamageReports {
-    /// Requests a repair. Returns `false` if the segment is beyond repair.
-    pub(crate) fn report(&self, segment: u64) -> bool {
-        self.0.send_if_modified(|reported| {
-            let is_repairable = reported.attempts.get(&segment) < Some(&MAX_ATTEMPTS);
-            if is_repairable {
-                reported.pending.insert(segment);
-            }
-            is_repairable
-        })
-    }
-
-    /// Waits until a repair has been requested.
-    pub(crate) async fn requested(&self) {
-        let mut updates = self.0.subscribe();
-        drop(updates.wait_for(|new| !new.pending.is_empty()).await);
-    }
-
-    /// Requests a repair, and waits a limited time for the attempt to end.
-    pub(crate) async fn report_and_wait(&self, segment: u64) {
-        self.report(segment);
-        let mut updates = self.0.subscribe();
-        let attempted = updates.wait_for(|new| !new.pending.contains(&segment));
-        drop(timeout(REPAIR_TIMEOUT, attempted).await);
-    }
-}
-
 /// Attempts all requested repairs. Nothing may be written to the group in the meantime.
 pub(crate) async fn repair_reported(replica: &Replica) -> io::Result<()> {
-    let reports = &replica.files.damage.0;
-    let pending = reports.borrow().pending.clone();
-    for segment in pending {
+    let reports = &replica.files.damage;
+    for segment in reports.pending() {
         let files = Arc::clone(&replica.files);
         let state = blocking(move || Ok(files.state())).await?;
-        let attempts = match repair(replica, &state, segment).await {
-            Ok(false) => MAX_ATTEMPTS,
-            Ok(true) | Err(_) => 1,
-        };
-        reports.send_modify(|reported| {
-            reported.pending.remove(&segment);
-            *reported.attempts.entry(segment).or_default() += attempts;
-            (reported.attempts).retain(|segment, _| state.segments.contains_key(segment));
-        });
+        let is_beyond_repair = matches!(repair(replica, &state, segment).await, Ok(false));
+        reports.record_attempt(segment, is_beyond_repair, &state);
     }
     Ok(())
 }
@@ -162,9 +106,11 @@ async fn replace_from(
         };
         let mut copies = Vec::new();
         for source in sources {
-            let request = GroupMessage::Read(range);
-            let copy = replica.client.call(*source, request, APPEND_TIMEOUT).await;
-            let copy: PaddedBytes = copy.map_err(io::Error::other)?;
+            let copy = replica
+                .client
+                .call(*source, range, APPEND_TIMEOUT)
+                .await
+                .map_err(io::Error::other)?;
             let mut bytes = Vec::from(copy.bytes);
             bytes.resize(range.bytes, 0);
             copies.push(bytes);

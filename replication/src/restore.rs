@@ -13,7 +13,7 @@ use crate::{
     files::{ReplicaFiles, SegmentChunk},
     raft_log::GroupRaftLog,
     replica::ReplicaSetup,
-    rpc::{GroupMessage, SegmentRange},
+    rpc::{LatestCheckpoint, SegmentRange},
     state::GroupState,
     survey,
     sync::{blocking, lock},
@@ -85,12 +85,12 @@ impl Restoration {
         // The newest segments are the most likely to still exist in another attempt.
         for segment in missing.into_iter().rev() {
             for (offset, bytes) in transfer::chunks(state, segment) {
-                let request = GroupMessage::Read(SegmentRange {
+                let request = SegmentRange {
                     applied: state.next_index(),
                     segment,
                     offset,
                     bytes,
-                });
+                };
                 let files = Arc::clone(files);
                 let copy = async {
                     let data = setup.client.call(source, request, APPEND_TIMEOUT).await;
@@ -117,8 +117,10 @@ async fn find_source(
     let mut reports = survey::own_group(&setup.client).await;
     reports.sort_by_key(|report| report.applied);
     for report in reports.iter().rev() {
-        let response = (setup.client).call(report.member, GroupMessage::Checkpoint, APPEND_TIMEOUT);
-        let response: Result<(GroupState, GroupVote), _> = response.await;
+        let response = setup
+            .client
+            .call(report.member, LatestCheckpoint, APPEND_TIMEOUT)
+            .await;
         if let Ok((state, vote)) = response
             && state.next_index() >= first_index
         {

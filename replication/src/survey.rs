@@ -1,27 +1,12 @@
 //! Asks all nodes about their replicas, for a replica that cannot rely on its own membership.
 
 use futures_util::future::join_all;
-use serde::{Deserialize, Serialize};
 
 use crate::{
     replica::Replica,
-    rpc::{GroupClient, GroupMessage},
-    timing::PROBE_TIMEOUT,
-    type_config::{GroupId, GroupLogId, GroupMember, GroupVote, members, quorum_value},
+    rpc::{GroupClient, ReplicaReport},
+    type_config::{members, quorum_value},
 };
-
-/// The state of a running replica.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct ReplicaReport {
-    pub(crate) group: GroupId,
-    pub(crate) member: GroupMember,
-    pub(crate) vote: GroupVote,
-    pub(crate) applied: Option<GroupLogId>,
-    /// The voters and learners, as far as it knows.
-    pub(crate) members: Vec<GroupMember>,
-    /// Whether it leads under a committed membership, with a quorum that excludes the calling node.
-    pub(crate) leads_without_caller: bool,
-}
 
 pub(crate) fn report(replica: &Replica, calling_node: u64) -> ReplicaReport {
     let (metrics, liveness) = (replica.metrics(), &replica.liveness);
@@ -47,10 +32,7 @@ pub(crate) fn report(replica: &Replica, calling_node: u64) -> ReplicaReport {
 pub(crate) async fn all_groups(client: &GroupClient) -> Vec<ReplicaReport> {
     let mut nodes = client.directory.nodes();
     nodes.retain(|node| *node != client.local.node);
-    let calls = nodes.into_iter().map(|node| {
-        let to = GroupMember { replica: 0, node };
-        client.call::<Vec<ReplicaReport>>(to, GroupMessage::Survey, PROBE_TIMEOUT)
-    });
+    let calls = nodes.into_iter().map(|node| client.survey(node));
     let responses = join_all(calls).await;
     responses.into_iter().flatten().flatten().collect()
 }

@@ -11,9 +11,8 @@ use tokio::{
 
 use crate::{
     codec,
-    files::{SegmentChunk, read_exact},
-    network::GroupNetwork,
-    rpc::GroupMessage,
+    files::{ReplicaFiles, SegmentChunk, read_exact},
+    rpc::{GroupClient, Install, MissingSegments},
     state::GroupState,
     sync::blocking,
     timing::APPEND_TIMEOUT,
@@ -62,51 +61,56 @@ pub(crate) fn chunks(
 
 /// Copies the segments that a replica lacks, then has it install the encoded snapshot.
 pub(crate) async fn send_snapshot(
-    network: &GroupNetwork,
+    client: &GroupClient,
+    files: &Arc<ReplicaFiles>,
+    pacer: &TransferPacer,
     to: GroupMember,
     vote: GroupVote,
     snapshot: &[u8],
 ) -> io::Result<SnapshotResponse<u64>> {
-    let (client, state) = (&network.client, codec::decode::<GroupState>(snapshot)?);
-    let request = GroupMessage::MissingSegments(state.clone());
-    let missing = client.call(to, request, APPEND_TIMEOUT).await;
-    let missing: Vec<u64> = missing.map_err(io::Error::other)?;
-    let (group, node) = (client.group, format!("{:016x}", to.node));
-    tracing::info!(%group, node, segments = missing.len(), "copying segments to a replica");
-    let _in_progress = network.files.transfers.token();
+    let state: GroupState = codec::decode(snapshot)?;
+    let missing = client
+        .call(to, MissingSegments(state.clone()), APPEND_TIMEOUT)
+        .await
+        .map_err(io::Error::other)?;
+    let node = format!("{:016x}", to.node);
+    tracing::info!(group = %client.group, node, segments = missing.len(), "copying segments to a replica");
+
+    let _in_progress = files.transfers.token();
     // While the sinks keep up, every segment is removed before a transfer could finish.
     let mut pinned = BTreeMap::new();
     for segment in missing.iter().take(MAX_PINNED_SEGMENTS) {
-        pinned.insert(*segment, open_intact(network, *segment).await?);
+        pinned.insert(*segment, open_intact(files, *segment).await?);
     }
     // If the group removes any other segment in the meantime, the transfer fails, and the next one
     // resumes with a newer snapshot. The newest segments are the most likely to be in that one too.
     for segment in missing.into_iter().rev() {
         let file = match pinned.remove(&segment) {
             Some(file) => file,
-            None => open_intact(network, segment).await?,
+            None => open_intact(files, segment).await?,
         };
         for (offset, bytes) in chunks(&state, segment) {
             let file = Arc::clone(&file);
             let read = move || read_exact(&*file, offset, bytes).map(PaddedBytes::from);
             let copy = async {
                 let chunk = SegmentChunk::new(&state, segment, offset, blocking(read).await?);
-                let sent = client.call::<()>(to, GroupMessage::Chunk(chunk), SYNC_TIMEOUT);
+                let sent = client.call(to, chunk, SYNC_TIMEOUT);
                 sent.await.map_err(io::Error::other)
             };
-            network.pacer.run(copy).await?;
+            pacer.run(copy).await?;
         }
     }
-    let installed = client.call(to, GroupMessage::Install { vote, state }, SYNC_TIMEOUT);
+    let installed = client.call(to, Install { vote, state }, SYNC_TIMEOUT);
     installed.await.map_err(io::Error::other)
 }
 
-async fn open_intact(network: &GroupNetwork, segment: u64) -> io::Result<Arc<dyn DiskFile>> {
-    let files = Arc::clone(&network.files);
-    if !blocking(move || files.is_intact(segment)).await? {
+async fn open_intact(files: &Arc<ReplicaFiles>, segment: u64) -> io::Result<Arc<dyn DiskFile>> {
+    let checked = Arc::clone(files);
+    if !blocking(move || checked.is_intact(segment)).await? {
         // I6: damage is copied only if no replica can repair it.
-        network.files.damage.report_and_wait(segment).await;
+        files.damage.report_and_wait(segment).await;
     }
-    let files = Arc::clone(&network.files);
+
+    let files = Arc::clone(files);
     blocking(move || (files.disk).open(&files.segment_path(segment), FileAccessMode::Read)).await
 }

@@ -17,7 +17,7 @@ use hermod_wal::{
 use tracing::subscriber::{NoSubscriber, with_default};
 
 use super::{ReplicaFiles, segment_name, segment_number};
-use crate::{leader_disk::SessionLock, state::GroupState, sync::lock};
+use crate::{files::SessionLock, state::GroupState, sync::lock};
 
 /// Size of a segment's two header pages. Without the table that follows them, recovery falls back
 /// to the previous segment.

@@ -15,8 +15,9 @@ use crate::{
     files::{BackupPin, ReplicaFiles},
     raft_log::GroupRaftLog,
     replica::Replica,
+    rpc::ReplicaReport,
     shared_wal::log_options,
-    survey::{self, ReplicaReport},
+    survey,
     sync::blocking,
     type_config::{GroupMember, next_index},
 };

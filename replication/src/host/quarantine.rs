@@ -13,8 +13,9 @@ use super::{RAFT_LOG_DIRECTORY, REPLICA_ID, ReplicaHostOptions, group_directory}
 use crate::{
     files::{QUARANTINE_PREFIX, ignore_missing},
     raft_log::STREAM_SUFFIX,
+    rpc::ReplicaReport,
     shared_wal::raft_log_options,
-    survey::{self, ReplicaReport},
+    survey,
     sync::blocking,
     type_config::GroupId,
 };
