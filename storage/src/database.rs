@@ -15,6 +15,17 @@ use std::time::Duration;
 /// Retry delay when the database is busy.
 pub(crate) const RETRY_AFTER: Duration = Duration::from_secs(1);
 
+/// Timeout for a transaction up to its commit, and separately for the commit.
+pub(crate) const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Returns the timeout for the first attempt at a transaction, given how long the last one took.
+///
+/// I14: all of a node's writes wait for one connection. If that hangs, there must be time to renew
+/// the leases on another. A database that is only slow gets more time, and so does every retry.
+pub(crate) fn first_attempt_timeout(last_write_time: Duration) -> Duration {
+    (Duration::from_millis(1500) + last_write_time * 2).min(TRANSACTION_TIMEOUT)
+}
+
 /// Converts a number to the signed type that databases store. All 64 bits are preserved, and so is
 /// ordering below 2^63, which covers all counters.
 pub(crate) fn to_db_integer(number: u64) -> i64 {

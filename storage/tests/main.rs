@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "test setup may panic on failure")]
 
 mod conformance;
+mod hung_connections;
 mod memory;
 mod migration;
 #[cfg(feature = "mongodb")]

@@ -21,13 +21,14 @@ use super::{
 };
 use crate::{
     StoreError, StoreErrorKind,
-    database::{DatabaseWriteJob, DatabaseWriteReceiver, StopOnPanicGuard, fail_batch},
+    database::{
+        DatabaseWriteJob, DatabaseWriteReceiver, StopOnPanicGuard, TRANSACTION_TIMEOUT, fail_batch,
+        first_attempt_timeout,
+    },
 };
 
 /// Interval at which an unreachable server is retried.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// Timeout for a transaction up to its commit, including retries, and separately for the commit.
-const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum backoff before retrying a transaction after a conflict.
 const BACKOFF_MAX: Duration = Duration::from_millis(40);
 /// How long another node may hold the lock without committing.
@@ -50,6 +51,8 @@ pub(super) struct MongodbWriter {
     registered_at: Option<Instant>,
     /// The number of commits seen at the last conflict, and since when it has been the same.
     progress: Option<(u64, Instant)>,
+    /// How long the last batch took.
+    last_write_time: Duration,
 }
 
 impl MongodbWriter {
@@ -59,6 +62,7 @@ impl MongodbWriter {
             session: Some(session),
             registered_at: None,
             progress: None,
+            last_write_time: Duration::ZERO,
         }
     }
 
@@ -82,7 +86,21 @@ impl MongodbWriter {
         if let Err(error) = shared.check_running() {
             return fail_batch(batch, error.kind(), &error.to_string());
         }
-        let (error, is_in_doubt) = match self.transact(&batch).await {
+
+        let started = Instant::now();
+        let limit = first_attempt_timeout(self.last_write_time);
+        let mut attempt = self.transact(&batch, limit).await;
+        if limit < TRANSACTION_TIMEOUT
+            && matches!(
+                attempt,
+                Err(BatchFailure::Aborted(MongodbStoreError::Timeout))
+            )
+        {
+            attempt = self.transact(&batch, TRANSACTION_TIMEOUT).await;
+        }
+        self.last_write_time = started.elapsed();
+
+        let (error, is_in_doubt) = match attempt {
             Ok(outcome) => {
                 shared.set_blocked(None);
                 shared.set_clock(outcome.meta.clock_ms);
@@ -110,19 +128,23 @@ impl MongodbWriter {
         fail_batch(batch, kind, &error.to_string());
     }
 
-    async fn transact(&mut self, batch: &[DatabaseWriteJob]) -> Result<BatchOutcome, BatchFailure> {
+    async fn transact(
+        &mut self,
+        batch: &[DatabaseWriteJob],
+        limit: Duration,
+    ) -> Result<BatchOutcome, BatchFailure> {
         let started = Instant::now();
         loop {
             let mut session = within(TRANSACTION_TIMEOUT, self.registered_session())
                 .await
                 .map_err(BatchFailure::Aborted)?;
             let prepared = within(
-                TRANSACTION_TIMEOUT,
+                limit,
                 write::prepare(&mut session, self.state.shared.head(), batch),
             )
             .await;
             let error = match prepared {
-                Ok(outcome) => match commit(&mut session).await {
+                Ok(outcome) => match commit(&mut session, limit).await {
                     Ok(()) => {
                         (self.session, self.progress) = (Some(session), None);
                         return Ok(outcome);
@@ -214,11 +236,14 @@ impl MongodbWriter {
 }
 
 /// Commits, asking again while the result is unknown.
-async fn commit(session: &mut MongodbSession) -> Result<(), BatchFailure> {
+async fn commit(session: &mut MongodbSession, mut limit: Duration) -> Result<(), BatchFailure> {
     let started = Instant::now();
     loop {
-        match within(TRANSACTION_TIMEOUT, session.commit()).await {
+        match within(limit, session.commit()).await {
             Ok(()) => return Ok(()),
+            Err(MongodbStoreError::Timeout) if limit < TRANSACTION_TIMEOUT => {
+                limit = TRANSACTION_TIMEOUT;
+            }
             Err(error)
                 if (error.is_commit_unknown() || error.code() == Some(11_601))
                     && started.elapsed() < TRANSACTION_TIMEOUT =>

@@ -22,16 +22,14 @@ use crate::{
     StoreOperation,
     database::{
         DatabaseHead, DatabaseObjectCache, DatabaseWriteJob, DatabaseWriteReceiver,
-        ObjectCacheUpdate, SharedDatabaseState, StopOnPanicGuard, fail_batch,
+        ObjectCacheUpdate, SharedDatabaseState, StopOnPanicGuard, TRANSACTION_TIMEOUT, fail_batch,
+        first_attempt_timeout,
     },
     state::apply,
 };
 
 /// Interval at which an unreachable server is retried and an idle connection is pinged.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Timeout for a transaction up to its commit, and separately for the commit.
-const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long to try to determine the outcome of an unacknowledged commit.
 const IN_DOUBT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -76,6 +74,8 @@ pub(super) struct SqlStoreWriter {
     /// transaction.
     writer_id: u64,
     transaction_count: u64,
+    /// How long the last attempt at a transaction took.
+    last_write_time: Duration,
 }
 
 impl SqlStoreWriter {
@@ -94,6 +94,7 @@ impl SqlStoreWriter {
             cache,
             writer_id: rand::rng().random(),
             transaction_count: 0,
+            last_write_time: Duration::ZERO,
         }
     }
 
@@ -117,9 +118,12 @@ impl SqlStoreWriter {
     /// Pings the connection, or reconnects.
     async fn keep_alive(&mut self) {
         let is_alive = match &mut self.connection {
-            Some(connection) => timeout(TRANSACTION_TIMEOUT, connection.ping())
-                .await
-                .is_ok_and(|pong| pong.is_ok()),
+            Some(connection) => timeout(
+                first_attempt_timeout(self.last_write_time),
+                connection.ping(),
+            )
+            .await
+            .is_ok_and(|pong| pong.is_ok()),
             None => false,
         };
         if is_alive {
@@ -145,7 +149,16 @@ impl SqlStoreWriter {
         let started = Instant::now();
         let mut was_disconnected = self.shared.is_blocked();
         loop {
-            let failure = match self.transact(&batch).await {
+            let limit = if was_disconnected {
+                TRANSACTION_TIMEOUT
+            } else {
+                first_attempt_timeout(self.last_write_time)
+            };
+            let attempted_at = Instant::now();
+            let attempt = self.transact(&batch, limit).await;
+            self.last_write_time = attempted_at.elapsed();
+
+            let failure = match attempt {
                 Ok(outcome) => return self.finish(batch, outcome),
                 Err(failure) => failure,
             };
@@ -192,6 +205,7 @@ impl SqlStoreWriter {
     async fn transact(
         &mut self,
         batch: &[DatabaseWriteJob],
+        limit: Duration,
     ) -> Result<SqlBatchOutcome, SqlBatchError> {
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
@@ -210,12 +224,12 @@ impl SqlStoreWriter {
             batch,
             transaction_id,
         );
-        let prepared = timeout(TRANSACTION_TIMEOUT, prepared).await;
+        let prepared = timeout(limit, prepared).await;
         // Dropping the connection rolls back the uncommitted transaction.
         let (transaction, outcome) = prepared.unwrap_or(Err(sqlx::Error::PoolTimedOut.into()))?;
         // I1: the server acknowledges only once the commit is durable. After any other outcome, it
         // may or may not have committed.
-        let committed = timeout(TRANSACTION_TIMEOUT, transaction.commit()).await;
+        let committed = timeout(limit, transaction.commit()).await;
         if let Err(error) = committed.unwrap_or(Err(sqlx::Error::PoolTimedOut)) {
             return Err(SqlBatchError::InDoubt(error, outcome));
         }
