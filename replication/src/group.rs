@@ -15,7 +15,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use crate::{
     election,
     error::ReplicationError,
-    keepalive, maintenance, membership,
+    maintenance, membership,
     replica::{Replica, ReplicaSetup},
     restore::Restoration,
     retirement,
@@ -128,7 +128,8 @@ impl BufferGroup {
             .try_send(request)
             .map_err(|_| no_session())?;
         // The request stays queued if the replica has just failed.
-        let resigned = tokio::time::timeout(RESTART_DELAY, resigned).await;
+        let closing_time = self.replica()?.log.sync_times.typical() * 8;
+        let resigned = tokio::time::timeout(RESTART_DELAY + closing_time, resigned).await;
         resigned.ok().and_then(Result::ok).ok_or_else(no_session)
     }
 
@@ -183,6 +184,15 @@ impl BufferGroup {
         } else {
             self.0.client.probe(member).await.ok()
         }
+    }
+}
+
+/// Ends this node's session at once, and leaves it to the other replicas to elect a leader. Unlike
+/// a [handover](BufferGroup::hand_over), this needs nothing from the local disk (I14).
+pub async fn abdicate(group: &BufferGroup) {
+    let session = group.0.session.borrow().clone();
+    if let (Ok(replica), Some(session)) = (group.replica(), session) {
+        membership::abdicate(&replica, || session.ended.cancel()).await;
     }
 }
 
@@ -267,7 +277,6 @@ async fn run_replica(
         Err(error) = maintenance::run(&replica) => ReplicaExit::Failed(error),
         Err(error) = maintenance::write_back(&replica) => ReplicaExit::Failed(error),
         never = sessions.run() => match never {},
-        never = keepalive::run(&replica) => match never {},
         never = scrub::run(&replica, setup.scrub_interval) => match never {},
         () = retirement::wait_until_removed(&replica) => ReplicaExit::Removed,
     };

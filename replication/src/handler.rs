@@ -149,7 +149,7 @@ async fn append(
     Ok(AppendResponse {
         result,
         available_bytes: replica.available_bytes(),
-        sync_time: replica.log.sync_times.sustained(),
+        sync_time: replica.log.sync_times.typical(),
     })
 }
 

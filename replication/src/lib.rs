@@ -29,7 +29,6 @@ mod files;
 mod group;
 mod handler;
 mod host;
-mod keepalive;
 mod leader_disk;
 mod liveness;
 mod maintenance;
@@ -50,7 +49,6 @@ mod state_machine;
 mod status;
 mod survey;
 mod sync;
-mod sync_times;
 mod timing;
 mod transfer;
 mod type_config;
@@ -70,6 +68,7 @@ pub use type_config::{GroupId, GroupMember};
 /// Items that are public only for Hermod's other crates. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::group::abdicate;
     pub use crate::group::resolution::{ConflictingReplica, conflicting_replicas};
     pub use crate::host::forgotten::ForgottenReplica;
 }

@@ -13,8 +13,8 @@ pub(crate) struct PeerLiveness {
     clock: fn() -> Duration,
     started_at: Duration,
     leader_heard_at: Mutex<Option<Duration>>,
-    /// The latest vote for another replica, and when it was granted.
-    granted: Mutex<Option<(GroupVote, Duration)>>,
+    /// The latest vote for another replica.
+    granted: Mutex<Option<GroupVote>>,
     acks: Mutex<BTreeMap<u64, FollowerAck>>,
 }
 
@@ -75,8 +75,8 @@ impl PeerLiveness {
     /// must be withheld, because a leader was confirmed while it was being saved (I5).
     pub(crate) fn try_grant(&self, vote: GroupVote) -> bool {
         let mut granted = lock(&self.granted);
-        if granted.is_none_or(|(earlier, _)| earlier < vote) {
-            *granted = Some((vote, self.now()));
+        if granted.is_none_or(|earlier| earlier < vote) {
+            *granted = Some(vote);
         }
         !self.is_bound_to_leader()
     }
@@ -84,16 +84,11 @@ impl PeerLiveness {
     /// Confirms a leader, unless this replica has voted for a successor (I5).
     pub(crate) fn try_confirm(&self, leader: GroupVote) -> bool {
         let granted = lock(&self.granted);
-        let is_current = granted.is_none_or(|(vote, _)| vote <= leader);
+        let is_current = granted.is_none_or(|vote| vote <= leader);
         if is_current {
             self.record_leader();
         }
         is_current
-    }
-
-    /// Returns the time since this replica last voted for another.
-    pub(crate) fn since_grant(&self) -> Option<Duration> {
-        lock(&self.granted).map(|(_, granted_at)| self.since(granted_at))
     }
 
     pub(crate) fn record_ack(&self, replica: u64, mut ack: FollowerAck) {
@@ -110,8 +105,11 @@ impl PeerLiveness {
 
     /// Returns whether a follower's confirmation is late, and may be renewed without Raft.
     pub(crate) fn needs_keepalive(&self, replica: u64, vote: GroupVote) -> bool {
-        self.current_ack(replica, vote).is_some_and(|ack| {
-            self.since(ack.sent_at) >= 2 * HEARTBEAT_INTERVAL && self.now() < ack.renewable_until
+        let ack = lock(&self.acks).get(&replica).copied();
+        ack.is_some_and(|ack| {
+            ack.vote == vote
+                && self.since(ack.sent_at) >= 2 * HEARTBEAT_INTERVAL
+                && self.now() < ack.renewable_until
         })
     }
 
@@ -156,7 +154,7 @@ impl PeerLiveness {
         let is_confirmed =
             |voter: u64| voter == metrics.id || self.is_following(voter, metrics.vote);
         // The metrics lag while the Raft core waits for its disk.
-        let has_abdicated = lock(&self.granted).is_some_and(|(vote, _)| vote > metrics.vote);
+        let has_abdicated = lock(&self.granted).is_some_and(|vote| vote > metrics.vote);
         metrics.state.is_leader()
             && !has_abdicated
             && metrics.running_state.is_ok()

@@ -10,7 +10,6 @@ use crate::{
     liveness::FollowerAck,
     replica::{Replica, replica_nodes},
     rpc::Elect,
-    sync_times::is_much_slower,
     timing::{HEARTBEAT_INTERVAL, PROBE_TIMEOUT, VOTER_LEASE},
     type_config::{GroupMember, GroupMetrics, is_voter, members, next_index, quorum_value},
 };
@@ -20,6 +19,14 @@ const MAX_LAG: u64 = 32;
 
 /// Timeout for committing one membership change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a leader that has abdicated waits for a successor before it serves again.
+const ABDICATION_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Returns whether one disk is so much slower than another that its replica should not lead.
+fn is_much_slower(sync_time: Duration, other: Duration) -> bool {
+    sync_time > Duration::from_millis(200) + 4 * other
+}
 
 /// Returns by how many entries a follower lags, or `None` if it does not respond.
 fn lag(replica: &Replica, metrics: &GroupMetrics, follower: u64) -> Option<u64> {
@@ -35,7 +42,7 @@ pub(crate) fn successors(replica: &Replica) -> Vec<GroupMember> {
     let (metrics, liveness) = (replica.metrics(), &replica.liveness);
     let membership = metrics.membership_config.membership();
     let is_group_full = liveness.quorum_available_bytes(&metrics, replica.available_bytes()) == 0;
-    let sync_time = replica.log.sync_times.sustained();
+    let sync_time = replica.log.sync_times.typical();
     let is_fit = |ack: FollowerAck| {
         (is_group_full || ack.available_bytes > 0) && !is_much_slower(ack.sync_time, sync_time)
     };
@@ -126,6 +133,16 @@ pub(crate) async fn reconfigure(
     Ok(())
 }
 
+/// Keeps silent until the followers have elected another leader. No session is opened meanwhile.
+pub(crate) async fn abdicate(replica: &Replica, end_session: impl FnOnce()) {
+    let _pause = replica.heartbeat_pause.lock().await;
+    end_session();
+
+    let mut roles = replica.raft.server_metrics();
+    let deposed = roles.wait_for(|role| !role.state.is_leader());
+    drop(timeout(ABDICATION_TIMEOUT, deposed).await);
+}
+
 /// Has a follower start an election once it has the whole log. This leader votes for it, so among
 /// three voters it wins without waiting for any lease. The session must have ended.
 pub(crate) async fn transfer(replica: &Replica, to: GroupMember) -> Result<(), ReplicationError> {
@@ -137,9 +154,14 @@ pub(crate) async fn transfer(replica: &Replica, to: GroupMember) -> Result<(), R
     if let Some(elected_at) = elected_at.map_err(ReplicationError::unavailable)? {
         sleep_until(elected_at + VOTER_LEASE + HEARTBEAT_INTERVAL / 10).await;
     }
+
+    let sync_time = replica.log.sync_times.typical();
     let mut updates = replica.raft.metrics();
     let caught_up = updates.wait_for(|metrics| lag(replica, metrics, to.replica) == Some(0));
-    if timeout(VOTER_LEASE, caught_up).await.is_err() {
+    if timeout(VOTER_LEASE + 2 * sync_time, caught_up)
+        .await
+        .is_err()
+    {
         return Err(ReplicationError::unavailable(
             "the successor has not caught up",
         ));
@@ -160,7 +182,7 @@ pub(crate) async fn transfer(replica: &Replica, to: GroupMember) -> Result<(), R
 
     let deposed =
         updates.wait_for(|metrics| metrics.current_leader.is_some_and(|leader| leader != local));
-    match timeout(2 * VOTER_LEASE, deposed).await {
+    match timeout(2 * VOTER_LEASE + 6 * sync_time, deposed).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(_)) | Err(_) => Err(ReplicationError::unavailable(
             "the successor was not elected",

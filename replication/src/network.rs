@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use hermod_storage::internal::{HistoryClaim, has_confirmed, step_down};
+use hermod_storage::internal::{HistoryClaim, VOTE_TIMEOUT, has_confirmed, step_down};
 use openraft::{
     Snapshot,
     error::{
@@ -45,6 +45,10 @@ const SPARE_FOLLOWER_LINGER: Duration = Duration::from_millis(5);
 
 /// A request of this size gains nothing from more entries, and its follower may be catching up.
 const LINGER_BYTES_MAX: usize = 512 << 10;
+
+/// The syncs that may pass between two responses of a healthy follower: a purge on either side, and
+/// the entry itself.
+const SYNCS_PER_STALL: u32 = 3;
 
 type RaftRpcError<E = openraft::error::Infallible> = RPCError<u64, ReplicaNode, RaftError<u64, E>>;
 
@@ -222,6 +226,9 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
         let response = self.send_entries(request, option.hard_ttl()).await?;
 
         let GroupNetwork { liveness, log, .. } = &self.network;
+        let follower_time = response
+            .sync_time
+            .max(liveness.now().saturating_sub(sent_at));
         // I1: the response may commit entries, so the local copy must be durable too.
         synced.await.map_err(|error| unreachable(&error))?;
         self.is_unresponsive = false;
@@ -230,7 +237,7 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
             let ack = FollowerAck {
                 vote,
                 sent_at,
-                renewable_until: sent_at + MAX_STALL,
+                renewable_until: liveness.now() + MAX_STALL + follower_time * SYNCS_PER_STALL,
                 available_bytes: response.available_bytes,
                 sync_time: response.sync_time,
             };
@@ -245,10 +252,10 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
     async fn vote(
         &mut self,
         request: VoteRequest<u64>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<u64>, RaftRpcError> {
         let client = &self.network.client;
-        let response = client.call(self.target, request, option.hard_ttl());
+        let response = client.call(self.target, request, VOTE_TIMEOUT);
         response.await.map_err(|error| unreachable(&error))
     }
 

@@ -13,10 +13,9 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
-    time::Duration,
 };
 
-use hermod_storage::internal::ReplicaHistory;
+use hermod_storage::internal::{ReplicaHistory, SyncTimes};
 use hermod_wal::{
     AppendError, AppendTicket, Batch, Log, LogReadError, LogReadLimit, ReadVisibility, Seq,
     StreamId,
@@ -33,7 +32,6 @@ use crate::{
     codec,
     state::GroupState,
     sync::{blocking, lock},
-    sync_times::SyncTimes,
     type_config::{
         GroupCommand, GroupEntry, GroupId, GroupLogId, GroupTypes, GroupVote, SegmentOp,
         StorageError, StorageIoError, next_index,
@@ -124,7 +122,6 @@ impl GroupRaftLog {
         group: GroupId,
         checkpoints: watch::Receiver<GroupState>,
         failed: CancellationToken,
-        clock: fn() -> Duration,
     ) -> io::Result<Self> {
         let stream = wal.stream(&format!("{group}{STREAM_SUFFIX}"));
         Ok(Self {
@@ -134,7 +131,7 @@ impl GroupRaftLog {
             cache: Arc::default(),
             checkpoints,
             failed,
-            sync_times: Arc::new(SyncTimes::new(clock)),
+            sync_times: Arc::default(),
             overlap: Arc::default(),
             history: Arc::default(),
             committed: Arc::default(),
@@ -195,7 +192,11 @@ impl GroupRaftLog {
             build(batch);
             batch.reserved();
         });
-        ticket.await?.await.map(drop).map_err(io::Error::other)
+        self.sync_times
+            .measure(ticket.await?)
+            .await
+            .map(drop)
+            .map_err(io::Error::other)
     }
 
     /// Appends entries, which are readable on return and durable once the ticket completes.
@@ -424,12 +425,14 @@ impl RaftLogStorage<GroupTypes> for GroupRaftLog {
         let overlaps = self.overlap.admit(&entries);
         let ticket = self.append_entries(entries).await;
         let ticket = ticket.map_err(|error| write_error(&error))?;
-        let (sync_times, started_at) = (Arc::clone(&self.sync_times), self.sync_times.now());
+
+        let sync_times = Arc::clone(&self.sync_times);
+        sync_times.start();
         if overlaps {
             let overlap = Arc::clone(&self.overlap);
             overlap.start(last);
             ticket.on_durable(move |outcome| {
-                sync_times.record(started_at);
+                sync_times.finish();
                 overlap.finish(outcome.map(drop));
             });
             callback.log_io_completed(Ok(()));
@@ -437,7 +440,7 @@ impl RaftLogStorage<GroupTypes> for GroupRaftLog {
         }
         // I1: an entry counts toward the quorum only after the group commit's fsync.
         ticket.on_durable(move |outcome| {
-            sync_times.record(started_at);
+            sync_times.finish();
             callback.log_io_completed(outcome.map(drop).map_err(io::Error::other));
         });
         Ok(())

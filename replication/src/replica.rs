@@ -111,8 +111,7 @@ impl Replica {
         let failed = CancellationToken::new();
         let checkpoints = files.checkpoints();
         let checkpointed = checkpoints.borrow().applied;
-        let mut log =
-            GroupRaftLog::open(wal, client.group, checkpoints, failed.clone(), setup.clock)?;
+        let mut log = GroupRaftLog::open(wal, client.group, checkpoints, failed.clone())?;
         log.load_history().await?;
         client.history = Arc::clone(&log.history);
         align_with_checkpoint(&mut log, checkpointed).await?;

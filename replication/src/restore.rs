@@ -48,7 +48,7 @@ impl Restoration {
         let (files, wal, group) = (Arc::new(files), Arc::clone(&setup.wal), setup.client.group);
         let wal = blocking(move || wal.get()).await?;
         let (checkpoints, failed) = (files.checkpoints(), CancellationToken::new());
-        let mut log = GroupRaftLog::open(wal, group, checkpoints, failed, setup.clock)?;
+        let mut log = GroupRaftLog::open(wal, group, checkpoints, failed)?;
         // An unreadable Raft log is not helped by new segments.
         log.last_log_id().await?;
         let source = match log.purged()? {

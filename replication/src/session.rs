@@ -110,7 +110,8 @@ impl SessionDriver<'_> {
         let mut updates = self.replica.raft.metrics();
         loop {
             let metrics = updates.borrow_and_update().clone();
-            if self.replica.liveness.holds_lease(&metrics) {
+            if self.replica.liveness.holds_lease(&metrics) && !self.replica.are_heartbeats_paused()
+            {
                 return metrics.vote;
             }
             // A follower's metrics change with every entry, so it waits for its role instead.
@@ -236,6 +237,13 @@ async fn unable_to_write(replica: &Replica, log: &Log) -> io::Error {
 /// I13: lets another replica lead after a local fault, or else waits before the next attempt. The
 /// session is not closed, because its users may not have stopped yet.
 async fn step_aside(replica: &Replica) {
+    if replica.log.sync_times.sustained() > HEARTBEAT_INTERVAL
+        && membership::disk_handicap(replica).is_some()
+    {
+        // A transfer would wait for this replica to sync its vote.
+        return membership::abdicate(replica, || ()).await;
+    }
+
     for successor in membership::successors(replica) {
         if membership::transfer(replica, successor).await.is_ok() {
             return;

@@ -5,8 +5,7 @@ use std::time::Duration;
 /// Interval between the leader's heartbeats, and between checks of its lease.
 pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How long a replica refuses to vote after it has heard from a leader. Also the timeout of a vote
-/// request.
+/// How long a replica refuses to vote after it has heard from a leader.
 pub(crate) const VOTER_LEASE: Duration = Duration::from_millis(500);
 
 /// How long a follower waits for a silent leader before it asks the others about an election.
@@ -29,14 +28,14 @@ pub(crate) const SESSION_EXPIRY: Duration = OWNER_LEASE
 pub(crate) const TAKEOVER_DELAY: Duration = SESSION_EXPIRY.saturating_sub(VOTER_LEASE);
 
 /// For how long after a follower's last response to Raft the leader may renew its lease without
-/// Raft.
+/// Raft, beyond the time that the follower's syncs explain.
 pub(crate) const MAX_STALL: Duration = Duration::from_secs(2);
 
 /// Timeout for appending entries on a follower, including its fsync.
 pub(crate) const APPEND_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Timeout for asking a replica about its state.
-pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(400);
+pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Returns the time since boot, including time spent suspended (I5).
 pub(crate) fn boot_time() -> Duration {

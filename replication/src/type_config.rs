@@ -3,6 +3,7 @@
 use std::{fmt, io::Cursor};
 
 use bytes::Bytes;
+pub(crate) use hermod_storage::internal::quorum_value;
 use serde::{Deserialize, Serialize};
 
 openraft::declare_raft_types!(
@@ -15,7 +16,7 @@ openraft::declare_raft_types!(
         Entry = openraft::Entry<GroupTypes>,
         SnapshotData = Cursor<Vec<u8>>,
         Responder = openraft::impls::OneshotResponder<GroupTypes>,
-        AsyncRuntime = openraft::TokioRuntime,
+        AsyncRuntime = hermod_storage::internal::PatientRuntime,
 );
 
 pub(crate) type GroupRaft = openraft::Raft<GroupTypes>;
@@ -157,19 +158,6 @@ pub(crate) enum CommandOutcome {
 /// Returns the index after a log ID, or 0 if there is none.
 pub(crate) fn next_index(id: Option<GroupLogId>) -> u64 {
     id.map_or(0, |id| id.index + 1)
-}
-
-/// Returns the highest value that a quorum of every voter set has reached.
-pub(crate) fn quorum_value<T: Ord>(
-    membership: &GroupMembership,
-    value_of: impl Fn(u64) -> T,
-) -> Option<T> {
-    let per_voter_set = membership.get_joint_config().iter().map(|voters| {
-        let mut values: Vec<T> = voters.iter().map(|voter| value_of(*voter)).collect();
-        values.sort_unstable();
-        values.into_iter().rev().nth(voters.len() / 2)
-    });
-    per_voter_set.min().flatten()
 }
 
 /// Returns all voters and learners.

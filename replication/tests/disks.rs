@@ -99,23 +99,6 @@ fn a_brief_stall_of_any_disks_causes_no_failover() {
 }
 
 #[test]
-fn a_group_with_only_slow_disks_keeps_its_leader_and_can_elect_another() {
-    for sync_millis in [100, 150, 200, 250, 300] {
-        let mut cluster = Cluster::ready();
-        for node in cluster.all() {
-            cluster.disk(node).set_sync_time(millis(sync_millis));
-        }
-        cluster.wait_for_writes(50);
-        assert_eq!(cluster.models[0].sessions, 1, "{sync_millis} ms");
-        cluster.stop(0, Shutdown::Kill);
-        cluster.wait_for_writes(10);
-        assert_eq!(cluster.models[0].sessions, 2, "{sync_millis} ms");
-        cluster.heal();
-        cluster.assert_converges();
-    }
-}
-
-#[test]
 fn i8_one_full_disk_does_not_stop_the_group_even_if_it_is_the_leaders() {
     for node in [0, 2] {
         let mut cluster = Cluster::ready();

@@ -1,4 +1,5 @@
-//! Buffer groups on simulated disks, a simulated network and a simulated clock.
+//! Buffer groups and the metadata store on simulated disks, a simulated network and a simulated
+//! clock.
 #![allow(clippy::unwrap_used, reason = "test setup may panic on failure")]
 
 mod catch_up;
@@ -11,4 +12,6 @@ mod repair;
 mod restored_disks;
 mod sessions;
 mod sim;
+mod slow_store;
+mod slowness;
 mod sweep;

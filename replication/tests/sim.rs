@@ -19,12 +19,16 @@ mod model;
 mod network;
 mod process;
 mod scheduler;
+mod slowness;
+mod store;
 
 pub(crate) use clock::{millis, now, secs};
 pub(crate) use cluster::{Cluster, ClusterOptions, Shutdown};
 pub(crate) use interpose::{kill_after, pin_to_cpu};
 pub(crate) use model::STREAM;
 pub(crate) use network::{APPEND, INSTALL, LinkQuality, PROBE};
+pub(crate) use slowness::Slowness;
+pub(crate) use store::StoreCluster;
 
 /// The segment size of the groups' logs, the smallest possible.
 pub(crate) const SEGMENT_BYTES: u32 = 64 << 10;

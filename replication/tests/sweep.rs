@@ -8,7 +8,7 @@ use hermod_wal::disk::{SimDiskFault, SimFaultPlan};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};
 
 use crate::sim::{
-    Cluster, ClusterOptions, LinkQuality, SEGMENT_BYTES, Shutdown, millis, now, secs,
+    Cluster, ClusterOptions, LinkQuality, SEGMENT_BYTES, Shutdown, Slowness, millis, now, secs,
 };
 
 const NODES: usize = 4;
@@ -32,6 +32,8 @@ enum Fault {
     HoldMessages(usize),
     Links(LinkQuality),
     SlowDisk(usize, Duration),
+    Throttle(usize),
+    SlowEverywhere(Slowness),
     /// No disk completes a sync for a while.
     Stall,
     /// Leaves this many bytes.
@@ -51,7 +53,7 @@ fn random_fault(rng: &mut StdRng, leader: Option<usize>) -> Fault {
         any
     };
     let how = *[Shutdown::Kill, Shutdown::PowerLoss].choose(rng).unwrap();
-    match rng.random_range(0..27) {
+    match rng.random_range(0..29) {
         0 => Fault::Stop(node, how),
         1 | 2 => Fault::Restart(node, how),
         3 => Fault::PowerLossOfAll,
@@ -74,6 +76,8 @@ fn random_fault(rng: &mut StdRng, leader: Option<usize>) -> Fault {
         17 => Fault::RemoveVoter(node),
         18 => Fault::Stall,
         19 => Fault::LoseFile(node, rng.random::<bool>().then(|| rng.random_range(0..100))),
+        20 => Fault::Throttle(node),
+        21 => Fault::SlowEverywhere(*Slowness::BEARABLE.choose(rng).unwrap()),
         _ => Fault::Heal,
     }
 }
@@ -129,6 +133,12 @@ fn inject(cluster: &mut Cluster, fault: &Fault) {
         Fault::HoldMessages(node) => cluster.network.hold(node),
         Fault::Links(quality) => cluster.network.set_quality(quality),
         Fault::SlowDisk(node, time) => cluster.disk(node).set_sync_time(time),
+        Fault::Throttle(node) => cluster.slow_down(node, Slowness::TENTH_OF_A_CORE),
+        Fault::SlowEverywhere(slowness) => {
+            for node in cluster.all() {
+                cluster.slow_down(node, slowness);
+            }
+        }
         Fault::Stall => {
             for time in [millis(1500), Duration::ZERO] {
                 cluster
@@ -187,6 +197,14 @@ fn run(seed: u64) {
     for node in cluster.all() {
         assert_eq!(crate::restored_disks::conflicts(&mut cluster, node), []);
     }
+
+    // Whatever came before, slowness alone stops nothing.
+    let slowness = *Slowness::BEARABLE.choose(&mut rng).unwrap();
+    eprintln!("seed {seed} at {:.2?}: {slowness:?} everywhere", now());
+    cluster.wait_for_writes(10);
+    inject(&mut cluster, &Fault::SlowEverywhere(slowness));
+    cluster.assert_keeps_running(secs(5), secs(2) + 10 * slowness.sync_time);
+
     let model = &cluster.models[0];
     let summary = format!(
         "at {:.2?}: {} batches in {} sessions, {} chunks transferred",

@@ -23,6 +23,7 @@ mod audit_log;
 pub mod channel;
 mod compat;
 mod database;
+mod election;
 mod encryption;
 mod error;
 mod feed;
@@ -75,16 +76,19 @@ pub use store::{ObjectRange, ReadConsistency, Store, StoreHealth, StoreRole};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::{
+        election::{
+            ElectionOptions, Elector, PatientRuntime, Stance, SyncTimes, VOTE_TIMEOUT,
+            hold_elections, quorum_value,
+        },
         raft::{
             clock_skews, conflicting_members, dismiss_kept_copy, kept_copies, rebuilding_members,
+            renew_leases,
         },
         registry::audit::UNCHANGED,
         registry::named_connection::{
             attach_connections, connection_key, connection_of, connection_users, list_connections,
             object_name,
         },
-        rollback::{
-            HistoryClaim, LogHistory, NOBODY, ReplicaHistory, has_confirmed, skip_terms, step_down,
-        },
+        rollback::{HistoryClaim, LogHistory, ReplicaHistory, has_confirmed, step_down},
     };
 }

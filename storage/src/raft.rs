@@ -35,6 +35,7 @@ mod handler;
 mod identity;
 mod integrity;
 mod kept_copy;
+mod liveness;
 mod log;
 mod membership;
 mod network;
@@ -82,6 +83,11 @@ pub use kept_copy::{dismiss_kept_copy, kept_copies};
 pub use options::{RaftOptions, RaftTimings};
 pub use repair::{RaftRepairError, RaftRepairReport};
 pub use status::{RaftMemberStatus, RaftStatus};
+pub use store::renew_leases;
+
+/// Timeout for appending entries on a follower, including its sync. A dead connection is noticed
+/// sooner.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A member of the Raft group. The caller must register it with its listener, as the
 /// [`RpcHandler`](crate::channel::RpcHandler) for
@@ -125,7 +131,8 @@ impl RaftStore {
             member = Self::start_core(options.clone(), wants_vote).await?;
         }
 
-        member.spawn_task("integrity", move |node| integrity::run(node, has_peers));
+        member.spawn_task("integrity", integrity::run);
+        member.spawn_task("elections", move |node| liveness::run(node, has_peers));
         member.spawn_task("form", bootstrap::run);
         if options.founders.is_empty() && options.join.is_none() && !has_peers {
             member.ready().await?;
@@ -157,13 +164,15 @@ impl RaftStore {
             metrics: Arc::default(),
             ping_after: options.timings.election_min,
         };
-        let config = Arc::new(openraft_config(&options, id)?);
+        let config = Arc::new(openraft_config(&options.timings));
         let raft = openraft::Raft::new(id, config, network.clone(), log.clone(), machine.clone());
         let raft = raft.await.map_err(|error| RaftError::Core {
             reason: error.to_string(),
         })?;
         network.metrics.get_or_init(|| raft.metrics());
-        let ((queue, jobs), (barrier, read_requests)) = (ProposalQueue::new(), ReadBarrier::new());
+
+        let (queue, jobs) = ProposalQueue::new();
+        let (barrier, read_requests) = ReadBarrier::new();
         let node = Arc::new(RaftNode {
             wants_vote,
             options,
@@ -177,6 +186,7 @@ impl RaftStore {
             comparisons: network.comparisons,
             established_vote: watch::Sender::new(None),
             queue,
+            renewed_index: AtomicU64::new(0),
             barrier,
             paused: watch::Sender::new(false),
             clock: StoreClock::new(),
@@ -350,8 +360,11 @@ fn validate_options(options: &RaftOptions) -> Result<(), RaftError> {
     let RaftTimings {
         election_min,
         election_max,
-        ..
+        heartbeat,
     } = options.timings;
+    if election_min <= heartbeat {
+        return invalid("the minimum election timeout must exceed the heartbeat interval");
+    }
     if election_max < election_min || election_max >= election_min * 2 {
         return invalid(
             "the maximum election timeout must be at least the minimum and less than twice the minimum",
@@ -360,19 +373,16 @@ fn validate_options(options: &RaftOptions) -> Result<(), RaftError> {
     Ok(())
 }
 
-fn openraft_config(options: &RaftOptions, id: u64) -> Result<openraft::Config, RaftError> {
-    let ms = |duration: Duration| duration.as_millis() as u64;
-    let timings = &options.timings;
-    let election_timeout = ms(timings.election_timeout(&options.name, &options.founders, id));
-    let config = openraft::Config {
+/// [Elections](crate::election) are timed outside openraft, which uses these intervals only as the
+/// timeout of an append, and as the time for which a follower stays loyal to a silent leader.
+fn openraft_config(timings: &RaftTimings) -> openraft::Config {
+    let loyalty_ms = timings.election_min.as_millis() as u64;
+    openraft::Config {
         cluster_name: "hermod".into(),
-        // The `integrity` module enables elections.
-        enable_elect: false,
-        heartbeat_interval: ms(timings.heartbeat),
-        // openraft draws the timeout only once per process, so two members with equal draws would
-        // split the vote repeatedly.
-        election_timeout_min: election_timeout,
-        election_timeout_max: election_timeout + 1,
+        enable_tick: false,
+        heartbeat_interval: APPEND_TIMEOUT.as_millis() as u64,
+        election_timeout_min: loyalty_ms,
+        election_timeout_max: loyalty_ms + 1,
         // An entry carries many commands, so snapshots and purges are triggered by bytes, not by
         // entry count.
         snapshot_policy: SnapshotPolicy::Never,
@@ -381,10 +391,7 @@ fn openraft_config(options: &RaftOptions, id: u64) -> Result<openraft::Config, R
         install_snapshot_timeout: 30_000,
         snapshot_max_chunk_size: 1 << 20,
         ..openraft::Config::default()
-    };
-    config.validate().map_err(|error| RaftError::Settings {
-        reason: error.to_string(),
-    })
+    }
 }
 
 /// Duplicates an error, so that each caller gets its own.

@@ -19,7 +19,7 @@ use openraft::{
 pub use history::{HistoryClaim, LogHistory, ReplicaHistory};
 
 /// No replica has this ID, so a vote for it only raises the term.
-pub const NOBODY: u64 = 0;
+const NOBODY: u64 = 0;
 
 /// A replica that was set back repeats one of its terms about once in this many times.
 const SKIPPED_TERMS_MAX: u64 = 10_000;
@@ -49,7 +49,7 @@ pub fn step_down(leader: Vote<u64>) -> AppendEntriesResponse<u64> {
 /// A replica must do so before it campaigns, unless it has heard from a leader since it started. It
 /// may have forgotten that it won the next term, and winning that again would give different
 /// entries the same log IDs.
-pub async fn skip_terms<C: RaftTypeConfig<NodeId = u64>>(
+pub(crate) async fn skip_terms<C: RaftTypeConfig<NodeId = u64>>(
     raft: &Raft<C>,
     last_log: Option<LogId<u64>>,
     entropy: u64,

@@ -59,7 +59,6 @@ impl ForgottenReplica {
             self.group,
             files.checkpoints(),
             CancellationToken::new(),
-            options.clock,
         )?;
         copy_as_log(files, log, options.segment_bytes, target).await
     }

@@ -24,7 +24,6 @@ use crate::{
     files::ReplicaFiles,
     raft_log::{GroupRaftLog, STREAM_SUFFIX},
     replica::force_sole_voter,
-    timing::boot_time,
     type_config::{GroupEntry, GroupId, GroupLogId, GroupMember, GroupVote},
 };
 
@@ -194,7 +193,7 @@ impl ReplicaHostBuilder {
         }
         files.write_checkpoint(&state)?;
         let (checkpoints, failed) = (files.checkpoints(), CancellationToken::new());
-        let mut log = GroupRaftLog::open(self.wal.clone(), id, checkpoints, failed, boot_time)?;
+        let mut log = GroupRaftLog::open(self.wal.clone(), id, checkpoints, failed)?;
         let vote = GroupVote::new(source.last_log.leader_id.term, self.member.replica);
         log.save_vote(&vote).await.map_err(io::Error::other)?;
         log.purge(source.last_log).await.map_err(io::Error::other)?;

@@ -5,7 +5,7 @@ use openraft::{
 };
 
 use super::*;
-use crate::{files::ReplicaFiles, state_machine::SegmentStateMachine, timing::boot_time};
+use crate::{files::ReplicaFiles, state_machine::SegmentStateMachine};
 
 struct SimStoreBuilder;
 
@@ -18,8 +18,7 @@ impl StoreBuilder<GroupTypes, GroupRaftLog, SegmentStateMachine> for SimStoreBui
         let mut checkpoint = GroupState::default();
         checkpoint.applied = Some(GroupLogId::new(CommittedLeaderId::default(), u64::MAX - 1));
         let (checkpoints, failed) = (watch::channel(checkpoint).1, CancellationToken::new());
-        let log =
-            GroupRaftLog::open(wal, GroupId(1), checkpoints, failed.clone(), boot_time).unwrap();
+        let log = GroupRaftLog::open(wal, GroupId(1), checkpoints, failed.clone()).unwrap();
         Ok(((), log, SegmentStateMachine { files, failed }))
     }
 }

@@ -11,7 +11,7 @@ use hermod_wal::disk::SimDisk;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
 use super::{
-    SEGMENT_BYTES,
+    SEGMENT_BYTES, Slowness,
     clock::{SimClock, millis, now, secs},
     disk::NodeDisk,
     model::GroupModel,
@@ -215,6 +215,28 @@ impl Cluster {
         }
     }
 
+    /// Slows a node down, until [`heal`](Self::heal) or its next start.
+    pub(crate) fn slow_down(&mut self, node: usize, slowness: Slowness) {
+        self.disk(node).set_sync_time(slowness.sync_time);
+        if let Some(process) = &mut self.nodes[node].process {
+            process.is_throttled = slowness.is_throttled;
+        }
+    }
+
+    /// Runs for a while, and checks that no session ends and no group pauses for long (I14).
+    #[track_caller]
+    pub(crate) fn assert_keeps_running(&mut self, time: Duration, longest_pause: Duration) {
+        let sessions: Vec<_> = self.models.iter().map(|model| model.sessions).collect();
+        let end = now() + time;
+        while now() < end {
+            let pause = self.wait_for_writes(1);
+            for (model, sessions) in self.models.iter().zip(&sessions) {
+                assert_eq!(model.sessions, *sessions, "I14: a session ended");
+            }
+            assert!(pause <= longest_pause, "I14: no progress for {pause:?}");
+        }
+    }
+
     /// Silently drops all messages from and to a node.
     pub(crate) fn isolate(&self, node: usize) {
         for other in self.all() {
@@ -228,6 +250,7 @@ impl Cluster {
         self.network.heal();
         for node in self.all() {
             self.disk(node).heal();
+            self.slow_down(node, Slowness::NONE);
             self.set_paused(node, false);
         }
         for node in self.all() {
@@ -348,7 +371,11 @@ impl Cluster {
             .is_some_and(|interval| now().as_millis().is_multiple_of(interval.as_millis()));
         for group in 0..self.options.groups {
             let sessions = self.open_sessions(group);
-            let leaders: Vec<_> = sessions.iter().map(|(node, _)| node).collect();
+            let leaders: Vec<_> = sessions
+                .iter()
+                .map(|(node, _)| *node)
+                .filter(|node| !self.nodes[*node].process.as_ref().unwrap().is_frozen())
+                .collect();
             assert!(leaders.len() <= 1, "I5: nodes {leaders:?} have sessions");
             let model = &mut self.models[group];
             model.collect();

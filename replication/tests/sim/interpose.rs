@@ -179,6 +179,16 @@ extern "C" fn sched_yield() -> c_int {
     0
 }
 
+#[unsafe(no_mangle)]
+extern "C" fn fdatasync(file: c_int) -> c_int {
+    if !is_simulated() {
+        // SAFETY: the function has no requirements.
+        return unsafe { real!(c"fdatasync", fn(c_int) -> c_int, file) };
+    }
+    super::store::wait_for_sync(file);
+    0
+}
+
 type ThreadMain = extern "C" fn(*mut c_void) -> *mut c_void;
 
 #[unsafe(no_mangle)]

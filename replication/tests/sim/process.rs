@@ -16,7 +16,7 @@ use tokio::{
 };
 
 use super::{
-    clock::{millis, now},
+    clock::{TICK, millis, now},
     network::{Reply, SimNetwork},
 };
 
@@ -32,6 +32,10 @@ pub(super) struct Process {
     span: tracing::Span,
     pub(super) host: Option<Arc<ReplicaHost>>,
     pub(super) is_paused: bool,
+    /// Whether it runs only during one tick in ten, as under a CPU quota of a tenth of a core.
+    pub(super) is_throttled: bool,
+    /// Which of the ten ticks that is. The nodes' quota periods are not aligned.
+    turn: u128,
 }
 
 impl Process {
@@ -50,13 +54,22 @@ impl Process {
             span: tracing::error_span!(target: "hermod", "node", node),
             host: None,
             is_paused: false,
+            is_throttled: false,
+            turn: node as u128 * 3 % 10,
         }
+    }
+
+    /// Returns whether the process gets no CPU during this tick.
+    pub(super) fn is_frozen(&self) -> bool {
+        let tick = now().as_millis() / TICK.as_millis();
+        self.is_paused || (self.is_throttled && tick % 10 != self.turn)
     }
 
     /// Runs tasks until all are waiting. Returns `false` if there was nothing to do.
     pub(super) fn drive(&mut self) -> bool {
         let elapsed = now().saturating_sub(self.time);
-        if self.is_paused || elapsed.is_zero() && self.runtime.metrics().global_queue_depth() == 0 {
+        if self.is_frozen() || elapsed.is_zero() && self.runtime.metrics().global_queue_depth() == 0
+        {
             return false;
         }
         self.time += elapsed;

@@ -11,7 +11,9 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
 use super::{
-    RaftStore, codec, identity, integrity, membership, network,
+    RaftStore, codec, identity, integrity,
+    liveness::LivenessRequest,
+    membership,
     node::RaftNode,
     rpc::{RaftHello, RaftMembershipRequest, RaftPingResult},
     type_config::{Group, RaftCommand},
@@ -46,10 +48,14 @@ async fn handle_call(
         RpcTopic::Hello => encode_response(&answer_hello(node, decode_request(&call)?)),
         RpcTopic::RaftAppend => {
             let rpc: AppendEntriesRequest<Group> = decode_request(&call)?;
+            if node.is_disk_hung() {
+                // I9: the core's queue is unbounded, and the leader keeps retrying.
+                return Err("this node's disk does not respond".into());
+            }
             integrity::check_append(node, &rpc)
                 .await
                 .map_err(|error| error.to_string())?;
-            let response = network::handle_append(&node.raft, rpc).await;
+            let response = node.raft.append_entries(rpc).await;
             if !matches!(&response, Ok(AppendEntriesResponse::HigherVote(_)) | Err(_)) {
                 node.last_seen.record(from);
             }
@@ -60,11 +66,11 @@ async fn handle_call(
             if rpc.last_log_id < node.log.vote_floor() && node.log.is_rebuilding() {
                 return Err("the candidate lacks committed entries".into());
             }
-            encode_response(&network::handle_vote(&node.raft, rpc).await)
+            encode_response(&node.raft.vote(rpc).await)
         }
         RpcTopic::RaftSnapshot => {
             let rpc: InstallSnapshotRequest<Group> = decode_request(&call)?;
-            let response = network::handle_snapshot(&node.raft, rpc).await;
+            let response = node.raft.install_snapshot(rpc).await;
             if response.is_ok() {
                 node.last_seen.record(from);
             }
@@ -85,9 +91,11 @@ async fn handle_call(
         RpcTopic::Ping if decode_request::<()>(&call).is_ok() => {
             encode_response(&RaftPingResult::Ok(()))
         }
-        RpcTopic::Ping => {
-            encode_response(&integrity::answer_probe(node, decode_request(&call)?).await)
-        }
+        RpcTopic::Ping => match decode_request(&call) {
+            Ok(LivenessRequest::PreVote) => encode_response(&node.answer_pre_vote()),
+            Ok(LivenessRequest::Keepalive(vote)) => encode_response(&node.answer_keepalive(vote)),
+            _ => encode_response(&integrity::answer_probe(node, decode_request(&call)?).await),
+        },
         RpcTopic::StoreKey
         | RpcTopic::Store
         | RpcTopic::Meet

@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use openraft::{RaftState, raft::AppendEntriesRequest};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use openraft::raft::AppendEntriesRequest;
+use tokio::time::{sleep, timeout};
 
 use super::{
     RaftError, RaftStore, kept_copy,
@@ -11,9 +11,9 @@ use super::{
     probe::{self, PROBE_TIMEOUT, ProbeRequest, ProbeResponse},
     type_config::Group,
 };
-use crate::rollback::{self, HistoryClaim};
+use crate::rollback::HistoryClaim;
 
-/// Interval between writes of the commit position, and between checks of the vote floor.
+/// Interval between writes of the commit position.
 const INTERVAL: Duration = Duration::from_millis(100);
 
 const REPLACED_REASON: &str = "the cluster has lost metadata changes that this node had committed, \
@@ -44,7 +44,7 @@ pub fn conflicting_members(store: &RaftStore) -> Vec<u64> {
 }
 
 impl RaftNode {
-    fn leads_with_quorum(&self) -> bool {
+    pub(super) fn leads_with_quorum(&self) -> bool {
         self.leader() == KnownLeader::Local
             && self.quorum_age(&self.metrics()) < self.options.timings.election_max
     }
@@ -124,63 +124,14 @@ pub(super) async fn check_append(
     Ok(())
 }
 
-/// Enables elections whenever this member may campaign, and keeps its commit position on disk.
-pub(super) async fn run(node: Arc<RaftNode>, has_restarted_with_peers: bool) {
+/// Keeps this member's commit position on disk.
+pub(super) async fn run(node: Arc<RaftNode>) {
     let maintain = async {
-        if has_restarted_with_peers {
-            avoid_used_terms(&node).await;
-        }
         loop {
-            node.raft.runtime_config().elect(!node.log.is_rebuilding());
             node.log.flush_committed();
-            sleep(INTERVAL).await;
+            // On a slow disk, entries must rarely find this sync in their way (I14).
+            sleep(INTERVAL + node.log.sync_times().typical() * 10).await;
         }
     };
     node.cancel.run_until_cancelled::<_>(maintain).await;
-}
-
-/// Waits until a leader makes contact. If none does, [skips terms](rollback::skip_terms) and
-/// campaigns.
-async fn avoid_used_terms(node: &RaftNode) {
-    let election_timeout = Duration::from_millis(node.raft.config().election_timeout_min);
-    let mut due = Instant::now() + election_timeout;
-    loop {
-        sleep_until(due).await;
-        let Ok(voted_at) = node
-            .raft
-            .with_raft_state(RaftState::vote_last_modified)
-            .await
-        else {
-            return;
-        };
-        let metrics = node.metrics();
-        if metrics.vote.committed {
-            return;
-        }
-
-        // A candidate that has this member's vote gets time to announce its victory.
-        let is_waiting = voted_at.is_some_and(|voted_at| voted_at.elapsed() < election_timeout);
-        let is_voter = metrics
-            .membership_config
-            .membership()
-            .voter_ids()
-            .any(|id| id == node.id);
-        if is_voter
-            && !is_waiting
-            && !node.log.is_rebuilding()
-            && !has_leader(node).await
-            && node.metrics().vote == metrics.vote
-            && rollback::skip_terms(&node.raft, node.log.last_log_id(), rand::random()).await
-        {
-            // An error means that the core has stopped, which is reported elsewhere.
-            drop(node.raft.trigger().elect().await);
-            return;
-        }
-        due = Instant::now() + INTERVAL;
-    }
-}
-
-async fn has_leader(node: &RaftNode) -> bool {
-    let responses = probe::all(node, &ProbeRequest::default()).await;
-    responses.iter().any(|(_, response)| response.is_leader)
 }

@@ -31,7 +31,10 @@ use super::{
     RaftError, codec,
     type_config::{Group, RaftLogEntry, RaftLogId, RaftStorageIoError, RaftVote, next_index},
 };
-use crate::rollback::{LogHistory, ReplicaHistory};
+use crate::{
+    election::SyncTimes,
+    rollback::{LogHistory, ReplicaHistory},
+};
 
 /// The stream that holds the entries. An entry's sequence number is its Raft index.
 pub(crate) const STREAM: &str = "raft";
@@ -59,6 +62,7 @@ struct SharedRaftLog {
     wal: Log,
     stream: StreamId,
     inner: Mutex<RaftLogState>,
+    sync_times: Arc<SyncTimes>,
     /// The index after the latest durable snapshot.
     snapshot: watch::Sender<u64>,
 }
@@ -146,9 +150,15 @@ impl RaftLogStore {
             wal,
             stream,
             inner: Mutex::new(inner),
+            sync_times: Arc::default(),
             snapshot: watch::Sender::new(0),
         });
         Ok(Self { shared })
+    }
+
+    /// Returns how long the core waits for this log.
+    pub(crate) fn sync_times(&self) -> &SyncTimes {
+        &self.shared.sync_times
     }
 
     /// Returns the last purged log ID.
@@ -270,7 +280,9 @@ impl SharedRaftLog {
             batch.reserved();
             fill(&mut batch);
             match self.wal.append(batch) {
-                Err(AppendError::Full | AppendError::Busy) => self.wal.wait_for_capacity().await,
+                Err(AppendError::Full | AppendError::Busy) => {
+                    self.sync_times.measure(self.wal.wait_for_capacity()).await;
+                }
                 other => return other,
             }
         }
@@ -297,7 +309,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
         let write = self.shared.write(|batch| batch.set(VOTE, &value)).await;
         let ticket = write.map_err(|error| RaftStorageIoError::write_vote(&error))?;
         // If a crash lost the vote, the node could vote twice in one term.
-        let durable = ticket.await;
+        let durable = self.sync_times().measure(ticket).await;
         durable.map_err(|error| RaftStorageIoError::write_vote(&error))?;
         let mut inner = self.shared.inner();
         inner.vote = Some(*vote);
@@ -372,8 +384,12 @@ impl RaftLogStorage<Group> for RaftLogStore {
         let ticket = written.await;
         let ticket = ticket.map_err(|error| RaftStorageIoError::write_logs(&error))?;
         self.shared.inner().push(encoded);
+
+        let sync_times = Arc::clone(&self.shared.sync_times);
+        sync_times.start();
         // I1: runs on the writer thread, after the group commit's fsync.
-        ticket.on_durable(|outcome| {
+        ticket.on_durable(move |outcome| {
+            sync_times.finish();
             callback.log_io_completed(outcome.map(drop).map_err(io::Error::other));
         });
         Ok(())
@@ -386,7 +402,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
             .write(|batch| batch.rewind(stream, Seq(id.index)));
         let ticket = write.await;
         let ticket = ticket.map_err(|error| RaftStorageIoError::write_logs(&error))?;
-        let durable = ticket.await;
+        let durable = self.sync_times().measure(ticket).await;
         durable.map_err(|error| RaftStorageIoError::write_logs(&error))?;
         let shared = Arc::clone(&self.shared);
         let last = tokio::task::spawn_blocking(move || last_entry(&shared.wal, shared.stream));

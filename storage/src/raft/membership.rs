@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{
     node::{KnownLeader, RaftNode},
+    probe::PROBE_TIMEOUT,
     rpc::{RaftMembershipRequest, RaftMembershipResponse},
     type_config::{Group, RaftPeer, next_index},
 };
@@ -265,18 +266,19 @@ pub(crate) async fn transfer(
     // The leader lease must have expired on the followers, or they will reject every other
     // candidate.
     sleep(node.options.timings.election_max + RETRY_INTERVAL).await;
-    let timeout = node.options.timings.election_min;
     let pending = node.request::<_, RaftMembershipResponse>(
         id,
         &peer.address,
         RpcTopic::Membership,
         &RaftMembershipRequest::Elect,
-        timeout,
+        PROBE_TIMEOUT,
     );
     if let Err(error) = pending.await {
         return busy(&error.to_string());
     }
-    let election_deadline = deadline.min(Instant::now() + node.options.timings.election_max * 3);
+
+    let election_time = node.options.timings.election_max * 3 + node.log.sync_times().typical() * 6;
+    let election_deadline = deadline.min(Instant::now() + election_time);
     let mut metrics = node.raft.metrics();
     let new_leader = metrics.wait_for(|metrics| {
         metrics
@@ -297,14 +299,12 @@ struct LeaderPauseGuard<'a> {
 impl<'a> LeaderPauseGuard<'a> {
     fn new(node: &'a RaftNode) -> Self {
         node.paused.send_replace(true);
-        node.raft.runtime_config().heartbeat(false);
         Self { node }
     }
 }
 
 impl Drop for LeaderPauseGuard<'_> {
     fn drop(&mut self) {
-        self.node.raft.runtime_config().heartbeat(true);
         self.node.paused.send_replace(false);
     }
 }

@@ -24,12 +24,13 @@ use tokio::{sync::watch, time::Instant};
 use super::{
     comparison::{HistoryComparison, HistoryComparisons},
     log::RaftLogStore,
-    probe::{self, ProbeRequest},
-    rpc::{RaftAppendResult, RaftInstallResult, RaftRpcClient, RaftVoteResult},
+    probe::{self, PROBE_TIMEOUT, ProbeRequest},
+    rpc::RaftRpcClient,
     type_config::{Group, RaftCoreMetrics, RaftPeer, RaftVote},
 };
 use crate::{
     channel::{RpcChannel, RpcError, RpcTopic},
+    election::VOTE_TIMEOUT,
     rollback,
 };
 
@@ -208,7 +209,7 @@ impl RaftNetwork<Group> for RaftPeerClient {
         if age.is_some_and(|age| age > self.network.ping_after) {
             // A leader that can send but not receive would prevent the others from electing a new
             // one.
-            let () = self.call(RpcTopic::Ping, &(), option.hard_ttl()).await?;
+            let () = self.call(RpcTopic::Ping, &(), PROBE_TIMEOUT).await?;
         }
         self.compare_histories(rpc.vote).await?;
 
@@ -249,7 +250,7 @@ impl RaftNetwork<Group> for RaftPeerClient {
     async fn vote(
         &mut self,
         rpc: VoteRequest<u64>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<u64>, RPCError<u64, RaftPeer, RaftError<u64>>> {
         if self.network.log.is_rebuilding() {
             return Err(
@@ -258,7 +259,7 @@ impl RaftNetwork<Group> for RaftPeerClient {
         }
         self.compare_histories(rpc.vote).await?;
 
-        let response = self.call(RpcTopic::RaftVote, &rpc, option.hard_ttl());
+        let response = self.call(RpcTopic::RaftVote, &rpc, VOTE_TIMEOUT);
         let response: VoteResponse<u64> = response.await?;
         if response.vote_granted {
             // A quorum of votes elected this leader, so it can accept writes without waiting for
@@ -271,26 +272,4 @@ impl RaftNetwork<Group> for RaftPeerClient {
     fn backoff(&self) -> Backoff {
         Backoff::new(iter::repeat(BACKOFF))
     }
-}
-
-/// Passes an incoming Raft message to the core.
-pub(crate) async fn handle_append(
-    raft: &openraft::Raft<Group>,
-    rpc: AppendEntriesRequest<Group>,
-) -> RaftAppendResult {
-    raft.append_entries(rpc).await
-}
-
-pub(crate) async fn handle_vote(
-    raft: &openraft::Raft<Group>,
-    rpc: VoteRequest<u64>,
-) -> RaftVoteResult {
-    raft.vote(rpc).await
-}
-
-pub(crate) async fn handle_snapshot(
-    raft: &openraft::Raft<Group>,
-    rpc: InstallSnapshotRequest<Group>,
-) -> RaftInstallResult {
-    raft.install_snapshot(rpc).await
 }

@@ -55,8 +55,10 @@ pub(crate) struct RaftNode {
     /// The vote under which this node, as leader, has committed an entry of its own.
     pub(crate) established_vote: watch::Sender<Option<RaftVote>>,
     pub(crate) queue: ProposalQueue,
+    /// The index after the entry with this node's last lease renewal.
+    pub(crate) renewed_index: AtomicU64,
     pub(crate) barrier: ReadBarrier,
-    /// Whether the proposer is paused for a leadership transfer.
+    /// Whether proposals and heartbeats are paused for a leadership transfer.
     pub(crate) paused: watch::Sender<bool>,
     /// The clock that entries are timestamped with.
     pub(crate) clock: StoreClock,
@@ -172,6 +174,12 @@ impl RaftNode {
         self.client()
             .request(to, address, topic, request, timeout)
             .await
+    }
+
+    /// Returns how long to wait for the leader before sending a request again. The first may have
+    /// been lost with its link, but a slow leader must get time for the syncs that precede it.
+    pub(crate) fn forward_timeout(&self) -> Duration {
+        self.options.timings.election_max * 4 + self.log.sync_times().typical() * 4
     }
 
     /// Waits until all entries before an index are applied locally. Returns `false` on timeout.

@@ -7,42 +7,18 @@ use crate::{channel::RpcChannel, memory};
 
 /// Timeouts that determine how quickly members detect a failure.
 ///
-/// Each member has its own election timeout between the minimum and the maximum, so that no two
-/// start an election at the same time. It considers the leader lost after one timeout and starts an
-/// election after a second. A candidate that is rejected because its log is shorter tries again
-/// after a third. With the defaults, writes should resume well within 3 s (see `make chaos`). On
-/// slow disks, use 250, 900 and 1,600 ms.
+/// With the defaults, writes resume well within 3 s (see `make chaos`). Slow disks need no other
+/// values, because none of these times includes a sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RaftTimings {
-    /// Interval between the leader's heartbeats. Also the timeout for each message to a follower.
+    /// Interval between the leader's heartbeats.
     pub heartbeat: Duration,
-    /// Minimum election timeout. Also the timeout for a vote request.
+    /// After this much silence, a follower considers its leader lost. After twice as much, it asks
+    /// the others about an election.
     pub election_min: Duration,
-    /// Maximum election timeout. Must be less than twice the minimum, so that the members asked for
-    /// a vote have also detected the leader's loss.
+    /// A leader that has not heard from a quorum for twice this time rejects writes. Must be at
+    /// least the minimum, and less than twice the minimum.
     pub election_max: Duration,
-}
-
-impl RaftTimings {
-    /// Returns a member's election timeout, based on its rank by name among the founding members,
-    /// or on its random ID if it joined later.
-    pub(crate) fn election_timeout(
-        &self,
-        name: &str,
-        founders: &[(String, String)],
-        id: u64,
-    ) -> Duration {
-        let rank = founders.iter().filter(|founder| *founder.0 < *name).count();
-        let fraction = match founders.len() {
-            0 | 1 => id as f64 / u64::MAX as f64,
-            count => rank as f64 / (count - 1) as f64,
-        };
-        self.election_min
-            + self
-                .election_max
-                .saturating_sub(self.election_min)
-                .mul_f64(fraction)
-    }
 }
 
 impl Default for RaftTimings {
@@ -137,24 +113,5 @@ impl fmt::Debug for RaftOptions {
             .field("join", &self.join)
             .field("timings", &self.timings)
             .finish_non_exhaustive()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn founders_have_distinct_election_timeouts() {
-        let timings = RaftTimings::default();
-        let founders = ["n3", "n1", "n2"].map(|name| (name.to_owned(), String::new()));
-        let timeout_of = |name| timings.election_timeout(name, &founders, 7).as_millis();
-        assert_eq!(
-            [timeout_of("n1"), timeout_of("n2"), timeout_of("n3")],
-            [350, 475, 600]
-        );
-        let joined = |id| timings.election_timeout("n4", &[], id);
-        assert_eq!(joined(1), timings.election_min);
-        assert_eq!(joined(u64::MAX), timings.election_max);
     }
 }

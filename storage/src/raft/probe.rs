@@ -11,9 +11,10 @@ use crate::{
     rollback::HistoryClaim,
 };
 
-pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(400);
+pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How versions before 0.3.0 refuse a probe. A refusal carries nothing but its text.
+/// How earlier versions refuse a ping whose body they do not know. A refusal carries nothing but
+/// its text.
 const UNSUPPORTED: &str = "malformed `Ping`";
 
 #[derive(Default, Serialize, Deserialize)]
@@ -47,9 +48,14 @@ pub(crate) async fn send(
         .request(to, address, RpcTopic::Ping, request, PROBE_TIMEOUT)
         .await
     {
-        Err(RpcError::Refused { reason, .. }) if reason.contains(UNSUPPORTED) => Ok(None),
+        Err(error) if is_unsupported(&error) => Ok(None),
         response => response.map(Some),
     }
+}
+
+/// Returns whether a member refused a ping because its version does not know the body.
+pub(crate) fn is_unsupported(error: &RpcError) -> bool {
+    matches!(error, RpcError::Refused { reason, .. } if reason.contains(UNSUPPORTED))
 }
 
 /// Probes all other members, and returns the responses by member ID.

@@ -91,7 +91,7 @@ async fn confirm_leadership(node: &RaftNode) -> ReadIndexResponse {
             "the leader has not committed an entry of its own yet".into(),
         );
     }
-    let deadline = Instant::now() + node.options.timings.election_max * 2;
+    let deadline = Instant::now() + node.options.read_timeout;
     let result = timeout_at(deadline, node.raft.get_read_log_id()).await;
     match result {
         Ok(Ok((read_log_id, _))) if node.metrics().vote == vote => {
@@ -147,7 +147,7 @@ async fn request_read_index(node: &RaftNode, deadline: Instant) -> ReadIndexResp
         KnownLeader::Local => node.barrier.read_index(deadline).await,
         KnownLeader::Remote { id, address } => {
             let remaining = deadline.saturating_duration_since(Instant::now());
-            let timeout = remaining.min(node.options.timings.election_max * 2);
+            let timeout = remaining.min(node.forward_timeout());
             let pending = node.request(id, &address, RpcTopic::ReadIndex, &(), timeout);
             tokio::select! {
                 response = pending => response.unwrap_or_else(|error| ReadIndexResponse::NoQuorum(error.to_string())),

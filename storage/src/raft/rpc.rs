@@ -3,10 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::{
-    error::{InstallSnapshotError, RaftError},
-    raft::{AppendEntriesResponse, InstallSnapshotResponse, VoteResponse},
-};
+use openraft::error::RaftError;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
@@ -17,10 +14,6 @@ use super::{
 use crate::channel::{RpcChannel, RpcError, RpcRequest, RpcTopic};
 
 pub(crate) type RaftPingResult = Result<(), RaftError<u64>>;
-pub(crate) type RaftAppendResult = Result<AppendEntriesResponse<u64>, RaftError<u64>>;
-pub(crate) type RaftVoteResult = Result<VoteResponse<u64>, RaftError<u64>>;
-pub(crate) type RaftInstallResult =
-    Result<InstallSnapshotResponse<u64>, RaftError<u64, InstallSnapshotError>>;
 
 /// A node's introduction to a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

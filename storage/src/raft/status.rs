@@ -71,6 +71,10 @@ impl RaftStore {
         let node = &self.node;
         let metrics = node.metrics();
         let membership = metrics.membership_config.membership();
+        // A member that is cut off starts no election, so the core keeps naming the last leader.
+        let leader = metrics
+            .current_leader
+            .filter(|leader| *leader == node.id || !node.is_partitioned());
         let mut members: Vec<RaftMemberStatus> = membership
             .nodes()
             .map(|(&id, peer)| RaftMemberStatus {
@@ -78,7 +82,7 @@ impl RaftStore {
                 name: peer.name.clone(),
                 address: peer.address.clone(),
                 voter: membership.voter_ids().any(|voter| voter == id),
-                leader: metrics.current_leader == Some(id),
+                leader: leader == Some(id),
                 silent: if id == node.id {
                     Some(Duration::ZERO)
                 } else {
@@ -95,7 +99,7 @@ impl RaftStore {
             cluster: node.cluster(),
             id: node.id,
             role: node.health().role,
-            leader: metrics.current_leader,
+            leader,
             term: metrics.current_term,
             last_log: metrics.last_log_index,
             applied: metrics.last_applied.map(|id| id.index),

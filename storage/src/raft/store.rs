@@ -1,16 +1,44 @@
 //! The [`Store`] implementation for Raft.
 
-use std::sync::atomic::Ordering;
+use std::{sync::atomic::Ordering, time::Duration};
 
 use async_trait::async_trait;
 use tokio::time::{Instant, sleep};
 
-use super::{RaftStore, membership, reads, rpc::RaftMembershipResponse};
+use super::{
+    RaftStore, membership, proposer::unknown_outcome_error, reads, rpc::RaftMembershipResponse,
+};
 use crate::{
     AuditEntry, AuditQuery, Lease, MetadataState, ObjectKey, ObjectRange, OperationOutcome,
     ReadConsistency, Store, StoreError, StoreErrorKind, StoreHealth, StoreObject, StoreOperation,
     StoreWatch,
 };
+
+/// Submits lease renewals. Unlike [`Store::submit`], it waits only for a quorum, and not for this
+/// member's own disk as well (I14).
+///
+/// # Errors
+/// Also fails if this member has not applied its previous renewals. An owner that does not learn
+/// of changes to its workflows must not keep them.
+pub async fn renew_leases(
+    store: &RaftStore,
+    renewals: Vec<StoreOperation>,
+    timeout: Duration,
+) -> Result<Vec<OperationOutcome>, StoreError> {
+    let node = &store.node;
+    let deadline = Instant::now() + timeout;
+    let previous = node.renewed_index.load(Ordering::Relaxed);
+    if !node.wait_applied(previous, deadline).await {
+        return Err(StoreError::unavailable(
+            "this node is lagging behind the leader",
+            Duration::ZERO,
+        ));
+    }
+
+    let (end_index, outcomes) = store.replicate(renewals, deadline).await?;
+    node.renewed_index.fetch_max(end_index, Ordering::Relaxed);
+    Ok(outcomes)
+}
 
 impl RaftStore {
     /// Returns this member's copy of the state. Unlike [`Store::copy`], it needs no quorum, and may
@@ -20,6 +48,28 @@ impl RaftStore {
     /// Fails if the store has stopped.
     pub async fn copy_local(&self) -> Result<MetadataState, StoreError> {
         self.read(ReadConsistency::Local).await
+    }
+
+    /// Commits operations, and returns the index after their entry along with their outcomes.
+    async fn replicate(
+        &self,
+        operations: Vec<StoreOperation>,
+        deadline: Instant,
+    ) -> Result<(u64, Vec<OperationOutcome>), StoreError> {
+        self.check_running()?;
+        if operations.is_empty() {
+            return Ok((0, Vec::new()));
+        }
+
+        let submitted = self.node.queue.submit(operations, deadline).await;
+        if let Err(error) = &submitted
+            && error.kind() == StoreErrorKind::Unavailable
+        {
+            // If the store was closed in the meantime, it will never become available, so retrying
+            // is pointless.
+            self.check_running()?;
+        }
+        submitted
     }
 
     async fn read(&self, consistency: ReadConsistency) -> Result<MetadataState, StoreError> {
@@ -49,20 +99,14 @@ impl Store for RaftStore {
         &self,
         operations: Vec<StoreOperation>,
     ) -> Result<Vec<OperationOutcome>, StoreError> {
-        self.check_running()?;
-        if operations.is_empty() {
-            return Ok(Vec::new());
-        }
         let deadline = Instant::now() + self.node.options.write_timeout;
-        let submitted = self.node.queue.submit(operations, deadline).await;
-        if let Err(error) = &submitted
-            && error.kind() == StoreErrorKind::Unavailable
-        {
-            // If the store was closed in the meantime, it will never become available, so retrying
-            // is pointless.
-            self.check_running()?;
+        let (end_index, outcomes) = self.replicate(operations, deadline).await?;
+
+        // A caller reads its own writes.
+        if !self.node.wait_applied(end_index, deadline).await {
+            return Err(unknown_outcome_error());
         }
-        submitted.map(|(_, results)| results)
+        Ok(outcomes)
     }
 
     async fn get(

@@ -16,7 +16,7 @@ openraft::declare_raft_types!(
         Entry = openraft::Entry<Group>,
         SnapshotData = Cursor<Vec<u8>>,
         Responder = openraft::impls::OneshotResponder<Group>,
-        AsyncRuntime = openraft::TokioRuntime,
+        AsyncRuntime = crate::election::PatientRuntime,
 );
 
 pub(crate) type RaftLogId = openraft::LogId<u64>;

@@ -1,0 +1,176 @@
+//! The store's part in [elections](crate::election): keepalives and pre-votes. Neither waits for a
+//! disk (I14).
+
+use std::{io, sync::Arc, time::Duration};
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    node::RaftNode,
+    probe::{self, PROBE_TIMEOUT, ProbeRequest},
+    rpc::RaftPingResult,
+    type_config::{Group, RaftPeer, RaftVote},
+};
+use crate::{
+    channel::RpcTopic,
+    election::{ElectionOptions, Elector, Stance, SyncTimes, VOTE_TIMEOUT, hold_elections},
+};
+
+/// A sync that takes this much longer than usual counts as hung. That leaves time to elect another
+/// leader before a default lease is abandoned.
+const STALL_MAX: Duration = Duration::from_secs(2);
+
+/// The body of a ping that concerns elections.
+#[derive(Serialize, Deserialize)]
+pub(super) enum LivenessRequest {
+    /// A [probe](ProbeRequest) starts with 0 or 1, so those two variant indexes are not used.
+    Reserved0,
+    Reserved1,
+    /// Answered with the recipient's stance.
+    PreVote,
+    /// Answered with whether the recipient follows the leader that has this vote.
+    Keepalive(RaftVote),
+}
+
+/// Holds elections until the member stops.
+pub(super) async fn run(node: Arc<RaftNode>, has_restarted: bool) {
+    let options = ElectionOptions {
+        heartbeat: node.options.timings.heartbeat,
+        timeout: node.options.timings.election_min,
+        tie_breaker: 0,
+        is_first_leader: false,
+        has_restarted,
+    };
+    // An error means that the core has stopped, which is reported elsewhere.
+    drop(
+        node.cancel
+            .run_until_cancelled(hold_elections(&*node, options))
+            .await,
+    );
+}
+
+impl RaftNode {
+    pub(super) fn answer_pre_vote(&self) -> Stance {
+        let is_leading = self.leads_with_quorum() && !self.is_yielding();
+        let is_following = self.leader_silence() <= self.options.timings.election_min;
+        if is_leading || is_following || self.is_disk_hung() {
+            Stance::Opposed
+        } else {
+            Stance::Leaderless(self.log.last_log_id())
+        }
+    }
+
+    pub(super) fn answer_keepalive(&self, leader: RaftVote) -> bool {
+        let is_following =
+            self.metrics().vote.leader_id == leader.leader_id && !self.is_disk_hung();
+        if is_following {
+            self.last_seen.record(leader.leader_id.node_id);
+        }
+        is_following
+    }
+
+    /// Returns the time since this member heard from the one that it has voted for.
+    fn leader_silence(&self) -> Duration {
+        let leader = self.raft.metrics().borrow().vote.leader_id.node_id;
+        self.last_seen.age(leader).unwrap_or(Duration::MAX)
+    }
+
+    pub(super) fn is_disk_hung(&self) -> bool {
+        let syncs = self.log.sync_times();
+        syncs.pending() > STALL_MAX + syncs.latest().min(STALL_MAX)
+    }
+}
+
+impl Elector for RaftNode {
+    type Peer = RaftPeer;
+    type Config = Group;
+
+    fn raft(&self) -> &openraft::Raft<Group> {
+        &self.raft
+    }
+
+    fn sync_times(&self) -> &SyncTimes {
+        self.log.sync_times()
+    }
+
+    fn is_yielding(&self) -> bool {
+        *self.paused.borrow() || self.is_disk_hung()
+    }
+
+    fn is_leader_overdue(&self) -> bool {
+        self.leader_silence() >= self.options.timings.election_min * 2
+    }
+
+    async fn own_stance(&self) -> io::Result<Stance> {
+        if self.log.is_rebuilding() {
+            return Ok(Stance::Opposed);
+        }
+        Ok(Stance::Leaderless(self.log.last_log_id()))
+    }
+
+    async fn ask(&self, voter: u64, peer: &RaftPeer) -> Option<Stance> {
+        let request = LivenessRequest::PreVote;
+        match self
+            .request(
+                voter,
+                &peer.address,
+                RpcTopic::Ping,
+                &request,
+                PROBE_TIMEOUT,
+            )
+            .await
+        {
+            Err(error) if probe::is_unsupported(&error) => {}
+            stance => return stance.ok(),
+        }
+
+        // A member before 0.4.0 says only whether it leads.
+        let responses = probe::all(self, &ProbeRequest::default()).await;
+        if responses.iter().any(|(_, response)| response.is_leader) {
+            Some(Stance::Opposed)
+        } else {
+            Some(Stance::Leaderless(None))
+        }
+    }
+
+    async fn keep_alive(&self, follower: u64, peer: RaftPeer) {
+        let timings = &self.options.timings;
+        let silence = self.last_seen.age(follower).unwrap_or(Duration::MAX);
+        if !(timings.heartbeat * 2..VOTE_TIMEOUT).contains(&silence) {
+            return;
+        }
+
+        // A leader that can send but not receive must not keep the others from electing a new one.
+        if silence > timings.election_min {
+            let ping = self.request::<_, RaftPingResult>(
+                follower,
+                &peer.address,
+                RpcTopic::Ping,
+                &(),
+                PROBE_TIMEOUT,
+            );
+            if ping.await.is_err() {
+                return;
+            }
+        }
+
+        let vote = self.metrics().vote;
+        if vote.leader_id.node_id != self.id {
+            return;
+        }
+        let request = LivenessRequest::Keepalive(vote);
+        if self
+            .request(
+                follower,
+                &peer.address,
+                RpcTopic::Ping,
+                &request,
+                PROBE_TIMEOUT,
+            )
+            .await
+            == Ok(true)
+        {
+            self.last_seen.record(follower);
+        }
+    }
+}
