@@ -85,6 +85,7 @@ impl Alert {
                 | AlertKind::BufferUnavailable
                 | AlertKind::BufferUnderReplicated
                 | AlertKind::ClockSkew
+                | AlertKind::SlowDisk
                 | AlertKind::ReplicaConflict
         )
     }

@@ -21,6 +21,8 @@ pub struct BufferObservation {
     pub conflicts: BTreeMap<String, String>,
     /// By node name, a description of its clock's skew.
     pub skewed_clocks: BTreeMap<String, String>,
+    /// By node name, a description of its slow syncs.
+    pub slow_disks: BTreeMap<String, String>,
 }
 
 impl BufferObservation {
@@ -48,6 +50,7 @@ impl BufferObservation {
         [
             (AlertKind::ReplicaConflict, &self.conflicts),
             (AlertKind::ClockSkew, &self.skewed_clocks),
+            (AlertKind::SlowDisk, &self.slow_disks),
         ]
         .into_iter()
         .filter(|(kind, _)| rules.enabled_rule(*kind).is_some())

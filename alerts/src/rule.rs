@@ -44,6 +44,8 @@ pub enum AlertKind {
     ClockSkew,
     /// A node holds acknowledged messages or metadata changes that the cluster has lost.
     ReplicaConflict,
+    /// A node's disk takes 200 ms or more for a sync.
+    SlowDisk,
 }
 
 /// The effective configuration of an alert rule.
@@ -94,7 +96,7 @@ impl AlertSettingError {
 const HOUR: u64 = 3_600;
 
 /// Each alert kind with its name, default limit and default delay in seconds.
-const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 15] = [
+const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 16] = [
     (AlertKind::WorkflowFailed, "workflow_failed", None, 30),
     (AlertKind::WorkflowStalled, "workflow_stalled", None, 300),
     (AlertKind::DeadLetters, "dead_letters", Some(100), 0),
@@ -115,6 +117,7 @@ const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 15] = [
     (AlertKind::TableDiverged, "table_diverged", None, 60),
     (AlertKind::ClockSkew, "clock_skew", None, 60),
     (AlertKind::ReplicaConflict, "replica_conflict", None, 0),
+    (AlertKind::SlowDisk, "slow_disk", None, 30),
 ];
 
 impl AlertKind {

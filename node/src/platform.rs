@@ -23,7 +23,7 @@ use std::{
 
 use hermod_api::{ErrorCode, HoldQueue};
 use hermod_engine::{EngineMetrics, TaskGroup};
-use hermod_storage::channel::RpcTopic;
+use hermod_storage::channel::{RpcHandler, RpcTopic};
 use serde_json::{Map, Value};
 use tokio_util::sync::CancellationToken;
 
@@ -46,10 +46,11 @@ use crate::{
 };
 use base::{
     assignment::{ShardingStrategy, WorkerShard},
+    cluster_runtime::{ClusterRuntime, OffloadedHandler},
     identity,
 };
 use cluster::{
-    level_reports, link_probes,
+    fitness_monitor, level_reports, link_probes,
     push::{self, PushForwarder},
     remote_metrics,
     subscriptions::{self, StreamProxy},
@@ -76,7 +77,7 @@ use services::{
     singletons, sink_controls, verification,
 };
 
-pub(crate) use cluster::status::describe_clock_skew;
+pub(crate) use cluster::status::{describe_clock_skew, describe_slow_syncs};
 pub(crate) use metadata::{
     PendingStoreKey, create_store, rekey, rekey_store, replace_directory, store_key, store_location,
 };
@@ -113,7 +114,12 @@ pub(crate) fn serve(
         }
         WorkflowDirectory::default()
     };
-    node::block_on(run(config, mode, declared, frontend, reloads))
+
+    let (runtime, threads) = ClusterRuntime::start().map_err(startup_error)?;
+    let outcome = node::block_on(run(config, mode, declared, frontend, reloads, runtime));
+    // A thread may be blocked on an unresponsive disk.
+    threads.shutdown_background();
+    outcome
 }
 
 /// The components of a running node.
@@ -135,6 +141,7 @@ async fn run(
     declared: WorkflowDirectory,
     frontend: FrontendResources,
     reloads: ReloadReceiver,
+    runtime: ClusterRuntime,
 ) -> Result<ProcessExit, CommandError> {
     let mut signals = SignalListener::new().map_err(startup_error)?;
     let directory = DataDir::create(&config.data_dir)?;
@@ -143,8 +150,9 @@ async fn run(
     let tasks = TaskGroup::new();
     let name = config.node_name();
     let sharding = sharding_strategy(config)?;
-    let config = &Box::pin(metadata::apply_pending_move(config, &directory)).await?;
-    let metadata = NodeMetadata::open(config, &directory, &name).await?;
+    let config = &Box::pin(metadata::apply_pending_move(config, &directory, &runtime)).await?;
+    let opening = NodeMetadata::open(config, &directory, &name, runtime.clone());
+    let metadata = runtime.adopt(opening).await?;
     let raft_id = metadata.raft.as_ref().map(|raft| raft.id());
     let owner = identity::register_start(directory.path(), raft_id)?;
     let metrics = EngineMetrics::new();
@@ -152,8 +160,9 @@ async fn run(
     log_metrics::register(registry, &log, directory.path(), config.data_quota);
     logging::register_metrics(registry).map_err(startup_error)?;
     let worker_metrics = WorkerMetrics::register(registry, &guid).map_err(startup_error)?;
-    let (store, ttl) = (metadata.store.clone(), config.lease_ttl);
-    let leases = leases::LeaseKeeper::new(store, owner.clone(), ttl, &guid, registry);
+    let ttl = config.lease_ttl;
+    let leases =
+        leases::LeaseKeeper::new(metadata.lease_store(), owner.clone(), ttl, &guid, registry);
     let engine = node::engine(config, &log, metrics, &guid);
     // Until the levels of all members are known.
     hermod_engine::internal::allow_blocks(&engine, false);
@@ -263,6 +272,7 @@ impl PlatformNode {
         });
         self.register_peer_handlers(&handler);
         link_probes::spawn(context);
+        fitness_monitor::spawn(context, self.directory.path()).map_err(startup_error)?;
         let has_ui = frontend.ui.is_built();
         self.backend.set_starting(true);
         let endpoints = self.listen(config, handler.clone(), frontend).await?;
@@ -346,11 +356,18 @@ impl PlatformNode {
 
     /// Spawns the tasks that renew leases for as long as this node may hold any.
     fn spawn_lease_tasks(&self) {
-        let (leases, stop) = (&self.context.leases, self.tasks.cancelled());
-        let renewal = leases.clone().renew(stop.clone());
-        self.tasks.spawn("leases", renewal);
-        let watch = leases.clone().watch(stop.clone());
-        self.tasks.spawn("lease watch", watch);
+        let leases = self.context.leases.clone();
+        let stop = self.tasks.cancelled().clone();
+        self.context
+            .metadata
+            .runtime
+            .spawn(&self.tasks, "leases", async move {
+                tokio::select! {
+                    () = leases.keep_renewing() => {}
+                    () = leases.abandon_when_overdue() => {}
+                    () = stop.cancelled() => {}
+                }
+            });
     }
 
     /// Spawns the tasks that clean up after a previous process and track cluster membership.
@@ -424,19 +441,21 @@ impl PlatformNode {
 
     /// Registers the handlers for requests and forwarded traffic from other nodes.
     fn register_peer_handlers(&self, handler: &Arc<NodeRequestHandler>) {
-        let router = &self.context.metadata.router;
-        router.route(&[RpcTopic::Question], handler.clone());
-        let view = Arc::downgrade(&self.backend);
-        let leases = self.context.leases.clone();
-        router.route(
-            &[RpcTopic::Push],
-            Arc::new(push::ForwardedPushHandler {
-                backend: view,
-                leases,
-            }),
-        );
+        let pushes = push::ForwardedPushHandler {
+            backend: Arc::downgrade(&self.backend),
+            leases: self.context.leases.clone(),
+        };
         let streams = subscriptions::StreamPollHandler(self.context.engine.clone());
-        router.route(&[RpcTopic::Listen], Arc::new(streams));
+        let routes: [(RpcTopic, Arc<dyn RpcHandler>); 3] = [
+            (RpcTopic::Question, handler.clone()),
+            (RpcTopic::Push, Arc::new(pushes)),
+            (RpcTopic::Listen, Arc::new(streams)),
+        ];
+        for (topic, handler) in routes {
+            let handler = OffloadedHandler::on_current_runtime(handler);
+            self.context.metadata.router.route(&[topic], handler);
+        }
+
         self.context
             .metadata
             .serve_platform(self.context.owner.node);

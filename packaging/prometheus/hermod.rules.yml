@@ -40,6 +40,15 @@ groups:
           description: "Another failure can stop their workflows. Run `hermod cluster status` to see the replica."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#buffer-groups
 
+      - alert: HermodDiskSlow
+        expr: hermod_disk_sync_seconds >= 0.2
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "A sync on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
+          description: "Senders wait longer. Check the limits of the data directory's volume, and its other users."
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/cluster.md#slow-nodes
+
       - alert: HermodTableDiverged
         expr: max by (job, workflow_id) (hermod_tables_diverged) > 0
         for: 5m

@@ -53,6 +53,7 @@ tests:
       - { series: 'hermod_cluster_buffer_under_replicated_groups{job="hermod",instance="n1"}', values: 5x120 }
       - { series: 'hermod_cluster_buffer_under_replicated_groups{job="hermod",instance="n3"}', values: 5x120 }
       - { series: 'hermod_tables_diverged{job="hermod",instance="n1",workflow_id="w"}', values: 2x120 }
+      - { series: 'hermod_disk_sync_seconds{job="hermod",instance="n3"}', values: 0.3x120 }
       - { series: 'hermod_log_full{job="hermod",instance="n3"}', values: 1x120 }
       - { series: 'hermod_log_damage{job="hermod",instance="n3"}', values: 1x120 }
     promql_expr_test:
@@ -63,6 +64,7 @@ tests:
           - { labels: '{alertname="HermodNodeNotReady"}', value: 1 }
           - { labels: '{alertname="HermodBufferUnavailable"}', value: 1 }
           - { labels: '{alertname="HermodBufferUnderReplicated"}', value: 1 }
+          - { labels: '{alertname="HermodDiskSlow"}', value: 1 }
           - { labels: '{alertname="HermodTableDiverged"}', value: 1 }
           - { labels: '{alertname="HermodWorkflowFailed"}', value: 1 }
           - { labels: '{alertname="HermodWorkflowWaits"}', value: 1 }

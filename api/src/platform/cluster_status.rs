@@ -41,6 +41,9 @@ pub struct ClusterStatus {
     /// For each node whose system clock is skewed, how many milliseconds it is ahead of the median.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clock_skew_ms: BTreeMap<String, i64>,
+    /// For each node whose disk is slow, how many milliseconds a sync takes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub slow_sync_ms: BTreeMap<String, u64>,
     /// The conflicts that an administrator must resolve.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<ReplicaConflict>,
@@ -60,6 +63,7 @@ impl ClusterStatus {
             limited_by: None,
             secret_mismatches: Vec::new(),
             unreplicated_workflows: Vec::new(),
+            slow_sync_ms: BTreeMap::new(),
             clock_skew_ms: BTreeMap::new(),
             conflicts: Vec::new(),
             overview,

@@ -44,7 +44,8 @@ pub(super) struct ClusterArgs {
 #[derive(Subcommand)]
 enum ClusterCommand {
     /// List members, the number of failures the cluster tolerates, and the buffer groups; exits
-    /// with 1 if the cluster or a buffer group has lost its quorum, or if replicas conflict
+    /// with 1 if the cluster or a buffer group has lost its quorum, if replicas conflict, or if an
+    /// active workflow is not running
     Status {
         #[command(flatten)]
         output: OutputArgs,
@@ -114,7 +115,10 @@ pub(super) fn run(
     }
     let has_conflicts = response["conflicts"][0].is_object();
     let has_wrong_secret = response["secret_mismatches"][0].is_object();
-    if (is_quorum_lost || has_wrong_secret || has_conflicts)
+    let has_stalled = response["stalled_workflows"]
+        .as_object()
+        .is_some_and(|stalled| !stalled.is_empty());
+    if (is_quorum_lost || has_wrong_secret || has_stalled || has_conflicts)
         && matches!(arguments.action, ClusterCommand::Status { .. })
     {
         return Ok(ProcessExit::Failed);
@@ -272,6 +276,22 @@ fn print_warnings(response: &Value) {
     for (node, skew_ms) in response["clock_skew_ms"].as_object().into_iter().flatten() {
         let skew = platform::describe_clock_skew(node, skew_ms.as_i64().unwrap_or(0));
         output::line(format!("warning: {skew}"));
+    }
+
+    for (node, sync_ms) in response["slow_sync_ms"].as_object().into_iter().flatten() {
+        let slowness = platform::describe_slow_syncs(node, sync_ms.as_u64().unwrap_or(0));
+        output::line(format!("warning: {slowness}"));
+    }
+
+    for (workflow, reason) in response["stalled_workflows"]
+        .as_object()
+        .into_iter()
+        .flatten()
+    {
+        output::line(format!(
+            "error: workflow `{workflow}` is not running: {}",
+            text(reason)
+        ));
     }
 
     let conflicts: Vec<ReplicaConflict> =

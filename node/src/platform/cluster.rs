@@ -5,6 +5,7 @@ pub(crate) mod buffer_groups;
 pub(crate) mod buffer_migration;
 pub(crate) mod dead_letter_holders;
 pub(crate) mod disk_reports;
+pub(crate) mod fitness_monitor;
 pub(crate) mod heartbeat;
 pub(crate) mod key_transfer;
 pub(crate) mod level_reports;

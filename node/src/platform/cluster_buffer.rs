@@ -38,7 +38,7 @@ use hermod_storage::{
 use tokio::sync::{Notify, OnceCell, watch};
 
 use super::{
-    base::assignment::WorkerShard,
+    base::{assignment::WorkerShard, cluster_runtime::ClusterRuntime, fitness::FitnessTable},
     metadata::{NodeMetadata, links::LinkTable},
 };
 use crate::config::NodeConfig;
@@ -65,6 +65,8 @@ pub(crate) struct ClusterBuffer {
     router: Arc<RpcRouter>,
     channel: Arc<dyn RpcChannel>,
     links: Arc<LinkTable>,
+    fitness: Arc<FitnessTable>,
+    runtime: ClusterRuntime,
     engine: Engine,
     dir: PathBuf,
     /// Whether the node may host replicas, which it does only if it also runs workflows.
@@ -130,6 +132,8 @@ impl ClusterBuffer {
             router: metadata.router.clone(),
             channel: metadata.replication_channel.clone(),
             links: metadata.links.clone(),
+            fitness: metadata.fitness.clone(),
+            runtime: metadata.runtime.clone(),
             engine,
             dir: data_dir.join(DIRECTORY),
             has_worker,

@@ -34,6 +34,7 @@ use hermod_storage::{
 };
 use tokio_util::sync::CancellationToken;
 
+use super::base::{cluster_runtime::ClusterRuntime, fitness::FitnessTable};
 use crate::{
     admin::audit_log::STORE as STORE_FILE,
     config::{NodeConfig, database},
@@ -62,6 +63,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(8);
 pub(super) struct NodeMetadata {
     pub(super) registry: MetadataRegistry,
     pub(super) store: Arc<dyn Store>,
+    pub(super) runtime: ClusterRuntime,
+    pub(super) fitness: Arc<FitnessTable>,
     /// Set if the store is a Raft group.
     pub(super) raft: Option<Arc<RaftStore>>,
     database: Option<SharedStoreBackend>,
@@ -181,6 +184,7 @@ impl NodeMetadata {
         config: &NodeConfig,
         directory: &DataDir,
         name: &str,
+        runtime: ClusterRuntime,
     ) -> Result<Self, CommandError> {
         let tasks = TaskGroup::new();
         if !config.platform_url.is_empty() {
@@ -189,7 +193,13 @@ impl NodeMetadata {
                 remote.connections.clone(),
                 SharedStoreBackend::Remote(remote),
             );
-            return Ok(Self::from_backend(database, channel, Arc::default(), tasks));
+            return Ok(Self::from_backend(
+                database,
+                channel,
+                Arc::default(),
+                tasks,
+                runtime,
+            ));
         }
         let transport = raft::ClusterTransport::open(config, name, &tasks).await?;
         let is_shared = config.db_type != "raft";
@@ -200,8 +210,9 @@ impl NodeMetadata {
             (None, None) => Arc::new(NoPeersChannel),
         };
         let links = Arc::<LinkTable>::default();
-        let channel = MeshChannel::over(channel, &links);
-        let replication_channel = MeshChannel::over(dedicated_channel(transport.as_ref()), &links);
+        let channel = MeshChannel::over(channel, &links, &runtime);
+        let replication_channel =
+            MeshChannel::over(dedicated_channel(transport.as_ref()), &links, &runtime);
         let relay = Arc::new(RelayChannel::new(channel.clone()));
         let mesh_relay = MeshRelay {
             remote_workers: relay.clone(),
@@ -239,6 +250,8 @@ impl NodeMetadata {
         Ok(Self {
             registry: MetadataRegistry::new(store.clone()),
             store,
+            runtime,
+            fitness: Arc::default(),
             raft,
             database,
             router,
@@ -261,12 +274,15 @@ impl NodeMetadata {
         channel: Arc<dyn RpcChannel>,
         router: Arc<RpcRouter>,
         transport_tasks: TaskGroup,
+        runtime: ClusterRuntime,
     ) -> Self {
         let store = database.store();
         let relay = Arc::new(RelayChannel::new(channel));
         Self {
             registry: MetadataRegistry::new(store.clone()),
             store,
+            runtime,
+            fitness: Arc::default(),
             raft: None,
             database: Some(database),
             router,
@@ -280,6 +296,14 @@ impl NodeMetadata {
             recorded_id: OnceLock::new(),
             loopback: None,
             transport_tasks,
+        }
+    }
+
+    pub(super) fn lease_store(&self) -> leases::LeaseStore {
+        leases::LeaseStore {
+            store: self.store.clone(),
+            raft: self.raft.clone(),
+            fitness: self.fitness.clone(),
         }
     }
 

@@ -16,6 +16,7 @@ pub(crate) mod resend;
 pub(crate) mod resend_job;
 pub(crate) mod rotation;
 pub(crate) mod source_resources;
+pub(crate) mod stalled;
 pub(crate) mod status;
 pub(crate) mod stored_resend_job;
 pub(crate) mod stored_tables;

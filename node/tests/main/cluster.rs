@@ -22,6 +22,7 @@ mod resend_job;
 mod restored_disks;
 mod secret;
 mod snapshot_blocks;
+mod stragglers;
 mod streams;
 mod test_message;
 mod versions;

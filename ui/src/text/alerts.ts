@@ -56,6 +56,7 @@ export const alertsText = {
       table_diverged: "Table diverged",
       clock_skew: "Clock skew between nodes",
       replica_conflict: "Replica conflict",
+      slow_disk: "Slow disk",
     },
     limits: {
       dead_letters: { label: "More than", unit: "" },

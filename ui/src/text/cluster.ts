@@ -86,6 +86,8 @@ export const cluster = {
   conflict: (node: string, group: number | null | undefined) =>
     `${node} holds writes that ${group == null ? "the metadata store" : `buffer group ${group}`} has lost. ` +
     "Run hermod cluster status there to see how to resolve this.",
+  slowDisk: (node: string, syncMs: number) =>
+    `The disk of ${node} is slow: a sync takes ${(syncMs / 1000).toFixed(1)} s.`,
   groupLeader: "Leader",
   replicas: "Replicas",
   replicaDown: (node: string) => `${node}: down`,

@@ -231,6 +231,7 @@ fn alert_summary(kind: Option<AlertKind>, workflow: &str, text: &str) -> Option<
             | AlertKind::BufferUnavailable
             | AlertKind::BufferUnderReplicated
             | AlertKind::ClockSkew
+            | AlertKind::SlowDisk
             | AlertKind::ReplicaConflict
             | AlertKind::OrphanedBacklog
             | AlertKind::TableDiverged,

@@ -25,9 +25,20 @@ pub(crate) const SHARD: &str = "share";
 /// Document field that marks a remote worker, connected through a platform node.
 pub(crate) const REMOTE: &str = "afar";
 
+/// Document field for how long the worker's syncs take, while they are slow.
+pub(crate) const SLOW_SYNC: &str = "slow_sync_ms";
+
+/// Document field that marks a worker whose disk is much slower than the others.
+pub(crate) const STRAGGLER: &str = "straggler";
+
 /// A returning worker takes workflows from others only after it has been up for this many lease
 /// TTLs.
 const SETTLED_LEASES: u64 = 3;
+
+/// Returns the name of the lease on a worker ID.
+pub(crate) fn worker_lease(worker: &str) -> String {
+    format!("worker/{worker}")
+}
 
 /// Returns whether a worker is eligible for workflows: it sent a heartbeat within the lease TTL and
 /// is not draining.
@@ -42,6 +53,11 @@ pub(crate) fn is_settled(worker: &WorkerRecord, now_ms: u64, ttl: Duration) -> b
     is_first
         || up_since_ms
             .is_none_or(|up_since_ms| now_ms >= up_since_ms + SETTLED_LEASES * millis(ttl))
+}
+
+/// Returns whether a worker leaves to others the workflows that they can run.
+pub(crate) fn is_straggler(worker: &WorkerRecord) -> bool {
+    worker.more.contains_key(STRAGGLER)
 }
 
 /// Returns a worker's disk space, if it has reported it.

@@ -13,7 +13,10 @@ use super::{
 use crate::platform::{base::error::from_registry_error, context::PlatformContext};
 
 /// How long a node may take to ask the replicas of its groups.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1_600);
+
+/// A node that has been unreachable for this long is not asked.
+const DOWN_AFTER: Duration = Duration::from_secs(1);
 
 /// One node's view of all groups.
 struct NodeView {
@@ -77,7 +80,7 @@ pub(crate) async fn hand_over_local(context: &PlatformContext) {
 }
 
 async fn fetch(context: &PlatformContext, peer: &PeerNode) -> Option<NodeView> {
-    if context.metadata.links.unreachable_for(peer.id) > Some(RESPONSE_TIMEOUT) {
+    if context.metadata.links.unreachable_for(peer.id) > Some(DOWN_AFTER) {
         return None;
     }
     let call = call_peer(context, peer, NodeRuntimeRequest::BufferGroups);

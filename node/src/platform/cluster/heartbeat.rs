@@ -9,9 +9,12 @@ use serde_json::{Map, Value, json};
 use crate::platform::{
     base::{
         assignment::ShardingStrategy,
-        worker_record::{DISK, FIRST_RUN, LAST_SEEN, REMOTE, SHARD, UP_SINCE, millis},
+        worker_record::{
+            DISK, FIRST_RUN, LAST_SEEN, REMOTE, SHARD, SLOW_SYNC, STRAGGLER, UP_SINCE, millis,
+        },
     },
     context::PlatformContext,
+    documents::compatibility::SLOW_DISKS,
 };
 
 /// Builds the operation that records this worker's heartbeat or departure. Fields set by users,
@@ -79,6 +82,7 @@ pub(crate) async fn heartbeat_operation(
     if let Some(port) = context.metadata.http_port.get() {
         document.insert("port".to_owned(), (*port).into());
     }
+    record_fitness(context, &mut document, now_ms);
     document.extend(context.labels.clone());
     let precondition = existing.map_or(ObjectPrecondition::Absent, |object| {
         ObjectPrecondition::Version(object.version)
@@ -89,4 +93,25 @@ pub(crate) async fn heartbeat_operation(
         precondition,
         document,
     )))
+}
+
+/// Returns whether this worker leaves to others the workflows that they can run. Workers of earlier
+/// releases would not take them.
+pub(crate) fn is_straggler(context: &PlatformContext) -> bool {
+    context.metadata.fitness.own().is_straggler && context.compatibility.all_support(SLOW_DISKS)
+}
+
+fn record_fitness(context: &PlatformContext, document: &mut Map<String, Value>, now_ms: u64) {
+    match context.metadata.fitness.own().slow_sync_ms() {
+        Some(sync_ms) => document.insert(SLOW_SYNC.to_owned(), sync_ms.into()),
+        None => document.remove(SLOW_SYNC),
+    };
+
+    document.remove(STRAGGLER);
+    if is_straggler(context) {
+        document.insert(STRAGGLER.to_owned(), true.into());
+        // Like a worker that was down, it has to settle before its workflows return.
+        document.insert(UP_SINCE.to_owned(), now_ms.into());
+        document.remove(FIRST_RUN);
+    }
 }

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::peers;
 use crate::platform::{
-    base::{node_id::hex, worker_record},
+    base::{fitness::FitnessTable, node_id::hex, worker_record},
     context::PlatformContext,
     metadata::{
         links::{LinkTable, LinkedPeer, ProbeOutcome},
@@ -41,17 +41,20 @@ pub(crate) fn spawn(context: &Arc<PlatformContext>) {
     let handler = LinkProbeHandler {
         node: context.owner.node,
         links: metadata.links.clone(),
+        fitness: metadata.fitness.clone(),
     };
     metadata.router.route(&[PROBE_TOPIC], Arc::new(handler));
 
     let shared = context.clone();
-    context.tasks.spawn("link probes", async move {
-        tokio::select! {
-            () = follow_peers(&shared) => {}
-            () = probe_peers(&shared) => {}
-            () = shared.tasks.cancelled().cancelled() => {}
-        }
-    });
+    metadata
+        .runtime
+        .spawn(&context.tasks, "link probes", async move {
+            tokio::select! {
+                () = follow_peers(&shared) => {}
+                () = probe_peers(&shared) => {}
+                () = shared.tasks.cancelled().cancelled() => {}
+            }
+        });
 }
 
 async fn follow_peers(context: &PlatformContext) {
@@ -85,10 +88,13 @@ async fn follow_peers(context: &PlatformContext) {
 async fn probe_peers(context: &PlatformContext) {
     let mut probes = FuturesUnordered::new();
     let mut in_flight = HashSet::new();
+    // How long the last probe that got an answer took.
+    let mut round_trip = Duration::ZERO;
     let mut next_round = Instant::now();
     loop {
         tokio::select! {
-            Some(id) = probes.next() => {
+            Some((id, answered_in)) = probes.next() => {
+                round_trip = answered_in.unwrap_or(round_trip);
                 in_flight.remove(&id);
             }
             () = sleep_until(next_round) => {
@@ -97,7 +103,7 @@ async fn probe_peers(context: &PlatformContext) {
                 next_round = Instant::now() + PROBE_INTERVAL * intervals as u32;
                 for peer in peers {
                     if in_flight.insert(peer.id) {
-                        probes.push(probe(context, peer));
+                        probes.push(probe(context, peer, round_trip));
                     }
                 }
             }
@@ -105,8 +111,12 @@ async fn probe_peers(context: &PlatformContext) {
     }
 }
 
-/// Probes a peer, records the outcome, and returns the peer's ID.
-async fn probe(context: &PlatformContext, peer: LinkedPeer) -> u64 {
+/// Probes a peer, records the outcome, and returns the peer's ID and how long it took to answer.
+async fn probe(
+    context: &PlatformContext,
+    peer: LinkedPeer,
+    round_trip: Duration,
+) -> (u64, Option<Duration>) {
     let metadata = &context.metadata;
     let call = RpcRequest {
         cluster: metadata.cluster(),
@@ -118,7 +128,8 @@ async fn probe(context: &PlatformContext, peer: LinkedPeer) -> u64 {
     let timeout = if metadata.links.is_down(peer.id) {
         RECOVERY_TIMEOUT
     } else {
-        PROBE_TIMEOUT
+        // I14: busy nodes must not take each other for cut off.
+        (PROBE_TIMEOUT + round_trip * 4).min(RECOVERY_TIMEOUT)
     };
 
     let probed_at = Instant::now();
@@ -129,15 +140,23 @@ async fn probe(context: &PlatformContext, peer: LinkedPeer) -> u64 {
         Err(RpcError::Refused { .. }) => ProbeOutcome::Refused,
         Err(RpcError::Unreachable { .. } | RpcError::Unknown { .. }) => ProbeOutcome::Failed,
     };
+    let answered_in = (!matches!(outcome, ProbeOutcome::Failed)).then(|| probed_at.elapsed());
+
+    if let ProbeOutcome::Report(report) = &outcome
+        && let Some(fitness) = report.fitness
+    {
+        metadata.fitness.set_peer(peer.id, fitness);
+    }
     metadata
         .links
         .record(peer.id, outcome, probed_at, Instant::now());
-    peer.id
+    (peer.id, answered_in)
 }
 
 struct LinkProbeHandler {
     node: u64,
     links: Arc<LinkTable>,
+    fitness: Arc<FitnessTable>,
 }
 
 #[async_trait]
@@ -146,7 +165,10 @@ impl RpcHandler for LinkProbeHandler {
         if call.to != self.node {
             return Err("the probe is for another node".to_owned());
         }
-        serde_json::to_vec(&self.links.report(Instant::now()))
+
+        let mut report = self.links.report(Instant::now());
+        report.fitness = Some(self.fitness.own());
+        serde_json::to_vec(&report)
             .map(Bytes::from)
             .map_err(|error| error.to_string())
     }

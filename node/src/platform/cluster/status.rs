@@ -7,7 +7,10 @@ use hermod_storage::internal::{clock_skews, rebuilding_members};
 
 use super::{buffer_groups, disk_reports, members};
 use crate::platform::{
-    base::node_id::hex,
+    base::{
+        node_id::hex,
+        worker_record::{SLOW_SYNC, millis},
+    },
     cluster_buffer::{group_of, placement},
     context::PlatformContext,
 };
@@ -33,6 +36,7 @@ pub(crate) async fn gather(
     let mut status = ClusterStatus::new(overview, &groups, cut_links);
     status.set_secret_mismatches(context.metadata.secret_mismatches());
     status.clock_skew_ms = skews;
+    status.slow_sync_ms = slow_syncs(context).await;
     status.conflicts = context.cluster_buffer.conflicts().await;
     limit_by_rebuilding(&mut status, spare_voters, &rebuilding);
     limit_by_orphaned_backlogs(&mut status, context).await;
@@ -59,6 +63,47 @@ pub(crate) fn describe_clock_skew(node: &str, skew_ms: i64) -> String {
     let seconds = skew_ms.unsigned_abs() as f64 / 1_000.0;
     format!(
         "the clock of node `{node}` is {seconds:.1} s {direction} the others; check its time synchronization"
+    )
+}
+
+/// Returns how long a sync takes on each node where that is slow, by node name.
+pub(crate) async fn slow_syncs(context: &PlatformContext) -> BTreeMap<String, u64> {
+    let now_ms = context.store().now_ms();
+    let mut times = BTreeMap::new();
+    for (_, worker) in context.registry().workers().await.unwrap_or_default() {
+        if worker
+            .seen_ms
+            .is_some_and(|seen_ms| now_ms < seen_ms + millis(context.ttl))
+        {
+            let sync_ms = worker
+                .more
+                .get(SLOW_SYNC)
+                .and_then(serde_json::Value::as_u64);
+            times.insert(worker.name, sync_ms);
+        }
+    }
+
+    // What nodes report directly is newer, and arrives even while the store takes no writes.
+    let metadata = &context.metadata;
+    let reports = metadata.fitness.peers();
+    for peer in metadata.links.peers() {
+        if let Some(fitness) = reports.get(&peer.id) {
+            times.insert(peer.name, fitness.slow_sync_ms());
+        }
+    }
+    times.insert(context.name.clone(), metadata.fitness.own().slow_sync_ms());
+
+    times
+        .into_iter()
+        .filter_map(|(node, sync_ms)| Some((node, sync_ms?)))
+        .collect()
+}
+
+/// Describes a slow disk for the CLI and for alerts.
+pub(crate) fn describe_slow_syncs(node: &str, sync_ms: u64) -> String {
+    let seconds = sync_ms as f64 / 1_000.0;
+    format!(
+        "the disk of node `{node}` is slow: a sync takes {seconds:.1} s; check its volume's limits and its other users"
     )
 }
 

@@ -80,7 +80,9 @@ impl ClusterBuffer {
             return Ok(());
         };
         for (number, record) in &groups {
-            let group = host.start_group(record.id, &record.founders);
+            let group = self
+                .runtime
+                .enter(|| host.start_group(record.id, &record.founders));
             let previous = self.state().groups.insert(*number, group.clone());
             if previous.is_none_or(|previous| previous.id() != record.id) {
                 let lead = leadership::run(self.clone(), *number, group, host.member());

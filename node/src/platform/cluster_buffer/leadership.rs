@@ -4,8 +4,8 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use hermod_engine::ClusterLog;
-use hermod_replication::{BufferGroup, GroupMember, GroupSession};
-use tokio::time::{Instant, sleep};
+use hermod_replication::{BufferGroup, GroupMember, GroupSession, internal::abdicate};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::{
     sync::CancellationToken,
     task::{TaskTracker, task_tracker::TaskTrackerToken},
@@ -19,6 +19,20 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long the preferred leader must have kept up before it takes the group back. Each handover
 /// pauses the group's workflows briefly, so a node that keeps restarting must not cause them.
 const STABLE_TIME: Duration = Duration::from_secs(30);
+
+/// How long this node's worker may be unable to run workflows before another node gets the group.
+/// It covers a start, and the recovery of the metadata store.
+const IDLE_LEADER_TIME: Duration = Duration::from_secs(3);
+
+/// How long a straggler's workflows get to stop by themselves, which takes several of its syncs.
+const STRAGGLER_STOP_TIME: Duration = Duration::from_secs(1);
+
+/// How this node stops leading a group.
+enum Succession {
+    HandOver(GroupMember),
+    /// It falls silent, and the others elect a leader.
+    Abdicate,
+}
 
 /// A group that this node leads.
 #[derive(Clone)]
@@ -72,8 +86,18 @@ pub(super) async fn run(
         };
         let leading = serve(&buffer, number, &group, local, &led);
         // A handover ends the session, and must then still transfer the leadership.
-        if let Some(Some(successor)) = led.ended.run_until_cancelled(leading).await {
-            hand_over(&buffer, number, &group, successor).await;
+        match led.ended.run_until_cancelled(leading).await.flatten() {
+            Some(Succession::HandOver(successor)) => {
+                hand_over(&buffer, number, &group, successor).await
+            }
+            Some(Succession::Abdicate) => {
+                withdraw(&buffer, number);
+                timeout(STRAGGLER_STOP_TIME, led.users.wait())
+                    .await
+                    .unwrap_or_default();
+                abdicate(&group).await;
+            }
+            None => {}
         }
         led.ended.cancel();
         buffer
@@ -94,15 +118,15 @@ async fn next_session(
     sessions.wait_for(is_open).await.ok()?.clone()
 }
 
-/// Lends the group to the worker while its replicas do not conflict. Returns the node that should
-/// lead next, or `None` if this one should open a new session.
+/// Lends the group to the worker while its replicas do not conflict. Returns how another node
+/// should take over, or `None` if this one should open a new session.
 async fn serve(
     buffer: &ClusterBuffer,
     number: usize,
     group: &BufferGroup,
     local: GroupMember,
     led: &LedGroup,
-) -> Option<GroupMember> {
+) -> Option<Succession> {
     // I6: a group that has lost acknowledged messages accepts no more until an administrator acts.
     buffer.wait_for_conflict(number, group, false).await;
     buffer
@@ -110,18 +134,19 @@ async fn serve(
         .send_modify(|all| drop(all.insert(number, led.clone())));
 
     tokio::select! {
-        successor = lead(buffer, number, group, local) => Some(successor),
+        succession = lead(buffer, number, group, local) => Some(succession),
         () = buffer.wait_for_conflict(number, group, true) => None,
     }
 }
 
-/// Adjusts the replicas until another node should lead, and returns that node.
+/// Adjusts the replicas until another node should lead.
 async fn lead(
     buffer: &ClusterBuffer,
     number: usize,
     group: &BufferGroup,
     local: GroupMember,
-) -> GroupMember {
+) -> Succession {
+    let mut idle_since = None;
     let mut preferred_ready_since = None;
     loop {
         sleep(CHECK_INTERVAL).await;
@@ -133,23 +158,52 @@ async fn lead(
         if let Err(error) = group.reconfigure(&desired).await {
             tracing::warn!(group = number, %error, "cannot change the replicas of a buffer group; retrying");
         }
-        let Some(successor) = topology.best_successor(number, &group.successors()) else {
+
+        let candidates = group.successors();
+        let Some(successor) = topology.best_successor(number, &candidates) else {
             preferred_ready_since = None;
+            idle_since = None;
             continue;
         };
-        if !topology.may_lead(number, local) {
-            return successor;
-        }
-        if desired.first() != Some(&successor) {
-            preferred_ready_since = None;
-        } else if preferred_ready_since
-            .get_or_insert_with(Instant::now)
-            .elapsed()
-            >= STABLE_TIME
+
+        // I14: leaving helps only if the others form a quorum without this node's disk.
+        let fitness = buffer.fitness.own();
+        let is_successor_slow = topology.is_slow(successor);
+        if fitness.is_straggler && !is_successor_slow && candidates.len() > group.voters().len() / 2
         {
-            return successor;
+            return Succession::Abdicate;
+        }
+
+        let is_preferred = desired.first() == Some(&successor) && !is_successor_slow;
+        if !topology.may_lead(number, local)
+            || has_lasted(!fitness.runs_workflows, &mut idle_since, IDLE_LEADER_TIME)
+            || has_lasted(is_preferred, &mut preferred_ready_since, STABLE_TIME)
+        {
+            return Succession::HandOver(successor);
         }
     }
+}
+
+/// Tracks since when a condition has held, and returns whether that is at least `time` ago.
+fn has_lasted(holds: bool, since: &mut Option<Instant>, time: Duration) -> bool {
+    *since = holds.then(|| since.unwrap_or_else(Instant::now));
+    since.is_some_and(|since| since.elapsed() >= time)
+}
+
+/// Takes a group from the worker, which then stops its workflows.
+fn withdraw(buffer: &ClusterBuffer, number: usize) -> Option<LedGroup> {
+    let mut withdrawn = None;
+    buffer
+        .led
+        .send_modify(|all| withdrawn = all.remove(&number));
+    let led = withdrawn?;
+
+    tracing::info!(
+        group = number,
+        "handing a buffer group over to another node"
+    );
+    led.users.close();
+    Some(led)
 }
 
 /// Withdraws a group from the worker, waits for its workflows to stop, and transfers the
@@ -160,16 +214,10 @@ pub(super) async fn hand_over(
     group: &BufferGroup,
     to: GroupMember,
 ) {
-    let mut withdrawn = None;
-    buffer
-        .led
-        .send_modify(|all| withdrawn = all.remove(&number));
-    let Some(led) = withdrawn else { return };
-    tracing::info!(
-        group = number,
-        "handing a buffer group over to another node"
-    );
-    led.users.close();
+    let Some(led) = withdraw(buffer, number) else {
+        return;
+    };
+
     // I5: the successor starts at once, so nothing may still be running here.
     if led
         .ended

@@ -6,7 +6,7 @@ use hermod_replication::GroupMember;
 use hermod_storage::registry::RegistryError;
 
 use super::{ClusterBuffer, records};
-use crate::platform::base::{node_id::hex, worker_record};
+use crate::platform::base::{fitness::NodeFitness, node_id::hex, worker_record};
 
 /// The number of replicas of a group, if the cluster has enough nodes.
 const REPLICATION_FACTOR: usize = 3;
@@ -36,8 +36,16 @@ struct ReplicaHostNode {
     is_draining: bool,
     /// Whether its worker is alive and not draining.
     accepts_workflows: bool,
+    /// What it has told this node directly; the default for this node itself.
+    fitness: NodeFitness,
     /// Zero while this node has a route to it.
     unreachable_for: Duration,
+}
+
+impl ReplicaHostNode {
+    fn is_slow(&self) -> bool {
+        self.fitness.is_straggler || self.fitness.slow_sync_ms().is_some()
+    }
 }
 
 impl Topology {
@@ -48,6 +56,7 @@ impl Topology {
         let replicas = records::replicas(&buffer.registry).await?;
         let workers = buffer.registry.workers().await?;
         let now_ms = buffer.registry.store().now_ms();
+        let reports = buffer.fitness.peers();
         let members = raft.status().members;
         let voters = members.iter().filter(|member| member.voter);
         let hosts = voters.filter_map(|voter| {
@@ -55,15 +64,21 @@ impl Topology {
             let on_node = workers.iter().map(|(_, worker)| worker);
             let on_node = on_node.filter(|worker| worker.node.as_ref() == Some(&node));
             let worker = on_node.max_by_key(|worker| worker.seen_ms);
+            let fitness = reports.get(&voter.id).copied().unwrap_or_default();
             Some(ReplicaHostNode {
+                fitness,
                 member: GroupMember {
                     replica: *replicas.get(&voter.id)?,
                     node: voter.id,
                 },
                 unreachable_for: buffer.links.unreachable_for(voter.id).unwrap_or_default(),
                 is_draining: worker.is_some_and(|worker| worker.draining),
-                accepts_workflows: worker
-                    .is_some_and(|worker| worker_record::is_live(worker, now_ms, buffer.lease_ttl)),
+                accepts_workflows: worker.is_some_and(|worker| {
+                    // On a node whose copy of the store lags, every heartbeat looks overdue.
+                    let is_vouched_for =
+                        fitness.runs_workflows && worker.seen_ms.is_some() && !worker.draining;
+                    is_vouched_for || worker_record::is_live(worker, now_ms, buffer.lease_ttl)
+                }),
             })
         });
 
@@ -152,9 +167,16 @@ impl Topology {
         candidates: &[GroupMember],
     ) -> Option<GroupMember> {
         self.desired_hosts(group)
-            .filter(|host| host.accepts_workflows)
+            .filter(|host| host.accepts_workflows && candidates.contains(&host.member))
+            .min_by_key(|host| host.is_slow())
             .map(|host| host.member)
-            .find(|member| candidates.contains(member))
+    }
+
+    /// Returns whether another node's disk is slow, or has only just recovered.
+    pub(super) fn is_slow(&self, member: GroupMember) -> bool {
+        self.hosts
+            .iter()
+            .any(|host| host.member == member && host.is_slow())
     }
 
     /// Returns whether a replica might still respond. It cannot once its node has been removed from
@@ -185,6 +207,7 @@ mod tests {
                 member: member(node),
                 is_draining: false,
                 accepts_workflows: true,
+                fitness: NodeFitness::default(),
                 unreachable_for: Duration::from_secs(*seconds),
             });
         Topology {
@@ -198,6 +221,17 @@ mod tests {
     fn a_group_is_founded_on_reachable_nodes() {
         let founders = topology(&[0, 1, 1, 0, 0], [0, 1, 2]).founders(1);
         assert_eq!(founders, [3, 4, 0].map(member));
+    }
+
+    #[test]
+    fn i14_a_straggler_is_the_last_choice_as_a_successor() {
+        let mut topology = topology(&[0, 0, 0], [0, 1, 2]);
+        topology.hosts[0].fitness.is_straggler = true;
+        assert_eq!(
+            topology.best_successor(0, &[0, 2].map(member)),
+            Some(member(2))
+        );
+        assert_eq!(topology.best_successor(0, &[member(0)]), Some(member(0)));
     }
 
     #[test]

@@ -22,7 +22,10 @@ use crate::{
     console::shell,
     data_dir::{DataDir, store_dir, write_line},
     error::CommandError,
-    platform::base::{buffer_records, identity, node_id::parse_hex, worker_record},
+    platform::base::{
+        buffer_records, cluster_runtime::ClusterRuntime, identity, node_id::parse_hex,
+        worker_record,
+    },
 };
 
 /// Timeout of the connection test.
@@ -316,6 +319,7 @@ async fn is_shared(metadata: &NodeMetadata, directory: &Path) -> Result<bool, Pl
 pub(crate) async fn apply_pending_move(
     config: &NodeConfig,
     directory: &DataDir,
+    runtime: &ClusterRuntime,
 ) -> Result<NodeConfig, CommandError> {
     let path = directory.path();
     let (Some(previous), Some(saved)) = (database::previous(path), database::recorded(path)) else {
@@ -328,7 +332,8 @@ pub(crate) async fn apply_pending_move(
         );
         return Ok(config.clone());
     }
-    let source = NodeMetadata::open(&previous, directory, &config.node_name()).await;
+    let source =
+        NodeMetadata::open(&previous, directory, &config.node_name(), runtime.clone()).await;
     let source = source.map_err(|failure| {
         failure.with_hint(format!(
             "the saved database change needs the previous store to copy from; make it reachable, or correct its address in `{}`",

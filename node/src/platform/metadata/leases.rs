@@ -5,6 +5,10 @@
 //! while the machine is suspended. A lease that is not renewed within `TTL - max(1 s, TTL / 10)` is
 //! lost, and the work that depends on it is cancelled.
 
+mod renewal;
+#[cfg(test)]
+mod tests;
+
 use std::{
     collections::HashMap,
     sync::{
@@ -15,21 +19,31 @@ use std::{
 };
 
 use hermod_storage::{
-    Lease, LeaseGrant, LeaseOwner, OperationOutcome, OperationRejection, Store, StoreError,
-    StoreErrorKind, StoreOperation, registry::workflow_id_from_lease,
+    Lease, LeaseGrant, LeaseOwner, OperationOutcome, OperationRejection, RaftStore, Store,
+    StoreError, StoreErrorKind, StoreOperation, registry::workflow_id_from_lease,
 };
 use prometheus::{IntCounterVec, IntGaugeVec, Opts, Registry};
 use tokio_util::sync::CancellationToken;
 
-/// Interval between checks for leases that are due for renewal.
-const RENEW_TICK: Duration = Duration::from_millis(250);
+use crate::platform::base::fitness::FitnessTable;
 
 /// Interval between checks for expired leases. The check depends only on the clock.
 const WATCH_TICK: Duration = Duration::from_millis(100);
 
+/// The store that grants leases.
+pub(crate) struct LeaseStore {
+    pub(super) store: Arc<dyn Store>,
+    /// The same store, if it is a Raft group.
+    pub(super) raft: Option<Arc<RaftStore>>,
+    /// Gives early warning that the store may become slow.
+    pub(super) fitness: Arc<FitnessTable>,
+}
+
 /// The leases held by this process.
 pub(crate) struct LeaseKeeper {
-    store: Arc<dyn Store>,
+    grantor: LeaseStore,
+    /// [`boot_time`], except in tests.
+    clock: fn() -> Duration,
     owner: LeaseOwner,
     ttl: Duration,
     worker: String,
@@ -46,6 +60,8 @@ struct HeldLease {
     first_epoch: u64,
     /// When the last successful request was sent, according to [`boot_time`].
     requested_at: Duration,
+    /// When the latest renewal was sent, while it is unanswered.
+    renewing_since: Option<Duration>,
     lost: CancellationToken,
 }
 
@@ -96,14 +112,15 @@ impl LeaseMetrics {
 
 impl LeaseKeeper {
     pub(crate) fn new(
-        store: Arc<dyn Store>,
+        grantor: LeaseStore,
         owner: LeaseOwner,
         ttl: Duration,
         worker: &str,
         registry: &Registry,
     ) -> prometheus::Result<Self> {
         Ok(Self {
-            store,
+            grantor,
+            clock: boot_time,
             owner,
             ttl,
             worker: worker.to_owned(),
@@ -149,14 +166,14 @@ impl LeaseKeeper {
         name: &str,
         mut operations: Vec<StoreOperation>,
     ) -> Result<Option<AcquiredLease>, StoreError> {
-        let requested_at = boot_time();
+        let requested_at = (self.clock)();
         let acquire = StoreOperation::Acquire {
             lease: name.into(),
             owner: self.owner.clone(),
             ttl_ms: self.ttl.as_millis() as u64,
         };
         operations.push(acquire);
-        let mut results = self.store.submit(operations).await?;
+        let mut results = self.grantor.store.submit(operations).await?;
         self.has_abandoned.store(false, Ordering::Relaxed);
         let grant = match results.pop() {
             Some(OperationOutcome::Granted(grant)) => grant,
@@ -172,6 +189,12 @@ impl LeaseKeeper {
                 return Err(StoreError::new(StoreErrorKind::Unknown, message));
             }
         };
+        if !self.is_valid(requested_at) {
+            // I5: another node may have it by now.
+            let message = format!("lease `{name}` was granted too late to be used");
+            return Err(StoreError::new(StoreErrorKind::Unknown, message));
+        }
+
         let worker = [&*self.worker];
         self.metrics.acquired.with_label_values(&worker).inc();
         if grant.stolen_from.is_some() {
@@ -182,6 +205,7 @@ impl LeaseKeeper {
             epoch: grant.epoch,
             first_epoch: grant.since,
             requested_at,
+            renewing_since: None,
             lost: lost.clone(),
         };
         if let Some(previous) = self.lock().insert(name.to_owned(), lease) {
@@ -205,7 +229,7 @@ impl LeaseKeeper {
             epoch: held.epoch,
         };
         let limit = self.ttl / 4;
-        match tokio::time::timeout(limit, self.store.submit(vec![release])).await {
+        match tokio::time::timeout(limit, self.grantor.store.submit(vec![release])).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => {
                 tracing::warn!(lease = name, %error, "cannot release lease; it will expire");
@@ -224,7 +248,7 @@ impl LeaseKeeper {
     /// Returns the number of leases held, and whether all were renewed in time. An abandoned lease
     /// counts as not renewed.
     pub(crate) fn state(&self) -> (usize, bool) {
-        let now = boot_time();
+        let now = (self.clock)();
         let held = self.lock();
         let is_late = |lease: &HeldLease| now.saturating_sub(lease.requested_at) > self.ttl * 3 / 4;
         let has_abandoned = self.has_abandoned.load(Ordering::Relaxed);
@@ -234,124 +258,41 @@ impl LeaseKeeper {
         )
     }
 
-    /// Renews leases as they come due, until `stop` is cancelled.
-    pub(crate) async fn renew(self: Arc<Self>, stop: CancellationToken) {
-        loop {
-            tokio::select! {
-                () = stop.cancelled() => return,
-                () = tokio::time::sleep(RENEW_TICK) => {}
-            }
-            let requested_at = boot_time();
-            let due: Vec<(String, u64)> = self
-                .lock()
-                .iter()
-                .filter(|(_, held)| {
-                    requested_at.saturating_sub(held.requested_at) + RENEW_TICK >= self.ttl / 2
-                })
-                .map(|(name, held)| (name.clone(), held.epoch))
-                .collect();
-            if due.is_empty() && self.has_abandoned.load(Ordering::Relaxed) {
-                self.probe_store().await;
-            }
-            for chunk in due.chunks(RENEWALS_MAX) {
-                self.renew_batch(chunk, requested_at).await;
-            }
-        }
+    pub(crate) fn holds(&self, name: &str) -> bool {
+        self.lock().contains_key(name)
     }
 
-    /// Checks whether the store is responding again, since there may be no further lease request
-    /// that would show it.
-    async fn probe_store(&self) {
-        // The store rejects this because no lease has epoch 0, but a rejection is still a response.
-        let release = StoreOperation::Release {
-            lease: "answer".into(),
-            owner: self.owner.clone(),
-            epoch: 0,
-        };
-        let response = self.store.submit(vec![release]);
-        if let Ok(Ok(_)) = tokio::time::timeout(self.ttl / 5, response).await {
-            self.has_abandoned.store(false, Ordering::Relaxed);
-        }
-    }
-
-    async fn renew_batch(&self, due: &[(String, u64)], requested_at: Duration) {
-        let operations = due.iter().map(|(name, epoch)| StoreOperation::Renew {
-            lease: name.as_str().into(),
-            owner: self.owner.clone(),
-            epoch: *epoch,
-            ttl_ms: self.ttl.as_millis() as u64,
-        });
-        let submitted = self.store.submit(operations.collect());
-        // I5: every call has a timeout short enough for several attempts within the lease's
-        // lifetime.
-        let results = match tokio::time::timeout(self.ttl / 5, submitted).await {
-            Ok(Ok(results)) => results,
-            Ok(Err(error)) => return self.record_renewal_failure(due, &error),
-            Err(_) => return self.record_renewal_failure(due, &"timed out"),
-        };
-        self.has_abandoned.store(false, Ordering::Relaxed);
-        let mut held = self.lock();
-        for ((name, epoch), answer) in due.iter().zip(results) {
-            let Some(lease) = held.get_mut(name).filter(|lease| lease.epoch == *epoch) else {
-                continue;
-            };
-            match answer {
-                OperationOutcome::Renewed { .. } => lease.requested_at = requested_at,
-                OperationOutcome::Refused(
-                    refusal @ (OperationRejection::Stale { .. } | OperationRejection::Held(_)),
-                ) => {
-                    tracing::error!(lease = name, %refusal, "lost lease to another owner");
-                    if let Some(lease) = held.remove(name) {
-                        lease.lost.cancel();
-                    }
-                }
-                other => {
-                    tracing::warn!(lease = name, answer = ?other, "cannot renew lease; retrying");
-                    self.metrics
-                        .renew_errors
-                        .with_label_values(&[&*self.worker])
-                        .inc();
-                }
-            }
-        }
-        drop(held);
-        self.update_gauge();
-    }
-
-    fn record_renewal_failure(&self, due: &[(String, u64)], reason: &dyn std::fmt::Display) {
-        tracing::warn!(leases = due.len(), %reason, "cannot renew leases; retrying");
-        self.metrics
-            .renew_errors
-            .with_label_values(&[&*self.worker])
-            .inc_by(due.len() as u64);
-    }
-
-    /// Abandons leases that were not renewed in time, until `stop` is cancelled.
-    pub(crate) async fn watch(self: Arc<Self>, stop: CancellationToken) {
+    /// Returns whether work may still rely on a request that was sent at this time.
+    fn is_valid(&self, requested_at: Duration) -> bool {
         let margin = (self.ttl / 10).max(Duration::from_secs(1));
+        (self.clock)() + margin < requested_at + self.ttl
+    }
+
+    /// Abandons leases that were not renewed in time, until the future is dropped.
+    pub(crate) async fn abandon_when_overdue(&self) {
         loop {
-            tokio::select! {
-                () = stop.cancelled() => return,
-                () = tokio::time::sleep(WATCH_TICK) => {}
+            tokio::time::sleep(WATCH_TICK).await;
+            let overdue: Vec<_> = self
+                .lock()
+                .extract_if(|_, held| !self.is_valid(held.requested_at))
+                .collect();
+            if overdue.is_empty() {
+                continue;
             }
-            let now = boot_time();
-            let mut lost = Vec::new();
-            self.lock().retain(|name, held| {
-                let is_valid = now.saturating_sub(held.requested_at) + margin < self.ttl;
-                if !is_valid {
-                    held.lost.cancel();
-                    lost.push(name.clone());
-                }
-                is_valid
-            });
-            for lease in &lost {
-                // I5: the work stops before another node can acquire the lease.
+
+            // I5: the work stops before another node can acquire the lease.
+            for (_, held) in &overdue {
+                held.lost.cancel();
+            }
+            for (lease, _) in &overdue {
                 tracing::error!(lease, "abandoning lease that could not be renewed in time");
             }
-            if !lost.is_empty() {
-                self.has_abandoned.store(true, Ordering::Relaxed);
-                self.update_gauge();
-            }
+            self.metrics
+                .renew_errors
+                .with_label_values(&[&*self.worker])
+                .inc_by(overdue.len() as u64);
+            self.has_abandoned.store(true, Ordering::Relaxed);
+            self.update_gauge();
         }
     }
 
@@ -376,42 +317,9 @@ fn count_workflow_leases(held: &HashMap<String, HeldLease>) -> usize {
     workflow_leases.count()
 }
 
-/// Maximum number of renewals per command.
-const RENEWALS_MAX: usize = 1000;
-
 /// Returns the time since boot, including time spent suspended.
 fn boot_time() -> Duration {
     let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
     let nanoseconds = u32::try_from(time.tv_nsec).unwrap_or(0);
     Duration::new(u64::try_from(time.tv_sec).unwrap_or(0), nanoseconds)
-}
-
-#[cfg(test)]
-mod tests {
-    use hermod_storage::MemoryStore;
-
-    use super::*;
-
-    fn leases(store: &Arc<MemoryStore>, node: u64) -> LeaseKeeper {
-        let owner = LeaseOwner { node, start: 1 };
-        let ttl = Duration::from_secs(10);
-        LeaseKeeper::new(store.clone(), owner, ttl, "worker", &Registry::new()).unwrap()
-    }
-
-    #[tokio::test]
-    async fn i5_ownership_excludes_epochs_before_another_owner() {
-        let store = Arc::new(MemoryStore::new());
-        let (ours, theirs) = (leases(&store, 1), leases(&store, 2));
-        let first = ours.acquire("l").await.unwrap().unwrap().grant.epoch;
-        let second = ours.acquire("l").await.unwrap().unwrap().grant.epoch;
-        assert!(ours.covers("l", first) && ours.covers("l", second));
-        assert!(!ours.covers("l", second + 1) && !theirs.covers("l", second));
-        ours.release("l").await;
-        assert!(!ours.covers("l", second));
-        let their_epoch = theirs.acquire("l").await.unwrap().unwrap().grant.epoch;
-        theirs.release("l").await;
-        let last = ours.acquire("l").await.unwrap().unwrap().grant.epoch;
-        assert!(ours.covers("l", last));
-        assert!(!ours.covers("l", second) && !ours.covers("l", their_epoch));
-    }
 }

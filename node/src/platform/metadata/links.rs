@@ -17,6 +17,8 @@ use hermod_storage::registry::WORKER_TTL_MS;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use crate::platform::base::fitness::NodeFitness;
+
 /// How long probes must fail after a peer is known to be up before its link counts as cut. A node
 /// that starts is reached by some of its peers a moment before the others.
 const CUT_CONFIRMATION: Duration = Duration::from_secs(1);
@@ -46,6 +48,8 @@ pub(crate) struct LinkReport {
     reached: BTreeMap<u64, u64>,
     /// The names of the peers that are up, but that the node cannot reach.
     cut: Vec<String>,
+    /// Absent before 0.4.0.
+    pub(crate) fitness: Option<NodeFitness>,
 }
 
 /// The result of a probe.

@@ -15,6 +15,7 @@ use super::{
     links::LinkTable,
     relay::{RelayChannel, relayed_response},
 };
+use crate::platform::base::cluster_runtime::ClusterRuntime;
 
 /// The topic of link probes, which are never relayed. Members have no other use for it among
 /// themselves, so earlier versions refuse it.
@@ -27,13 +28,20 @@ const ROUTE_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 pub(super) struct MeshChannel {
     direct: Arc<dyn RpcChannel>,
     links: Arc<LinkTable>,
+    /// Owns the connections, whoever makes the call that opens one.
+    runtime: ClusterRuntime,
 }
 
 impl MeshChannel {
-    pub(super) fn over(direct: Arc<dyn RpcChannel>, links: &Arc<LinkTable>) -> Arc<dyn RpcChannel> {
+    pub(super) fn over(
+        direct: Arc<dyn RpcChannel>,
+        links: &Arc<LinkTable>,
+        runtime: &ClusterRuntime,
+    ) -> Arc<dyn RpcChannel> {
         Arc::new(Self {
             direct,
             links: links.clone(),
+            runtime: runtime.clone(),
         })
     }
 }
@@ -49,7 +57,10 @@ impl RpcChannel for MeshChannel {
         let target = call.to;
         let relay = self.links.relay_for(target);
         let Some(relay) = relay.filter(|_| call.topic != PROBE_TOPIC) else {
-            return self.direct.call(address, call, timeout).await;
+            return self
+                .runtime
+                .adopt(self.direct.call(address, call, timeout))
+                .await;
         };
 
         // A relay stays silent if the target dies during the call.
@@ -60,7 +71,7 @@ impl RpcChannel for MeshChannel {
         };
         tokio::select! {
             biased;
-            response = self.direct.call(&relay.address, call, timeout) => response,
+            response = self.runtime.adopt(self.direct.call(&relay.address, call, timeout)) => response,
             () = route_lost => Err(RpcError::Unknown {
                 address: address.to_owned(),
                 reason: format!("the route through node `{}` was lost", relay.name),

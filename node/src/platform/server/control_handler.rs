@@ -37,7 +37,7 @@ use crate::{
         base::{buffer_records, node_id::hex},
         cluster::{buffer_groups, removal, status},
         context::PlatformContext,
-        scheduler::worker::lost_marker_key,
+        scheduler::{stalled, worker::lost_marker_key},
     },
 };
 use holds::CopyHolds;
@@ -250,6 +250,7 @@ impl PlatformControlHandler {
         response["members"] = members.collect();
         response["advice"] = json!(status.advice);
         response["buffer_groups"] = json!(groups);
+        response["stalled_workflows"] = json!(stalled::workflows(&self.context).await);
         response["cluster"] = json!(hex(local.cluster));
         response["applied"] = json!(local.applied);
         response["last_log"] = json!(local.last_log);

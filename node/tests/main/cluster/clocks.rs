@@ -10,21 +10,27 @@ use crate::process::{HERMOD_BINARY, run, text, wait_for};
 impl NodeProcessCluster {
     /// Restarts a node under libfaketime, with its system clock at an offset such as `+1d`.
     fn restart_with_clock(&mut self, index: usize, offset: &str) {
-        let dir = self.node_dir(index);
-        let script = format!(
-            "#!/bin/sh\nLD_PRELOAD=$(faketime -m now printenv LD_PRELOAD) FAKETIME={offset} \
-             FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0 exec '{HERMOD_BINARY}' \"$@\"\n"
+        let environment = format!(
+            "LD_PRELOAD=$(faketime -m now printenv LD_PRELOAD) FAKETIME={offset} \
+             FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0"
         );
+        self.restart_with_environment(index, &environment);
+    }
+
+    /// Restarts a node with variables that are given as assignments for a shell.
+    pub(super) fn restart_with_environment(&mut self, index: usize, environment: &str) {
+        let dir = self.node_dir(index);
+        let script = format!("#!/bin/sh\n{environment} exec '{HERMOD_BINARY}' \"$@\"\n");
         fs::write(dir.join("script"), script).unwrap();
         // A file that this process has written may still be open in a child that it has forked.
         let installed = std::process::Command::new("install")
-            .args(["script", "skewed"])
+            .args(["script", "wrapper"])
             .current_dir(&dir)
             .status();
         assert!(installed.unwrap().success());
 
         self.nodes[index].take().unwrap().kill();
-        self.binaries[index] = dir.join("skewed");
+        self.binaries[index] = dir.join("wrapper");
         self.nodes[index] = Some(self.start_node(index));
         self.wait_for_fault_tolerance(1);
     }

@@ -23,6 +23,7 @@ const NODE_ALERT_KINDS: readonly Alert["kind"][] = [
   "buffer_under_replicated",
   "clock_skew",
   "replica_conflict",
+  "slow_disk",
 ];
 
 export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {

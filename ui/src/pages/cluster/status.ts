@@ -22,6 +22,9 @@ export function clusterWarnings(cluster: Cluster): string[] {
   for (const [node, skewMs] of Object.entries(cluster.clock_skew_ms ?? {})) {
     warnings.push(strings.clockSkew(node, skewMs));
   }
+  for (const [node, syncMs] of Object.entries(cluster.slow_sync_ms ?? {})) {
+    warnings.push(strings.slowDisk(node, syncMs));
+  }
   const workflows = cluster.unreplicated_workflows ?? [];
   const shown = workflows.slice(0, LISTED_WORKFLOWS_MAX);
   if (shown.length > 0) warnings.push(strings.unreplicated(shown, workflows.length - shown.length));

@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::{
     CLUSTER_BUFFER, CONNECTORS, ClusterCompatibility, EDITIONS, FILE_BUFFER_ALIAS,
     INTEGRITY_ALERTS, MANAGED_SERVICES, NAMED_CONNECTIONS, OIDC_EMAIL_RULES, OutdatedMember,
-    RETENTION, SCHEMAS, STEP_SETTINGS, STEPS,
+    RETENTION, SCHEMAS, SLOW_DISKS, STEP_SETTINGS, STEPS,
 };
 use connectors::{
     config_unsupported_at_level_6, config_unsupported_at_level_7, config_unsupported_at_level_8,
@@ -173,6 +173,7 @@ impl ClusterCompatibility {
                 ("table_diverged", CLUSTER_BUFFER),
                 ("clock_skew", INTEGRITY_ALERTS),
                 ("replica_conflict", INTEGRITY_ALERTS),
+                ("slow_disk", SLOW_DISKS),
             ];
             return levels
                 .into_iter()

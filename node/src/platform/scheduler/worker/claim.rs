@@ -12,7 +12,7 @@ use crate::{
     platform::{
         base::{
             duration::CoarseDuration,
-            worker_record::{LAST_SEEN, UP_SINCE},
+            worker_record::{LAST_SEEN, UP_SINCE, worker_lease},
         },
         context::PlatformContext,
         metadata::leases::AcquiredLease,
@@ -55,11 +55,6 @@ fn ignore_unavailable(error: StoreError) -> Result<(), CommandError> {
         StoreErrorKind::Unavailable | StoreErrorKind::Unknown => Ok(()),
         _ => Err(CommandError::new(ErrorCode::Store, error)),
     }
-}
-
-/// Returns the name of the lease on a worker ID.
-fn worker_lease(worker: &str) -> String {
-    format!("worker/{worker}")
 }
 
 impl WorkerIdClaim {

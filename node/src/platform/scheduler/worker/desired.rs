@@ -24,7 +24,7 @@ use crate::platform::{
         node_id::hex,
         worker_record,
     },
-    cluster::tombstones,
+    cluster::{heartbeat, tombstones},
     cluster_buffer::{
         LedGroup,
         placement::{self, RequestedBuffer},
@@ -128,9 +128,19 @@ impl LiveWorkers {
             settled: HashSet::new(),
             by_node: HashMap::new(),
         };
+        let mut stragglers = HashSet::new();
+        let mut has_substitute = false;
         for worker in workers {
             if !worker_record::is_live(&worker, now_ms, context.ttl) {
                 continue;
+            }
+            // This node does not wait for its own heartbeat to reach its slow copy of the store.
+            if worker_record::is_straggler(&worker)
+                || (worker.id == context.guid && heartbeat::is_straggler(context))
+            {
+                stragglers.insert(worker.id.clone());
+            } else if worker_record::shard(&worker).is_none() {
+                has_substitute = true;
             }
             if worker_record::is_settled(&worker, now_ms, context.ttl) {
                 live.settled.insert(worker.id.clone());
@@ -142,6 +152,11 @@ impl LiveWorkers {
         }
         if !live.ids.contains(&context.guid) {
             live.ids.push(context.guid.clone());
+        }
+
+        // I14: a slow worker is better than none.
+        if has_substitute {
+            live.ids.retain(|id| !stragglers.contains(id));
         }
         live
     }

@@ -99,12 +99,17 @@ impl WorkflowStarter {
         match self.start(&id, &desired, &acquired, group_lease).await {
             Ok(running) => WorkerTaskOutcome::Started(id, Box::new(running)),
             Err(reason) => {
+                // I14: a backoff would keep the workflow waiting after the cluster has recovered.
+                let is_interrupted =
+                    acquired.lost.is_cancelled() || !self.context.store().health().writable;
                 self.context.leases.release(&lease).await;
-                if desired
-                    .group
-                    .as_ref()
-                    .is_some_and(|group| group.ended.is_cancelled())
+                if is_interrupted
+                    || desired
+                        .group
+                        .as_ref()
+                        .is_some_and(|group| group.ended.is_cancelled())
                 {
+                    tracing::debug!(workflow = id, reason, "the start was interrupted; retrying");
                     return WorkerTaskOutcome::LeaseUnavailable(id);
                 }
                 WorkerTaskOutcome::NotStarted(id, Box::new(desired), reason)
@@ -173,12 +178,15 @@ impl WorkflowStarter {
             // The workflow must stop as soon as either the session or the lease ends.
             let lost = group.ended.child_token();
             let (lease_lost, either_lost) = (acquired.lost, lost.clone());
-            self.context.tasks.spawn("lease watcher", async move {
-                either_lost
-                    .run_until_cancelled(lease_lost.cancelled())
-                    .await;
-                either_lost.cancel();
-            });
+            self.context
+                .metadata
+                .runtime
+                .spawn(&self.context.tasks, "lease watcher", async move {
+                    either_lost
+                        .run_until_cancelled(lease_lost.cancelled())
+                        .await;
+                    either_lost.cancel();
+                });
             AcquiredLease { lost, ..acquired }
         }))
     }
@@ -327,12 +335,15 @@ impl WorkflowStarter {
         });
         // I5: aborting a workflow that lost its lease does not depend on the worker loop.
         let handle = workflow.clone();
-        context.tasks.spawn("lost lease", async move {
-            tokio::select! {
-                () = lost.cancelled() => handle.abort(),
-                _ = handle.ended() => {}
-            }
-        });
+        context
+            .metadata
+            .runtime
+            .spawn(&context.tasks, "lost lease", async move {
+                tokio::select! {
+                    () = lost.cancelled() => handle.abort(),
+                    _ = handle.ended() => {}
+                }
+            });
     }
 
     /// Warns, in the log and in the status, about keys that an earlier release stored and that have

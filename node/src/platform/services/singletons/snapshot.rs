@@ -17,7 +17,7 @@ use super::vitals::{PREFIX, STALE_AFTER_MS, VitalsReport};
 use crate::platform::{
     cluster::{members, status},
     context::PlatformContext,
-    documents::compatibility::{CLUSTER_BUFFER, INTEGRITY_ALERTS, TABLE_STATUS},
+    documents::compatibility::{CLUSTER_BUFFER, INTEGRITY_ALERTS, SLOW_DISKS, TABLE_STATUS},
     scheduler::{backlogs, cluster_status},
 };
 
@@ -96,6 +96,13 @@ async fn observe_nodes(context: &PlatformContext, observation: &mut BufferObserv
     for (node, skew_ms) in status::skewed_clocks(context).await {
         let text = status::describe_clock_skew(&node, skew_ms);
         observation.skewed_clocks.insert(node, text);
+    }
+
+    if context.compatibility.all_support(SLOW_DISKS) {
+        for (node, sync_ms) in status::slow_syncs(context).await {
+            let text = status::describe_slow_syncs(&node, sync_ms);
+            observation.slow_disks.insert(node, text);
+        }
     }
 }
 
