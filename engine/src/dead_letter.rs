@@ -3,20 +3,24 @@
 //!
 //! A workflow's dead letters form a stream in the write-ahead log, so a failed delivery is recorded
 //! as durably as the message itself (I3). The state of each is a two-bit mark in a register that
-//! holds 8,192 marks. A prefix without open dead letters is trimmed.
+//! holds 8,192 marks. A prefix without open dead letters is trimmed, and [`compaction`] removes
+//! the closed ones behind an open one.
 //!
 //! [`sink_sync`] copies dead letters to a sink, [`coordinator`] holds the shared state of automatic
 //! replay, and [`crash_guard`] finds the messages to quarantine.
 
+mod compaction;
 pub(crate) mod coordinator;
 pub(crate) mod correction;
 pub(crate) mod crash_guard;
 mod document;
 mod error;
 mod export;
+mod kept;
 mod key_order;
 mod marks;
 mod pending_replays;
+mod read;
 mod record;
 mod registry;
 mod replay;
@@ -28,12 +32,12 @@ mod write;
 
 use std::{
     fmt,
+    ops::Range,
     sync::{Arc, OnceLock},
 };
 
-use bytes::Bytes;
 use hermod_sdk::{Message, Text};
-use hermod_wal::{Batch, Log, LogReadLimit, ReadVisibility, Seq, StreamId};
+use hermod_wal::{Batch, Log, Seq, StreamId};
 use serde::Serialize;
 
 use crate::{
@@ -42,12 +46,12 @@ use crate::{
         envelope::ReplayOf,
         keys,
         log::{DataLog, LogError},
-        wire::WireError,
     },
 };
 
 pub(crate) use document::{DeadLetterDocument, DeadLetterRef, ExportedLetterState, prefix};
 pub use error::DeadLetterError;
+use kept::{KeptIndex, KeptLayout};
 pub(crate) use key_order::{KeyQueues, WAITS};
 pub(crate) use record::DeadLetterEntry;
 pub(crate) use registry::DeadLetterRegistry;
@@ -214,8 +218,31 @@ impl DeadLetterQueue {
         }
     }
 
-    pub(crate) fn stream(&self) -> StreamId {
-        self.stream
+    /// Returns the streams that hold the dead letters.
+    pub(crate) fn streams(&self) -> Vec<StreamId> {
+        (0..2)
+            .filter_map(|side| {
+                self.log
+                    .log()
+                    .find_stream(&keys::kept_dead_letters(&self.workflow, side))
+            })
+            .chain([self.stream])
+            .collect()
+    }
+
+    /// Returns the numbers of the dead letters that compaction has not reached.
+    fn stream_range(&self) -> Range<u64> {
+        let bounds = self.log.log().bounds(self.stream);
+        bounds.map_or(0..0, |bounds| bounds.first.0..bounds.durable.0)
+    }
+
+    fn kept_index(&self) -> KeptIndex {
+        KeptIndex::read(self.log.log(), &self.workflow)
+    }
+
+    /// Waits until the log applies no backpressure.
+    pub(crate) async fn wait_for_log_capacity(&self) {
+        self.log.log().wait_for_capacity().await;
     }
 
     /// Returns the per-key queues that preserve order behind dead letters.
@@ -230,8 +257,9 @@ impl DeadLetterQueue {
 
     /// Returns the first retained sequence number and the next one to be assigned.
     pub fn bounds(&self) -> (u64, u64) {
-        let bounds = self.log.log().bounds(self.stream);
-        bounds.map_or((0, 0), |bounds| (bounds.first.0, bounds.durable.0))
+        let range = self.stream_range();
+        let first_kept = KeptLayout::read(self.log.log(), &self.workflow).first_open;
+        (first_kept.unwrap_or(range.start), range.end)
     }
 
     /// Returns the number of open dead letters.
@@ -241,16 +269,27 @@ impl DeadLetterQueue {
 
     /// Returns the number of open dead letters in `from..until`.
     pub fn count_between(&self, from: u64, until: u64) -> u64 {
-        let (first, next) = self.bounds();
-        marks::count_open(
+        let range = self.stream_range();
+        let kept = self.count_kept(&self.kept_index(), from..until.min(range.start));
+        kept + marks::count_open(
             self.log.log(),
             &self.workflow,
-            first.max(from),
-            next.min(until),
+            range.start.max(from),
+            range.end.min(until),
         )
     }
 
-    /// Returns up to `limit` dead letters starting at `from`, including closed ones.
+    fn count_kept(&self, index: &KeptIndex, range: Range<u64>) -> u64 {
+        let mut states = marks::MarkReader::new(self.log.log(), &self.workflow);
+        index
+            .numbers(range.start)
+            .take_while(|seq| *seq < range.end)
+            .filter(|seq| states.state(*seq) == DeadLetterState::Open)
+            .count() as u64
+    }
+
+    /// Returns up to `limit` dead letters starting at `from`, including the closed ones whose space
+    /// has not been freed yet. Their sequence numbers can therefore have gaps.
     ///
     /// # Errors
     /// [`DeadLetterError::Damaged`] identifies an unreadable record; continue after it.
@@ -271,46 +310,31 @@ impl DeadLetterQueue {
         self.read(from, limit, record::decode_failure)
     }
 
-    fn read(
-        &self,
-        from: u64,
-        limit: usize,
-        decode: fn(&Bytes) -> Result<DeadLetterEntry, WireError>,
-    ) -> Result<Vec<DeadLetter>, DeadLetterError> {
-        let from = from.max(self.bounds().0);
-        let limit = LogReadLimit {
-            records: limit,
-            bytes: 8 << 20,
-        };
-        let records = self
-            .log
-            .log()
-            .read(self.stream, Seq(from), limit, ReadVisibility::Durable);
-        let records = records.map_err(|error| corrupt_error(from, &error))?;
-        let mut dead_letters = Vec::with_capacity(records.len());
-        let mut states = marks::MarkReader::new(self.log.log(), &self.workflow);
-        for record in records {
-            let seq = record.seq.0;
-            let entry = decode(&record.payload).map_err(|error| corrupt_error(seq, &error))?;
-            dead_letters.push(entry.into_dead_letter(seq, states.state(seq)));
-        }
-        Ok(dead_letters)
-    }
-
     /// Returns the state of a dead letter, or `None` if it was closed too long ago to tell how.
     pub(crate) fn state_of(&self, seq: u64) -> Option<DeadLetterState> {
         let state = marks::MarkReader::new(self.log.log(), &self.workflow).state(seq);
-        (state != DeadLetterState::Open || seq >= self.bounds().0).then_some(state)
+        let is_known = state != DeadLetterState::Open
+            || seq >= self.stream_range().start
+            || self.kept_index().numbers(seq).next() == Some(seq);
+        is_known.then_some(state)
     }
 
     /// Returns one dead letter.
+    ///
+    /// # Errors
+    /// [`DeadLetterError::Closed`] if it follows an open one and its space has been freed.
     pub fn get(&self, seq: u64) -> Result<DeadLetter, DeadLetterError> {
         let (first, next) = self.bounds();
-        let missing = DeadLetterError::Missing { seq, first, next };
         if seq < first || seq >= next {
-            return Err(missing);
+            return Err(DeadLetterError::Missing { seq, first, next });
         }
-        self.list(seq, 1)?.pop().ok_or(missing)
+
+        // If the dead letter is gone, the list starts at a later one.
+        let found = match self.list(seq, 1) {
+            Err(DeadLetterError::Damaged { seq: later, .. }) if later > seq => None,
+            listed => listed?.pop().filter(|found| found.seq == seq),
+        };
+        found.ok_or(DeadLetterError::Closed { seq })
     }
 
     /// Returns the dead letters in `seqs`. Fails if any of them is missing or closed.
@@ -357,7 +381,7 @@ impl DeadLetterQueue {
     }
 
     fn put_marks(&self, dead_letters: &[DeadLetter], state: DeadLetterState, batch: &mut Batch) {
-        let (first, next) = self.bounds();
+        let range = self.stream_range();
         let seqs: Vec<u64> = dead_letters
             .iter()
             .map(|dead_letter| dead_letter.seq)
@@ -368,10 +392,10 @@ impl DeadLetterQueue {
             &self.workflow,
             &seqs,
             state,
-            first..next,
+            range.clone(),
             batch,
         );
-        if first_open > first {
+        if first_open > range.start {
             batch.trim(self.stream, Seq(first_open));
         }
         batch.reserved();

@@ -81,7 +81,7 @@ impl fmt::Display for CapacityShortage {
                 let hint = if *is_mostly_backlog {
                     "most of it is backlog: fix the sink that is behind"
                 } else {
-                    "dead letters and operator state count against it: replay or discard dead letters, oldest first"
+                    "dead letters and operator state count against it: replay or discard dead letters"
                 };
                 write!(
                     f,

@@ -104,7 +104,7 @@ impl DeadLetterQueue {
         self.commit_batch(|batch| batch.unset(register)).await
     }
 
-    async fn commit_batch(&self, build: impl Fn(&mut Batch)) -> Result<(), LogError> {
+    pub(super) async fn commit_batch(&self, build: impl Fn(&mut Batch)) -> Result<(), LogError> {
         self.log
             .append(|| {
                 let mut batch = Batch::new();

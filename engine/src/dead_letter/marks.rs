@@ -5,11 +5,14 @@ use std::ops::Range;
 use bytes::Bytes;
 use hermod_wal::{Batch, Log};
 
-use super::DeadLetterState;
+use super::{
+    DeadLetterState,
+    kept::{KeptIndex, KeptLayout},
+};
 use crate::storage::keys;
 
 /// Dead letters per register.
-const MARKS_PER_CHUNK: u64 = 8192;
+pub(super) const MARKS_PER_CHUNK: u64 = 8192;
 const CHUNK_BYTES: usize = (MARKS_PER_CHUNK / 4) as usize;
 
 /// Reads the marks of nearby dead letters, caching the current register.
@@ -62,9 +65,10 @@ pub(super) fn count_open(log: &Log, workflow: &str, first: u64, next: u64) -> u6
     open
 }
 
-/// Adds the marks to a batch and returns the lowest sequence number that is still open.
+/// Adds the marks to a batch and returns the lowest sequence number in `bounds` that is still open.
 ///
-/// Registers of fully trimmed chunks are removed in the same batch.
+/// Registers of fully trimmed chunks are removed in the same batch, unless they have kept dead
+/// letters.
 pub(super) fn put(
     log: &Log,
     workflow: &str,
@@ -90,13 +94,27 @@ pub(super) fn put(
         .clone()
         .find(|seq| state(*seq) == DeadLetterState::Open)
         .unwrap_or(bounds.end);
+
+    let kept = KeptIndex::read(log, workflow);
+    if let Some(first) = kept.layout.first_open.filter(|first| seqs.contains(first)) {
+        let layout = KeptLayout {
+            first_open: kept
+                .numbers(first)
+                .find(|seq| state(*seq) == DeadLetterState::Open),
+            ..kept.layout
+        };
+        layout.put(workflow, batch);
+    }
+
     for (chunk, bytes) in &chunks {
-        if *chunk >= first_open / MARKS_PER_CHUNK {
+        if *chunk >= first_open / MARKS_PER_CHUNK || kept.has_chunk(*chunk) {
             batch.set(&keys::marks(workflow, *chunk), bytes);
         }
     }
     for chunk in bounds.start / MARKS_PER_CHUNK..first_open / MARKS_PER_CHUNK {
-        batch.unset(&keys::marks(workflow, chunk));
+        if !kept.has_chunk(chunk) {
+            batch.unset(&keys::marks(workflow, chunk));
+        }
     }
     first_open
 }

@@ -24,7 +24,12 @@ impl DeadLetterQueue {
         let usage = log.quota_usage(self.stream)?;
         let margin = usage.limit_bytes / 4;
         let is_over = usage.used_bytes > usage.limit_bytes.saturating_add(margin)
-            && log.stream_bytes(self.stream)? > margin;
+            && self
+                .streams()
+                .into_iter()
+                .filter_map(|stream| log.stream_bytes(stream))
+                .sum::<u64>()
+                > margin;
         // A replay through a ring buffer frees nothing until the sinks advance, so blocking it
         // would deadlock.
         (is_over && self.update_lock.try_lock().is_ok()).then_some(CapacityShortage::Quota {

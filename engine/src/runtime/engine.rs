@@ -2,6 +2,7 @@
 
 mod buffer_change;
 mod cluster;
+pub(crate) mod dead_letter_compaction;
 pub(crate) mod deletion;
 pub(crate) mod salvage;
 mod transfer;
@@ -50,6 +51,7 @@ struct EngineInner {
     tasks: TaskGroup,
     running: Mutex<HashMap<Text, Arc<PipelineShared>>>,
     dead_letter_queues: Arc<DeadLetterRegistry>,
+    compactor: dead_letter_compaction::DeadLetterCompactor,
     /// The replicated logs that this node may write to.
     cluster_logs: Mutex<Vec<ClusterLog>>,
     /// Held while workflow gauges are updated or removed.
@@ -82,6 +84,7 @@ impl Engine {
             tasks: TaskGroup::new(),
             running: Mutex::default(),
             dead_letter_queues: Arc::default(),
+            compactor: dead_letter_compaction::DeadLetterCompactor::new(),
             cluster_logs: Mutex::default(),
             gauges: Mutex::default(),
             paused: Mutex::default(),
@@ -416,6 +419,7 @@ impl Engine {
         // A remote buffer has its own log, and its server enforces the limits.
         if remote_buffer.is_none() {
             pipeline.enforce_quota();
+            self.start_dead_letter_compaction();
         }
         if let Some((sink, node_id)) = dead_letter_sink {
             let tombstone = self.preceding_tombstone(&pipeline.shared().plan.id);

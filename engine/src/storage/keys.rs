@@ -14,6 +14,8 @@
 //! | `position/{workflow}/{source}/{part}` | register | position of one part of a source; the part's name may contain `/` |
 //! | `shape/{stream}/{number}/{part}` | register | schema of rows in a buffer stream ([`super::row_schemas`]) |
 //! | `marks/{workflow}/{chunk}` | register | status of 8,192 dead letters |
+//! | `dlq-kept/{workflow}/{side}` | stream | dead letters that were open when compaction removed the closed ones around them |
+//! | `kept/{workflow}/{part}` | register | the index of those dead letters |
 //! | `dlq-closed/{workflow}` | stream | sequence numbers of closed dead letters, until the dead-letter sink is notified |
 //! | `copied/{workflow}` | register | sequence number after the last dead letter copied to the dead-letter sink, u64, and the sink's ID |
 //! | `taken/{workflow}` | register | dead letters taken over from other nodes, until the dead-letter sink is notified |
@@ -128,6 +130,19 @@ pub(crate) fn resend_job(scope: &str) -> String {
 
 pub(crate) fn dead_letter_stream(workflow: &str) -> String {
     format!("dlq/{workflow}")
+}
+
+pub(crate) fn kept_dead_letters(workflow: &str, side: u8) -> String {
+    format!("dlq-kept/{workflow}/{side}")
+}
+
+pub(crate) fn kept_index(workflow: &str, part: impl std::fmt::Display) -> String {
+    format!("kept/{workflow}/{part}")
+}
+
+/// Returns the workflow whose dead letters a stream holds, if it holds any.
+pub(crate) fn dead_letter_owner(stream: &str) -> Option<&str> {
+    scope_of(stream).filter(|_| stream.starts_with("dlq/") || stream.starts_with("dlq-kept/"))
 }
 
 pub(crate) fn closed_dead_letters(workflow: &str) -> String {

@@ -97,3 +97,38 @@ async fn i13_ring_buffer_dead_letters_stop_at_default_quota_and_can_be_replayed(
     }
     assert_eq!(dlq.count(), 0);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i13_closed_dead_letters_behind_an_open_one_do_not_block_the_source() {
+    let dir = tempfile::tempdir().unwrap();
+    let sink = MemorySink::new().with_responder(|_| WriteAction::Reject);
+    let mut plan = plan("w", push_source(), vec![sink_plan("out", &sink)]);
+    plan.acknowledge = AcknowledgmentLevel::Durable;
+    plan.buffer = BufferPlan::File {
+        bytes_max: Some(20_000),
+    };
+    let log = open_log(dir.path());
+    let engine = engine(Some(&log));
+    let workflow = engine.start(plan).await.unwrap();
+    let dlq = workflow.dead_letters().unwrap();
+    let stream = log.find_stream("dlq/w").unwrap();
+
+    push(&workflow, message(0, 100)).await.unwrap();
+    for seq in 1..=3 {
+        push(&workflow, message(seq as usize, 12_000))
+            .await
+            .unwrap();
+        wait_until("it is a dead letter", || dlq.count() == 2).await;
+        dlq.discard(&[seq]).await.unwrap();
+        wait_until("its space is freed", || {
+            log.quota_usage(stream).unwrap().used_bytes < 1000
+        })
+        .await;
+    }
+
+    assert_eq!(engine.workflows_with_local_dead_letters(), ["w"]);
+    sink.set_responder(|_| WriteAction::Write);
+    workflow.replay(&[0]).await.unwrap();
+    wait_until("the oldest is delivered", || sink.count() == 1).await;
+    assert_eq!(dlq.count(), 0);
+}

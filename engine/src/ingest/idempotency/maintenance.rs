@@ -314,6 +314,7 @@ impl IdempotencyStore {
         }
         let mut group = QuotaGroup::default();
         group.streams.push(runs);
+        group.evicts_records = true;
         // This also measures the disk's free space again.
         self.log().set_quota_group(group);
         self.log().quota_usage(runs)

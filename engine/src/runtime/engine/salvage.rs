@@ -199,8 +199,15 @@ async fn move_dead_letters(
         return Ok(0);
     };
     let shared = shared_end(copy, surviving, &name).await?;
+    // Kept dead letters precede the stream, so they are shared if its first record is.
+    let shares_kept = shared > stored_range(copy, &name).start;
     write(&DataLog::new(copy.clone()), |batch| {
         batch.trim(stream, Seq(shared));
+        if shares_kept {
+            for (register, _) in copy.registers(&keys::kept_index(workflow, "")) {
+                batch.unset(&register);
+            }
+        }
     })
     .await?;
 

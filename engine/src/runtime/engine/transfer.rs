@@ -13,8 +13,7 @@ use crate::{
 impl Engine {
     /// Returns the workflows that have open dead letters in the node's own log.
     pub fn workflows_with_local_dead_letters(&self) -> Vec<String> {
-        let mut workflows =
-            self.workflows_with_records(|name| name.strip_prefix(&keys::dead_letter_stream("")));
+        let mut workflows = self.workflows_with_records(keys::dead_letter_owner);
         workflows.retain(|id| self.has_local_dead_letters(id));
         workflows
     }

@@ -22,7 +22,7 @@ impl Pipeline {
         let dead_letters = self.shared.dead_letters.iter();
         group
             .streams
-            .extend(dead_letters.map(DeadLetterQueue::stream));
+            .extend(dead_letters.flat_map(DeadLetterQueue::streams));
         // Windows close when later messages arrive, so state alone must never block ingest.
         group.dependent_streams = self.operators.iter().map(OperatorRunner::stream).collect();
         if let BufferPlan::File { bytes_max } = self.shared.plan.buffer {

@@ -101,7 +101,7 @@ pub(super) fn show(
     };
     match dead_letters.get(seq) {
         Ok(dead_letter) => Ok(Some(to_api(node, &dead_letter, true))),
-        Err(DeadLetterError::Missing { .. }) => Ok(None),
+        Err(DeadLetterError::Missing { .. } | DeadLetterError::Closed { .. }) => Ok(None),
         Err(error) => Err(api_error(&error)),
     }
 }

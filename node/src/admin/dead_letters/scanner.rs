@@ -50,25 +50,19 @@ impl<'a> DeadLetterScanner<'a> {
         while self.next < self.end {
             let remaining = usize::try_from(self.end - self.next).unwrap_or(usize::MAX);
             match (self.list)(self.dead_letters, self.next, limit.min(remaining).max(1)) {
-                Ok(chunk) => {
+                Ok(mut chunk) => {
+                    // The numbers have gaps where closed dead letters were removed.
+                    chunk.retain(|dead_letter| dead_letter.seq < self.end);
                     let Some(last) = chunk.last() else { break };
                     self.next = last.seq + 1;
                     return Ok(chunk);
                 }
                 // I6: report the corrupt record and continue with the rest.
-                Err(DeadLetterError::Damaged { seq, reason }) if seq <= self.next => {
+                Err(DeadLetterError::Damaged { seq, reason }) if seq < self.end => {
                     self.damaged.push(format!("dead letter {seq}: {reason}"));
                     self.next = self.next.max(seq) + 1;
                 }
-                Err(DeadLetterError::Damaged { seq, .. }) => {
-                    let intact = usize::try_from(seq - self.next).unwrap_or(1);
-                    let chunk = (self.list)(self.dead_letters, self.next, intact)
-                        .map_err(|error| api_error(&error))?;
-                    self.next = seq;
-                    if !chunk.is_empty() {
-                        return Ok(chunk);
-                    }
-                }
+                Err(DeadLetterError::Damaged { .. }) => break,
                 Err(error) => return Err(api_error(&error)),
             }
         }

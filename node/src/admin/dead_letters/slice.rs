@@ -119,7 +119,9 @@ impl SliceJob<'_> {
             for seq in chunk {
                 match self.queue.dead_letters.get(*seq) {
                     Ok(dead_letter) => dead_letters.push(dead_letter),
-                    Err(DeadLetterError::Missing { .. }) => outcome.skipped += 1,
+                    Err(DeadLetterError::Missing { .. } | DeadLetterError::Closed { .. }) => {
+                        outcome.skipped += 1;
+                    }
                     // I6: an unreadable dead letter counts as failed, not as missing.
                     Err(_) => outcome.failed += 1,
                 }

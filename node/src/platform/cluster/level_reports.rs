@@ -15,7 +15,9 @@ use super::peers;
 use crate::platform::{
     base::node_id::hex,
     context::PlatformContext,
-    documents::compatibility::{BLOCKS, FIRST, NEWEST, OutdatedMember, REPORT_POLL_INTERVAL},
+    documents::compatibility::{
+        BLOCKS, FIRST, KEPT_DEAD_LETTERS, NEWEST, OutdatedMember, REPORT_POLL_INTERVAL,
+    },
 };
 
 /// Key prefix of the reports; the member ID follows. Older versions treat these keys as internal
@@ -141,11 +143,16 @@ async fn refresh(context: &PlatformContext) -> bool {
         }
     }
     context.compatibility.update(outdated);
-    hermod_engine::internal::allow_blocks(
-        &context.engine,
-        context.compatibility.all_support(BLOCKS),
-    );
+    allow_formats(&context.engine, |level| {
+        context.compatibility.all_support(level)
+    });
     is_certain
+}
+
+/// Lets the engine write only the formats whose levels all members support.
+pub(crate) fn allow_formats(engine: &hermod_engine::Engine, all_support: impl Fn(u32) -> bool) {
+    hermod_engine::internal::allow_blocks(engine, all_support(BLOCKS));
+    hermod_engine::internal::allow_dead_letter_compaction(engine, all_support(KEPT_DEAD_LETTERS));
 }
 
 /// Returns a member's level and whether it is certain, given its report and the version it runs.

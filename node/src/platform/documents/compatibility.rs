@@ -15,7 +15,7 @@
 //! | 6 | `allowed_domains` and `ignore_unverified_email` in the `oidc` setting; the `file_buffer` buffer type | `333a044` |
 //! | 7 | the cluster buffer, `idempotency`, `buffer.failover`, `verify`, the `outbox` step, table status, `envelope`, `include_schema`, and the source, sink and format keys missing from `f3fb254` | `333a044` |
 //! | 8 | Kafka topic templates, snapshot blocks, and the keys missing from `333a044` | 0.3.0 |
-//! | 9 | `edition`, tombstones of deleted workflows, and the keys missing from `1c3eaaa` | 0.4.0 |
+//! | 9 | `edition`, tombstones of deleted workflows, compacted dead-letter queues, and the keys missing from `1c3eaaa` | 0.4.0 |
 
 mod checks;
 
@@ -84,6 +84,9 @@ const STEP_SETTINGS: u32 = 8;
 
 /// First level that reads blocks of snapshot rows in a buffer.
 pub(crate) const BLOCKS: u32 = 8;
+
+/// First level that finds the open dead letters of a compacted queue.
+pub(crate) const KEPT_DEAD_LETTERS: u32 = 9;
 
 /// First level that applies the tombstones of deleted workflows.
 pub(crate) const TOMBSTONES: u32 = 9;
