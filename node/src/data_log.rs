@@ -1,6 +1,9 @@
 //! Opens and closes a node's write-ahead log according to its configuration.
 
 pub(crate) mod damage;
+pub(crate) mod shared_disk;
+
+use std::sync::Arc;
 
 use hermod_api::ErrorCode;
 use hermod_wal::{BatchCompression, Log, LogOpenError, LogOptions, SyncPolicy};
@@ -35,7 +38,20 @@ pub(crate) fn options(config: &NodeConfig, directory: &DataDir) -> LogOptions {
 
 /// Opens the log and reports what recovery found (I6).
 pub(crate) fn open(options: LogOptions) -> Result<Log, CommandError> {
-    let log = Log::open(options).map_err(|error| {
+    report_opening(Log::open(options))
+}
+
+/// Like [`open`], for a node whose disk may also hold replicas of the cluster buffer.
+pub(crate) fn open_beside_replicas(
+    config: &NodeConfig,
+    directory: &DataDir,
+) -> Result<Log, CommandError> {
+    let disk = shared_disk::SharedDisk::for_node_log(directory.path());
+    report_opening(Log::open_on(options(config, directory), Arc::new(disk)))
+}
+
+fn report_opening(opened: Result<Log, LogOpenError>) -> Result<Log, CommandError> {
+    let log = opened.map_err(|error| {
         let code = match error {
             LogOpenError::NewerFormat { .. } => ErrorCode::DirectoryNewer,
             LogOpenError::Locked { .. } => ErrorCode::DirectoryLocked,

@@ -146,7 +146,7 @@ async fn run(
     let mut signals = SignalListener::new().map_err(startup_error)?;
     let directory = DataDir::create(&config.data_dir)?;
     reserve::release_if_disk_full(directory.path());
-    let log = data_log::open(data_log::options(config, &directory))?;
+    let log = data_log::open_beside_replicas(config, &directory)?;
     let tasks = TaskGroup::new();
     let name = config.node_name();
     let sharding = sharding_strategy(config)?;
@@ -165,7 +165,7 @@ async fn run(
         leases::LeaseKeeper::new(metadata.lease_store(), owner.clone(), ttl, &guid, registry);
     let engine = node::engine(config, &log, metrics, &guid);
     // Until the levels of all members are known.
-    hermod_engine::internal::allow_blocks(&engine, false);
+    level_reports::allow_formats(&engine, |_| false);
     let buffer = ClusterBuffer::new(
         &metadata,
         engine.clone(),

@@ -206,6 +206,14 @@ impl Disk for LeaderDisk {
         })
     }
 
+    fn neighbor_bytes(&self, dir: &Path) -> u64 {
+        self.0.files.disk.neighbor_bytes(dir)
+    }
+
+    fn preferred_file_bytes(&self, dir: &Path) -> Option<u64> {
+        self.0.files.disk.preferred_file_bytes(dir)
+    }
+
     fn entropy(&self) -> u64 {
         self.0.files.disk.entropy()
     }

@@ -46,7 +46,10 @@ pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
             purged.map_err(io::Error::other)?;
             (replica.log.purge_requested).store(last.index + 1, Ordering::Relaxed);
         }
-        let is_due = replica.files.bytes_since_checkpoint() >= u64::from(replica.segment_bytes)
+        // I8: only a checkpoint frees obsolete segments and Raft entries, so it comes sooner when
+        // space is short.
+        let due_bytes = u64::from(replica.segment_bytes).min(replica.available_bytes() / 64);
+        let is_due = replica.files.bytes_since_checkpoint() >= due_bytes
             || checkpointed_at.elapsed() >= CHECKPOINT_INTERVAL;
         if is_due && metrics.last_applied > checkpoint {
             let triggered = replica.raft.trigger().snapshot().await;

@@ -10,7 +10,6 @@ pub(crate) mod conflicts;
 mod controller;
 mod leadership;
 pub(crate) mod placement;
-mod quota;
 pub(crate) mod rebuild;
 mod records;
 mod restart;
@@ -41,7 +40,7 @@ use super::{
     base::{assignment::WorkerShard, cluster_runtime::ClusterRuntime, fitness::FitnessTable},
     metadata::{NodeMetadata, links::LinkTable},
 };
-use crate::config::NodeConfig;
+use crate::{config::NodeConfig, data_log::shared_disk::SharedDisk};
 pub(crate) use leadership::{GroupLease, LedGroup};
 pub(crate) use topology::Topology;
 
@@ -72,8 +71,7 @@ pub(crate) struct ClusterBuffer {
     /// Whether the node may host replicas, which it does only if it also runs workflows.
     has_worker: bool,
     lease_ttl: Duration,
-    /// The limit on the size of the replicas.
-    quota_bytes: Option<u64>,
+    disk: Arc<SharedDisk>,
     is_catching_up: AtomicBool,
     /// Opened at startup in a cluster, and on first use on a single node.
     host: OnceCell<Arc<ReplicaHost>>,
@@ -138,7 +136,7 @@ impl ClusterBuffer {
             dir: data_dir.join(DIRECTORY),
             has_worker,
             lease_ttl: config.lease_ttl,
-            quota_bytes: config.data_quota,
+            disk: Arc::new(SharedDisk::for_replicas(data_dir, config.data_quota)),
             is_catching_up: AtomicBool::new(has_replicas),
             host: OnceCell::new(),
             state: Mutex::default(),
@@ -164,9 +162,7 @@ impl ClusterBuffer {
                 self.channel.clone(),
                 directory,
             );
-            if let Some(bytes) = self.quota_bytes {
-                options.disk = Arc::new(quota::QuotaDisk::new(self.dir.clone(), bytes));
-            }
+            options.disk = self.disk.clone();
             let host = Arc::new(ReplicaHost::open(options).await?);
             let handler = ReplicationRpcHandler::new(&host, raft.clone());
             self.router

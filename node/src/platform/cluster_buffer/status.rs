@@ -152,7 +152,7 @@ fn describe(
 }
 
 /// Adds up the file sizes below a directory, skipping files that are deleted meanwhile.
-pub(super) fn directory_bytes(dir: &Path) -> u64 {
+fn directory_bytes(dir: &Path) -> u64 {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let sizes = entries.map(|entry| match entry.metadata() {
         Ok(metadata) if metadata.is_dir() => directory_bytes(&entry.path()),
