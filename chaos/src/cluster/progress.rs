@@ -13,7 +13,7 @@ use super::history::Micros;
 mod tests;
 
 /// The longest that a handover, a recovery or any pause may take.
-const DEADLINE_MS: u64 = 15_000;
+pub(super) const DEADLINE_MS: u64 = 15_000;
 
 /// What the cluster must achieve. Each goal includes [`Self::Recovery`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,8 +24,8 @@ pub(super) enum ProgressGoal<'a> {
     Service,
     /// Service, with the workflows leaving the slow node and staying away.
     Handover { from: &'a str },
-    /// Service, with no restart and no failed request.
-    Continuity,
+    /// Service, with no restart and no failed request, and with a limit on the senders' wait.
+    Continuity { wait_ms_max: u64 },
 }
 
 /// One run of a workflow. A restart changes at least one field.
@@ -206,13 +206,17 @@ impl ProgressReport {
         let mut checks = match goal {
             ProgressGoal::Recovery | ProgressGoal::Service => Vec::new(),
             ProgressGoal::Handover { .. } => vec![("handover_ms", is_late(self.handover_ms))],
-            ProgressGoal::Continuity => vec![
+            ProgressGoal::Continuity { .. } => vec![
                 ("restarts", self.restarts > 0),
                 ("failed_requests", !self.failed_requests.is_empty()),
             ],
         };
         if goal != ProgressGoal::Recovery {
-            checks.push(("longest_wait_ms", self.longest_wait_ms > DEADLINE_MS));
+            let wait_ms_max = match goal {
+                ProgressGoal::Continuity { wait_ms_max } => wait_ms_max,
+                _ => DEADLINE_MS,
+            };
+            checks.push(("longest_wait_ms", self.longest_wait_ms > wait_ms_max));
             checks.push(("delivery_gap_ms", self.delivery_gap_ms > DEADLINE_MS));
         }
         checks.push(("recovery_ms", is_late(self.recovery_ms)));

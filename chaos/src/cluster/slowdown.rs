@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use super::{FaultKind, TestedBuffer, progress::ProgressGoal};
+use super::{
+    FaultKind, TestedBuffer,
+    progress::{DEADLINE_MS, ProgressGoal},
+};
 
 /// What is slow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +38,11 @@ impl FaultKind {
                 ProgressGoal::Handover { from: victim }
             }
             Self::SlowSync | Self::SlowCpu => ProgressGoal::Service,
-            _ => ProgressGoal::Continuity,
+            Self::SlowCpuAll => ProgressGoal::Continuity {
+                wait_ms_max: DEADLINE_MS,
+            },
+            // A request takes only a few syncs and round trips.
+            _ => ProgressGoal::Continuity { wait_ms_max: 5000 },
         }
     }
 }

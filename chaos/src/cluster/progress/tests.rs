@@ -3,6 +3,7 @@ use std::ops::Range;
 use super::{ProgressGoal::*, *};
 
 const SECOND: Micros = 1_000_000;
+const CONTINUITY: ProgressGoal<'_> = Continuity { wait_ms_max: 5000 };
 const HANDOVER: ProgressGoal<'_> = Handover { from: "n1" };
 
 /// A fault from second 0 to 60, observed until second 100. In each of `runs`, the workflow accepts
@@ -37,19 +38,30 @@ fn history(runs: &[(Range<u64>, &str)]) -> ProgressHistory {
 }
 
 #[test]
+fn i14_one_long_wait_breaks_continuity() {
+    let mut history = history(&[(0..100, "n1")]);
+    history.attempts[10].ended_at += 5 * SECOND;
+
+    assert_eq!(
+        history.judge("", CONTINUITY).violations,
+        ["longest_wait_ms"]
+    );
+}
+
+#[test]
 fn i14_an_uninterrupted_run_is_continuous_but_no_handover() {
     let mut history = history(&[(0..100, "n1")]);
     // A status that could not be read is no restart.
     history.workflows.get_mut("pushed").unwrap()[30].run = None;
 
-    assert!(history.judge("", Continuity).violations.is_empty());
+    assert!(history.judge("", CONTINUITY).violations.is_empty());
     assert_eq!(history.judge("", HANDOVER).violations, ["handover_ms"]);
 }
 
 #[test]
 fn i14_a_restart_breaks_continuity_even_on_the_same_node_and_epoch() {
     let history = history(&[(0..20, "n1"), (23..100, "n1")]);
-    let report = history.judge("", Continuity);
+    let report = history.judge("", CONTINUITY);
 
     assert_eq!(report.violations, ["restarts", "failed_requests"]);
     assert_eq!(report.restarts, 1);
@@ -99,6 +111,6 @@ fn i14_a_workflow_that_claims_to_run_must_also_deliver() {
     }
     history.workflows.insert("generated", stalled);
 
-    let report = history.judge("", Continuity);
+    let report = history.judge("", CONTINUITY);
     assert_eq!(report.violations, ["delivery_gap_ms", "recovery_ms"]);
 }
