@@ -47,9 +47,19 @@ pub(super) fn identity(config: &NodeConfig, name: &str) -> Result<NodeTlsIdentit
 /// Splits the file into the secret in use and the accepted ones. A line break does not end a
 /// secret, because `base64` wraps long ones.
 fn parse(text: &str) -> (&[u8], Vec<&[u8]>) {
-    let separator = format!("\n{ACCEPT_PREFIX}");
-    let mut secrets = text.split(&separator).map(|part| part.trim().as_bytes());
-    (secrets.next().unwrap_or_default(), secrets.collect())
+    let mut secrets = Vec::new();
+    let mut start = 0;
+    for (at, _) in text.match_indices(ACCEPT_PREFIX) {
+        let starts_line = text[..at].trim_end_matches([' ', '\t']).ends_with('\n');
+        if starts_line {
+            secrets.push(text[start..at].trim().as_bytes());
+            start = at + ACCEPT_PREFIX.len();
+        }
+    }
+    secrets.push(text[start..].trim().as_bytes());
+
+    let in_use = secrets.remove(0);
+    (in_use, secrets)
 }
 
 /// Tells which peers this node cannot connect to because of the cluster secret.
@@ -110,6 +120,12 @@ impl SecretMonitor {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_prefix_may_be_indented_but_must_start_its_line() {
+        assert_eq!(parse("a\n \taccept: b"), (&b"a"[..], vec![&b"b"[..]]));
+        assert_eq!(parse("a accept: b"), (&b"a accept: b"[..], vec![]));
+    }
 
     #[test]
     fn a_secret_of_several_lines_stays_one_secret_in_either_role() {
