@@ -4280,10 +4280,16 @@ export interface components {
             limited_by?: string | null;
             /** @description The pairs of running nodes that cannot reach each other directly. */
             cut_links?: string[][];
+            /** @description The nodes whose cluster secret differs from that of the reporting node. */
+            secret_mismatches?: components["schemas"]["SecretMismatch"][];
             /** @description The workflows whose acknowledged messages are on only one disk. */
             unreplicated_workflows?: string[];
             /** @description For each node whose system clock is skewed, how many milliseconds it is ahead of the median. */
             clock_skew_ms?: {
+                [key: string]: number;
+            };
+            /** @description For each node whose disk is slow, how many milliseconds a sync takes. */
+            slow_sync_ms?: {
                 [key: string]: number;
             };
             /** @description The conflicts that an administrator must resolve. */
@@ -4323,6 +4329,13 @@ export interface components {
              * @description Space available to Hermod, in bytes.
              */
             free_bytes: number;
+        };
+        /** @description A node whose cluster secret differs from that of the reporting node. */
+        SecretMismatch: {
+            /** @description The node's name. Absent if the reporting node has not joined the cluster yet. */
+            node?: string | null;
+            /** @description The node's cluster address. */
+            address: string;
         };
         /** @description A node's copy of committed data that the cluster lost when another node's disk was set back. */
         ReplicaConflict: {
@@ -4554,7 +4567,7 @@ export interface components {
             solved_ms?: number | null;
         };
         /** @description The condition that an alert rule checks. */
-        Kind: "workflow_failed" | "workflow_stalled" | "dead_letters" | "lag" | "disk" | "quota" | "node_gone" | "certificate" | "slot" | "buffer_unavailable" | "buffer_under_replicated" | "orphaned_backlog" | "table_diverged" | "clock_skew" | "replica_conflict";
+        Kind: "workflow_failed" | "workflow_stalled" | "dead_letters" | "lag" | "disk" | "quota" | "node_gone" | "certificate" | "slot" | "buffer_unavailable" | "buffer_under_replicated" | "orphaned_backlog" | "table_diverged" | "clock_skew" | "replica_conflict" | "slow_disk";
         /** @description The full set of alert rules. */
         Rules: {
             /** @description One rule per alert kind. */

@@ -81,6 +81,8 @@ export const cluster = {
     no_quorum: "no quorum",
     conflict: "conflict",
   },
+  secretMismatch: (one: string, other: string) =>
+    `${one} and ${other} have different cluster secrets. Correct the wrong one, and restart its node.`,
   clockSkew: (node: string, skewMs: number) =>
     `The clock of ${node} is ${(Math.abs(skewMs) / 1000).toFixed(1)} s ${skewMs > 0 ? "ahead of" : "behind"} the others.`,
   conflict: (node: string, group: number | null | undefined) =>

@@ -15,9 +15,12 @@ export function describeQuorum(cluster: Cluster): string {
 
 const LISTED_WORKFLOWS_MAX = 10;
 
-/** Describes cut links, conflicts, skewed clocks, and the workflows that depend on a single disk. */
+/** Describes cut links, wrong secrets, conflicts, skewed clocks, and the workflows that depend on a single disk. */
 export function clusterWarnings(cluster: Cluster): string[] {
   const warnings = (cluster.cut_links ?? []).map(strings.cutLink);
+  for (const { node, address } of cluster.secret_mismatches ?? []) {
+    warnings.push(strings.secretMismatch(cluster.node, node ?? address));
+  }
   for (const { node, group } of cluster.conflicts ?? []) warnings.push(strings.conflict(node, group));
   for (const [node, skewMs] of Object.entries(cluster.clock_skew_ms ?? {})) {
     warnings.push(strings.clockSkew(node, skewMs));
