@@ -153,8 +153,7 @@ async fn run(
     let config = &Box::pin(metadata::apply_pending_move(config, &directory, &runtime)).await?;
     let opening = NodeMetadata::open(config, &directory, &name, runtime.clone());
     let metadata = runtime.adopt(opening).await?;
-    let raft_id = metadata.raft.as_ref().map(|raft| raft.id());
-    let owner = identity::register_start(directory.path(), raft_id)?;
+    let owner = identity::register_start(directory.path(), metadata.raft_id())?;
     let metrics = EngineMetrics::new();
     let (registry, guid) = (metrics.registry(), config.worker_guid());
     log_metrics::register(registry, &log, directory.path(), config.data_quota);
@@ -164,8 +163,7 @@ async fn run(
     let leases =
         leases::LeaseKeeper::new(metadata.lease_store(), owner.clone(), ttl, &guid, registry);
     let engine = node::engine(config, &log, metrics, &guid);
-    // Until the levels of all members are known.
-    level_reports::allow_formats(&engine, |_| false);
+    hold_back_new_formats(&engine);
     let buffer = ClusterBuffer::new(
         &metadata,
         engine.clone(),
@@ -214,6 +212,12 @@ async fn run(
         (Err(failure), ProcessExit::Success) => Err(failure),
         (_, exit) => Ok(exit),
     }
+}
+
+/// Keeps the engine from writing what an older member cannot read, until all levels are known.
+fn hold_back_new_formats(engine: &hermod_engine::Engine) {
+    hermod_engine::internal::allow_blocks(engine, false);
+    hermod_engine::internal::allow_dead_letter_compaction(engine, false);
 }
 
 fn startup_error(error: impl fmt::Display) -> CommandError {

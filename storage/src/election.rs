@@ -210,7 +210,9 @@ impl<E: Elector> Campaign<'_, E> {
         }
 
         let raft = self.member.raft();
-        if self.may_reuse_term
+        // A member of an earlier release has no pre-vote. If it cannot win, it keeps raising its
+        // term, and a retry must get ahead of that.
+        if (self.may_reuse_term || self.attempts > 1)
             && !is_sole_voter(metrics)
             && !skip_terms(raft, last_log, rand::random()).await
         {

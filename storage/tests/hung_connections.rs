@@ -85,16 +85,13 @@ async fn forward(mut client: TcpStream, mut server: TcpStream, hangs: Arc<Semaph
                 return;
             }
         }
+        if !is_hung {
+            drop(to_server.shutdown().await);
+        }
     };
-    tokio::select! {
-        () = requests => {}
-        _ = async {
-            let copied = tokio::io::copy(&mut from_server, &mut to_client).await;
-            // A client whose connection hangs does not learn that the server has closed it.
-            tokio::time::sleep(WAIT_MAX).await;
-            copied
-        } => {}
-    }
+    // Neither side learns when the other closes a connection that hangs.
+    let ((), copied) = tokio::join!(requests, tokio::io::copy(&mut from_server, &mut to_client));
+    drop(copied);
 }
 
 #[tokio::test]

@@ -27,8 +27,8 @@ use bytes::Bytes;
 use hermod_api::{ErrorCode, platform::SecretMismatch};
 use hermod_engine::TaskGroup;
 use hermod_storage::{
-    IDENTITY, ObjectKey, ObjectKind, RaftError, RaftStore, ReadConsistency, SqliteStore, Store,
-    StoreError, StoreKey,
+    IDENTITY, ObjectKey, ObjectKind, RaftError, RaftOptions, RaftStore, ReadConsistency,
+    SqliteStore, Store, StoreError, StoreKey,
     channel::{RpcChannel, RpcConnectionPool, RpcError, RpcRequest, RpcRouter},
     registry::{MetadataRegistry, RegistryEntity},
 };
@@ -189,17 +189,9 @@ impl NodeMetadata {
         let tasks = TaskGroup::new();
         if !config.platform_url.is_empty() {
             let remote = Arc::new(RemotePlatform::open(config, name).await?);
-            let (channel, database) = (
-                remote.connections.clone(),
-                SharedStoreBackend::Remote(remote),
-            );
-            return Ok(Self::from_backend(
-                database,
-                channel,
-                Arc::default(),
-                tasks,
-                runtime,
-            ));
+            let channel = remote.connections.clone();
+            let database = SharedStoreBackend::Remote(remote);
+            return Ok(Self::from_backend(database, channel, tasks, runtime));
         }
         let transport = raft::ClusterTransport::open(config, name, &tasks).await?;
         let is_shared = config.db_type != "raft";
@@ -231,12 +223,7 @@ impl NodeMetadata {
         let (store, raft, database): (Arc<dyn Store>, _, _) = match config.db_type.as_str() {
             "raft" => {
                 let options = raft::options(config, directory, name, &channel, address.as_deref())?;
-                // Workers come and go, so they must not count toward the quorum.
-                let raft = match config.mode.as_str() {
-                    "worker" => RaftStore::open_without_vote(options).await,
-                    _ => RaftStore::open(options).await,
-                };
-                let raft = raft.map_err(|error| raft_open_error(directory.path(), error))?;
+                let raft = open_raft(config, directory, options).await?;
                 raft::register_routes(&router, &raft);
                 (raft.clone(), Some(raft), None)
             }
@@ -272,7 +259,6 @@ impl NodeMetadata {
     fn from_backend(
         database: SharedStoreBackend,
         channel: Arc<dyn RpcChannel>,
-        router: Arc<RpcRouter>,
         transport_tasks: TaskGroup,
         runtime: ClusterRuntime,
     ) -> Self {
@@ -285,7 +271,7 @@ impl NodeMetadata {
             fitness: Arc::default(),
             raft: None,
             database: Some(database),
-            router,
+            router: Arc::default(),
             channel: relay.clone(),
             relay,
             links: Arc::default(),
@@ -297,6 +283,11 @@ impl NodeMetadata {
             loopback: None,
             transport_tasks,
         }
+    }
+
+    /// Returns this node's ID in the Raft store, if that is in use.
+    pub(super) fn raft_id(&self) -> Option<u64> {
+        self.raft.as_ref().map(|raft| raft.id())
     }
 
     pub(super) fn lease_store(&self) -> leases::LeaseStore {
@@ -471,6 +462,19 @@ impl NodeMetadata {
     ) -> Result<StoreKey, CommandError> {
         key::obtain(self, config, directory.path(), stop).await
     }
+}
+
+async fn open_raft(
+    config: &NodeConfig,
+    directory: &DataDir,
+    options: RaftOptions,
+) -> Result<Arc<RaftStore>, CommandError> {
+    // Workers come and go, so they must not count toward the quorum.
+    let raft = match config.mode.as_str() {
+        "worker" => RaftStore::open_without_vote(options).await,
+        _ => RaftStore::open(options).await,
+    };
+    raft.map_err(|error| raft_open_error(directory.path(), error))
 }
 
 /// Returns a channel to the other nodes that has its own connections.

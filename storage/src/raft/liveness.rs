@@ -6,6 +6,7 @@ use std::{io, sync::Arc, time::Duration};
 use serde::{Deserialize, Serialize};
 
 use super::{
+    APPEND_TIMEOUT,
     node::RaftNode,
     probe::{self, PROBE_TIMEOUT, ProbeRequest},
     rpc::RaftPingResult,
@@ -125,7 +126,8 @@ impl Elector for RaftNode {
         }
 
         // A member before 0.4.0 says only whether it leads.
-        let responses = probe::all(self, &ProbeRequest::default()).await;
+        let limit = self.options.timings.heartbeat;
+        let responses = probe::all_within(self, &ProbeRequest::default(), limit).await;
         if responses.iter().any(|(_, response)| response.is_leader) {
             Some(Stance::Opposed)
         } else {
@@ -137,6 +139,15 @@ impl Elector for RaftNode {
         let timings = &self.options.timings;
         let silence = self.last_seen.age(follower).unwrap_or(Duration::MAX);
         if !(timings.heartbeat * 2..VOTE_TIMEOUT).contains(&silence) {
+            return;
+        }
+
+        // A leader that cannot replicate is replaced, whatever the cause.
+        if self
+            .last_replicated
+            .age(follower)
+            .is_none_or(|age| age > APPEND_TIMEOUT)
+        {
             return;
         }
 

@@ -262,10 +262,31 @@ pub(crate) async fn transfer(
     let Some((id, peer)) = best else {
         return rejected(&"there is no other voter with that name");
     };
+    pass_leadership(node, id, peer, deadline).await
+}
+
+async fn pass_leadership(
+    node: &RaftNode,
+    id: u64,
+    peer: &RaftPeer,
+    deadline: Instant,
+) -> RaftMembershipResponse {
     let _pause_guard = LeaderPauseGuard::new(node);
-    // The leader lease must have expired on the followers, or they will reject every other
-    // candidate.
-    sleep(node.options.timings.election_max + RETRY_INTERVAL).await;
+    let timings = &node.options.timings;
+    let time_limit = timings.election_max * 3 + node.log.sync_times().typical() * 6;
+
+    // The successor cannot win without the entries that are still on their way through the disks.
+    let mut metrics = node.raft.metrics();
+    let caught_up = metrics.wait_for(|metrics| {
+        metrics
+            .replication
+            .as_ref()
+            .is_none_or(|matched| matched.get(&id) == Some(&node.log.last_log_id()))
+    });
+    drop(timeout_at(deadline.min(Instant::now() + time_limit / 3), caught_up).await);
+
+    // Until then, the followers stay loyal to this leader.
+    sleep(timings.election_min + RETRY_INTERVAL).await;
     let pending = node.request::<_, RaftMembershipResponse>(
         id,
         &peer.address,
@@ -277,9 +298,7 @@ pub(crate) async fn transfer(
         return busy(&error.to_string());
     }
 
-    let election_time = node.options.timings.election_max * 3 + node.log.sync_times().typical() * 6;
-    let election_deadline = deadline.min(Instant::now() + election_time);
-    let mut metrics = node.raft.metrics();
+    let election_deadline = deadline.min(Instant::now() + time_limit);
     let new_leader = metrics.wait_for(|metrics| {
         metrics
             .current_leader

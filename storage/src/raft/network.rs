@@ -89,6 +89,8 @@ pub(crate) struct RaftNetworkClientFactory {
     pub(crate) from: u64,
     /// Members that have responded as followers.
     pub(crate) last_seen: PeerLastSeen,
+    /// The same, without keepalives.
+    pub(crate) last_replicated: PeerLastSeen,
     /// A member that has been silent for this long is pinged before it is sent heartbeats.
     pub(crate) ping_after: Duration,
     pub(crate) log: RaftLogStore,
@@ -123,6 +125,11 @@ impl RaftPeerClient {
             cluster: self.network.cluster.load(Ordering::Acquire),
             from: self.network.from,
         }
+    }
+
+    fn record_response(&self) {
+        self.network.last_seen.record(self.target);
+        self.network.last_replicated.record(self.target);
     }
 
     fn metrics_satisfy(&self, condition: impl FnOnce(&RaftCoreMetrics) -> bool) -> bool {
@@ -227,7 +234,7 @@ impl RaftNetwork<Group> for RaftPeerClient {
             return Ok(rollback::step_down(rpc.vote));
         }
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
-            self.network.last_seen.record(self.target);
+            self.record_response();
         }
         Ok(response)
     }
@@ -243,7 +250,7 @@ impl RaftNetwork<Group> for RaftPeerClient {
         self.compare_histories(rpc.vote).await?;
         let response = self.call(RpcTopic::RaftSnapshot, &rpc, option.hard_ttl());
         let response = response.await?;
-        self.network.last_seen.record(self.target);
+        self.record_response();
         Ok(response)
     }
 
@@ -264,7 +271,7 @@ impl RaftNetwork<Group> for RaftPeerClient {
         if response.vote_granted {
             // A quorum of votes elected this leader, so it can accept writes without waiting for
             // another quorum.
-            self.network.last_seen.record(self.target);
+            self.record_response();
         }
         Ok(response)
     }

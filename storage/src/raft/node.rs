@@ -51,6 +51,8 @@ pub(crate) struct RaftNode {
     pub(crate) log: RaftLogStore,
     /// When each follower last responded, or each leader last sent a request.
     pub(crate) last_seen: PeerLastSeen,
+    /// When each follower last responded to one of Raft's own messages.
+    pub(crate) last_replicated: PeerLastSeen,
     pub(crate) comparisons: HistoryComparisons,
     /// The vote under which this node, as leader, has committed an entry of its own.
     pub(crate) established_vote: watch::Sender<Option<RaftVote>>,

@@ -60,8 +60,20 @@ pub(crate) fn is_unsupported(error: &RpcError) -> bool {
 
 /// Probes all other members, and returns the responses by member ID.
 pub(crate) async fn all(node: &RaftNode, request: &ProbeRequest) -> Vec<(u64, ProbeResponse)> {
+    all_within(node, request, PROBE_TIMEOUT).await
+}
+
+/// Like [`all`], but leaves out the responses that take longer than `limit`.
+pub(crate) async fn all_within(
+    node: &RaftNode,
+    request: &ProbeRequest,
+    limit: Duration,
+) -> Vec<(u64, ProbeResponse)> {
     let probes = node.peers().into_iter().map(|(id, peer)| async move {
-        let response = send(&node.client(), id, &peer.address, request).await;
+        let response =
+            tokio::time::timeout(limit, send(&node.client(), id, &peer.address, request))
+                .await
+                .ok()?;
         Some((id, response.ok()??))
     });
     join_all(probes).await.into_iter().flatten().collect()

@@ -39,8 +39,10 @@ pub(crate) async fn compact_log(node: Arc<RaftNode>) {
         }
         let metrics = node.metrics();
         let members = metrics.membership_config.membership();
-        node.last_seen
-            .retain_members(|id| members.get_node(&id).is_some());
+        for times in [&node.last_seen, &node.last_replicated] {
+            times.retain_members(|id| members.get_node(&id).is_some());
+        }
+
         let result = if node.machine.bytes_since_snapshot() >= node.options.snapshot_bytes {
             node.raft.trigger().snapshot().await
         } else if let Some(snapshot) = metrics.snapshot

@@ -10,8 +10,8 @@ use super::SqlStoreDialect;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a transaction may be idle before the server aborts it, so that a frozen node cannot
-/// block the others.
-const IDLE_TIMEOUT_SECONDS: u64 = 4;
+/// block the others. That is less than a default lease has left when it is renewed (I14).
+const IDLE_TIMEOUT_SECONDS: u64 = 3;
 
 /// Size of the read connection pool.
 const READ_POOL_SIZE: u32 = 8;

@@ -44,6 +44,13 @@ pub(crate) struct NodeFitness {
 }
 
 impl NodeFitness {
+    /// Returns whether this node is a straggler, and the other would do much better.
+    pub(crate) fn should_yield_to(self, other: Self) -> bool {
+        self.is_straggler
+            && !other.is_straggler
+            && other.typical_sync_ms < self.latest_sync_ms / STRAGGLER_FACTOR
+    }
+
     /// Returns how long the node's syncs take, if they are slow.
     pub(crate) fn slow_sync_ms(self) -> Option<u64> {
         (self.typical_sync_ms >= SLOW_SYNC_MS).then_some(self.typical_sync_ms)

@@ -28,7 +28,7 @@ use crate::platform::{
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Interval between assessments.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A sync that has been in progress for this long is reported without waiting for more of them.
 const HUNG_AFTER: Duration = Duration::from_secs(3);
@@ -144,7 +144,8 @@ impl FitnessMonitor {
         };
         loop {
             sleep(CHECK_INTERVAL).await;
-            if !metadata.fitness.own().is_straggler || raft.status().leader != Some(raft.id()) {
+            let own = metadata.fitness.own();
+            if !own.is_straggler || raft.status().leader != Some(raft.id()) {
                 continue;
             }
 
@@ -153,14 +154,14 @@ impl FitnessMonitor {
                 member.voter
                     && peers
                         .get(&member.id)
-                        .is_some_and(|peer| !peer.is_straggler && peer.slow_sync_ms().is_none())
+                        .is_some_and(|peer| own.should_yield_to(*peer))
             });
             if let Some(successor) = successor
                 && let Err(error) = raft.transfer_leader(Some(&successor.name)).await
             {
                 tracing::warn!(%error, "cannot hand the metadata store over to a faster node");
                 // Each attempt pauses all writes.
-                sleep(self.context.ttl * 3).await;
+                sleep(self.context.ttl).await;
             }
         }
     }

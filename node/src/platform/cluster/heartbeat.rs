@@ -37,18 +37,7 @@ pub(crate) async fn heartbeat_operation(
     document.insert("name".to_owned(), context.name.as_str().into());
     document.insert("node".to_owned(), context.node_hex().into());
     let now_ms = context.store().now_ms();
-    let previous = |name: &str| document.get(name).and_then(Value::as_u64);
-    let is_continuous =
-        previous(LAST_SEEN).is_some_and(|last_seen_ms| now_ms < last_seen_ms + millis(context.ttl));
-    let up_since_ms = previous(UP_SINCE)
-        .filter(|_| is_continuous)
-        .unwrap_or(now_ms);
-    if previous(UP_SINCE).is_none() {
-        document.insert(FIRST_RUN.to_owned(), true.into());
-    } else if !is_continuous {
-        document.remove(FIRST_RUN);
-    }
-    document.insert(UP_SINCE.to_owned(), up_since_ms.into());
+    record_uptime(context, &mut document, now_ms);
     document.remove(LAST_SEEN);
     if !is_leaving {
         document.insert(LAST_SEEN.to_owned(), now_ms.into());
@@ -99,6 +88,21 @@ pub(crate) async fn heartbeat_operation(
 /// releases would not take them.
 pub(crate) fn is_straggler(context: &PlatformContext) -> bool {
     context.metadata.fitness.own().is_straggler && context.compatibility.all_support(SLOW_DISKS)
+}
+
+fn record_uptime(context: &PlatformContext, document: &mut Map<String, Value>, now_ms: u64) {
+    let previous = |name: &str| document.get(name).and_then(Value::as_u64);
+    let is_continuous =
+        previous(LAST_SEEN).is_some_and(|last_seen_ms| now_ms < last_seen_ms + millis(context.ttl));
+    let up_since_ms = previous(UP_SINCE)
+        .filter(|_| is_continuous)
+        .unwrap_or(now_ms);
+    if previous(UP_SINCE).is_none() {
+        document.insert(FIRST_RUN.to_owned(), true.into());
+    } else if !is_continuous {
+        document.remove(FIRST_RUN);
+    }
+    document.insert(UP_SINCE.to_owned(), up_since_ms.into());
 }
 
 fn record_fitness(context: &PlatformContext, document: &mut Map<String, Value>, now_ms: u64) {

@@ -94,7 +94,9 @@ async fn probe_peers(context: &PlatformContext) {
     loop {
         tokio::select! {
             Some((id, answered_in)) = probes.next() => {
-                round_trip = answered_in.unwrap_or(round_trip);
+                if let Some(time) = answered_in {
+                    round_trip = time;
+                }
                 in_flight.remove(&id);
             }
             () = sleep_until(next_round) => {

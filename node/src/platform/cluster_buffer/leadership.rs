@@ -88,7 +88,7 @@ pub(super) async fn run(
         // A handover ends the session, and must then still transfer the leadership.
         match led.ended.run_until_cancelled(leading).await.flatten() {
             Some(Succession::HandOver(successor)) => {
-                hand_over(&buffer, number, &group, successor).await
+                hand_over(&buffer, number, &group, successor).await;
             }
             Some(Succession::Abdicate) => {
                 withdraw(&buffer, number);
@@ -168,15 +168,17 @@ async fn lead(
 
         // I14: leaving helps only if the others form a quorum without this node's disk.
         let fitness = buffer.fitness.own();
-        let is_successor_slow = topology.is_slow(successor);
-        if fitness.is_straggler && !is_successor_slow && candidates.len() > group.voters().len() / 2
-        {
+        let theirs = topology.fitness(successor);
+        if fitness.should_yield_to(theirs) && candidates.len() > group.voters().len() / 2 {
             return Succession::Abdicate;
         }
 
-        let is_preferred = desired.first() == Some(&successor) && !is_successor_slow;
+        let is_idle = !fitness.runs_workflows && theirs.runs_workflows;
+        let is_preferred = desired.first() == Some(&successor)
+            && !theirs.is_straggler
+            && theirs.slow_sync_ms().is_none();
         if !topology.may_lead(number, local)
-            || has_lasted(!fitness.runs_workflows, &mut idle_since, IDLE_LEADER_TIME)
+            || has_lasted(is_idle, &mut idle_since, IDLE_LEADER_TIME)
             || has_lasted(is_preferred, &mut preferred_ready_since, STABLE_TIME)
         {
             return Succession::HandOver(successor);

@@ -42,12 +42,6 @@ struct ReplicaHostNode {
     unreachable_for: Duration,
 }
 
-impl ReplicaHostNode {
-    fn is_slow(&self) -> bool {
-        self.fitness.is_straggler || self.fitness.slow_sync_ms().is_some()
-    }
-}
-
 impl Topology {
     pub(crate) async fn read(buffer: &ClusterBuffer) -> Result<Self, RegistryError> {
         let Some(raft) = &buffer.raft else {
@@ -168,15 +162,17 @@ impl Topology {
     ) -> Option<GroupMember> {
         self.desired_hosts(group)
             .filter(|host| host.accepts_workflows && candidates.contains(&host.member))
-            .min_by_key(|host| host.is_slow())
+            .min_by_key(|host| (host.fitness.is_straggler, host.fitness.slow_sync_ms()))
             .map(|host| host.member)
     }
 
-    /// Returns whether another node's disk is slow, or has only just recovered.
-    pub(super) fn is_slow(&self, member: GroupMember) -> bool {
+    /// Returns what another node has reported about itself.
+    pub(super) fn fitness(&self, member: GroupMember) -> NodeFitness {
         self.hosts
             .iter()
-            .any(|host| host.member == member && host.is_slow())
+            .find(|host| host.member == member)
+            .map(|host| host.fitness)
+            .unwrap_or_default()
     }
 
     /// Returns whether a replica might still respond. It cannot once its node has been removed from

@@ -101,7 +101,7 @@ impl LeaseKeeper {
                 .and_then(|outcomes| outcomes.get(index))
             {
                 Some(OperationOutcome::Renewed { .. }) => {
-                    lease.requested_at = lease.requested_at.max(sent_at)
+                    lease.requested_at = lease.requested_at.max(sent_at);
                 }
                 Some(OperationOutcome::Refused(
                     refusal @ (OperationRejection::Stale { .. } | OperationRejection::Held(_)),
