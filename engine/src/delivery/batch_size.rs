@@ -15,6 +15,9 @@ const TARGET_LATENCY: Duration = Duration::from_secs(5);
 /// sink is not flooded.
 const OUTAGE_DIVISOR: usize = 10;
 
+/// The largest factor by which one write raises the batch size.
+const GROWTH_MAX: f64 = 4.0;
+
 /// A sink's batch size, between one message and the configured maximum.
 #[derive(Debug)]
 pub(super) struct AdaptiveBatchSize {
@@ -29,6 +32,9 @@ struct BatchSizeState {
     /// Size and latency of the last slow batch, kept until the next write shows whether a smaller
     /// batch is faster.
     last_slow_batch: Option<(usize, Duration)>,
+    /// Messages that must be written before the size grows again. While rejections are frequent,
+    /// large batches would only be bisected.
+    probation: usize,
 }
 
 impl AdaptiveBatchSize {
@@ -41,6 +47,7 @@ impl AdaptiveBatchSize {
                 current: max,
                 target: TARGET_LATENCY,
                 last_slow_batch: None,
+                probation: 0,
             }),
         }
     }
@@ -58,7 +65,7 @@ impl AdaptiveBatchSize {
         {
             // Latency does not depend on the size, so smaller batches would only incur it more
             // often.
-            state.current = slow_messages.max(state.current);
+            state.current = slow_messages.clamp(state.current, self.max);
             state.target = slow_latency * 2;
             return;
         }
@@ -66,16 +73,20 @@ impl AdaptiveBatchSize {
             state.target = TARGET_LATENCY;
         }
         if elapsed > state.target {
-            state.last_slow_batch = (messages > 1).then_some((messages, elapsed));
+            state.last_slow_batch = Some((messages, elapsed));
             state.halve(messages);
-        } else if messages >= state.current && elapsed < state.target / 2 {
-            state.current = (state.current + state.current.div_ceil(10)).min(self.max);
+        } else if state.probation > 0 {
+            state.probation = state.probation.saturating_sub(messages);
+        } else {
+            state.grow(messages, elapsed, self.max);
         }
     }
 
     /// Records that the sink rejected a whole batch.
     pub(super) fn record_rejection(&self, messages: usize) {
-        self.lock().halve(messages);
+        let mut state = self.lock();
+        state.halve(messages);
+        state.probation = 2 * messages;
     }
 
     /// Records that the sink is unreachable.
@@ -91,6 +102,22 @@ impl AdaptiveBatchSize {
 }
 
 impl BatchSizeState {
+    /// I14: grows by the factor that the write stayed below the target latency.
+    ///
+    /// The batch need not be full, because transaction boundaries can prevent that forever. With a
+    /// backlog, at least every second batch is half full.
+    fn grow(&mut self, messages: usize, elapsed: Duration, max: usize) {
+        let headroom = self
+            .target
+            .div_duration_f64(elapsed.max(Duration::from_micros(1)));
+        if 2.0 * messages as f64 * headroom < self.current as f64 {
+            return;
+        }
+
+        let grown = self.current.max(messages) as f64 * headroom.min(GROWTH_MAX);
+        self.current = (grown.ceil() as usize).min(max);
+    }
+
     fn halve(&mut self, messages: usize) {
         // The batch may have been below the limit, so halve its actual size.
         self.current = (self.current.min(messages) / 2).max(1);
@@ -99,6 +126,8 @@ impl BatchSizeState {
 
 #[cfg(test)]
 mod tests {
+    use proptest::{collection::vec, prelude::*};
+
     use super::*;
 
     const FAST: Duration = Duration::from_millis(20);
@@ -124,15 +153,54 @@ mod tests {
             sizes.push(size.current());
         }
         assert_eq!(sizes, [250, 125, 125, 125]);
-        // A partial batch says nothing about larger ones.
-        size.record_latency(10, FAST);
+        // One message that takes this long says nothing about larger batches.
+        size.record_latency(1, Duration::from_secs(1));
         assert_eq!(size.current(), 125);
         size.record_latency(125, FAST);
-        assert_eq!(size.current(), 138);
-        for _ in 0..20 {
-            size.record_latency(size.current(), FAST);
-        }
         assert_eq!(size.current(), 500);
+    }
+
+    proptest! {
+        #[test]
+        fn i14_batches_recover_after_any_history(
+            max in 1..=100_000_usize,
+            history in vec((1..=200_000_usize, 0..60_000_u64, any::<bool>()), 0..30),
+            transactions in vec(prop_oneof![1..10_usize, 1..200_000_usize], 1..5),
+            latency_ms in 0..1250_u64,
+        ) {
+            let size = AdaptiveBatchSize::new(max);
+            for (messages, elapsed_ms, is_outage) in history {
+                size.record_latency(messages, Duration::from_millis(elapsed_ms));
+                size.record_latency(messages % 5 + 1, Duration::from_millis(elapsed_ms / 2));
+                if is_outage {
+                    size.record_outage();
+                }
+            }
+
+            // A batch holds whole transactions, and at least one.
+            let mut backlog = transactions.iter().cycle().peekable();
+            for _ in 0..max.ilog(4) + 3 {
+                let limit = size.current();
+                let mut messages = 0;
+                while let Some(rows) = backlog.next_if(|rows| messages == 0 || messages + **rows <= limit) {
+                    messages += rows;
+                }
+                size.record_latency(messages, Duration::from_millis(latency_ms));
+            }
+            prop_assert_eq!(size.current(), max);
+        }
+    }
+
+    #[test]
+    fn i14_batches_recover_when_every_write_takes_seconds() {
+        for seconds in [3, 8] {
+            let size = AdaptiveBatchSize::new(500);
+            size.record_latency(1, Duration::from_mins(1));
+            for _ in 0..12 {
+                size.record_latency(size.current(), Duration::from_secs(seconds));
+            }
+            assert_eq!(size.current(), 500, "{seconds} s");
+        }
     }
 
     #[test]
@@ -157,7 +225,9 @@ mod tests {
         size.record_rejection(1);
         assert_eq!(size.current(), 1);
         size.record_outage();
-        size.record_latency(1, FAST);
-        assert_eq!(size.current(), 2);
+        for expected in [1, 1, 4] {
+            size.record_latency(1, FAST);
+            assert_eq!(size.current(), expected);
+        }
     }
 }
