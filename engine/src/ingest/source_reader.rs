@@ -1,5 +1,9 @@
 //! Reads a replayable source into the buffer and acknowledges safe positions to it.
 
+mod acknowledgment;
+mod append;
+mod report;
+
 use std::{
     collections::VecDeque,
     sync::{
@@ -10,38 +14,30 @@ use std::{
 };
 
 use hermod_sdk::{
-    ConnectorError, ErrorPolicy, Message, Position, ReadLimit, ReadOutcome, Source, SourceBatch,
-    SourceContext, SourceFactory, SourceReport, TRANSACTION_BYTES_MAX, Text,
+    ConnectorError, ErrorPolicy, Message, Position, ReadLimit, ReadOutcome, Source, SourceContext,
+    SourceFactory, Text,
 };
-use hermod_wal::{AppendError, AppendTicket};
-use tokio::{
-    sync::{mpsc, watch},
-    time::{Interval, MissedTickBehavior},
-};
+use hermod_wal::AppendTicket;
+use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::{
     alignment::SourceAlignment,
     block_pacer::BlockPacer,
-    oversized::{ExcessSize, OversizedMessageHandler},
+    oversized::OversizedMessageHandler,
     position_tracker::IngestPositionTracker,
     source_mailbox::{SourceCommandRequest, SourceMailbox},
     stamp::IngestStamper,
 };
 use crate::{
-    buffer::{
-        FileBuffer, WorkflowBuffer, checkpoint::Checkpointer, shortage::CapacityShortage,
-        table_store::TableStore,
-    },
+    buffer::{WorkflowBuffer, checkpoint::Checkpointer, table_store::TableStore},
     observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
     plan::AcknowledgmentLevel,
     primitives::{backoff::Backoff, retry_log::RetryLog, stop::StopReason},
-    storage::{
-        log::{DataLog, LogError},
-        source_position,
-    },
-    tables::SaveUrgency,
+    storage::log::{DataLog, LogError},
 };
+
+pub(crate) use report::SourceReportTimer;
 
 /// Maximum number of batches in flight to the log (I9).
 const PENDING_MAX: usize = 8;
@@ -51,39 +47,6 @@ const READ_LIMIT: ReadLimit = ReadLimit {
     messages: 4096,
     bytes: 1 << 20,
 };
-
-/// When no sink compares positions, only one in this many messages keeps its position, because an
-/// encoded position is larger than a short message.
-const POSITION_STRIDE: usize = 64;
-
-/// Interval between polls of a source's report.
-const REPORT_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Schedules polls of a source's report. A source that has never reported anything is not polled,
-/// because that would interrupt its reads needlessly.
-pub(crate) struct SourceReportTimer {
-    interval: Interval,
-    has_reported: bool,
-}
-
-impl SourceReportTimer {
-    pub(crate) fn new() -> Self {
-        let mut interval = tokio::time::interval(REPORT_INTERVAL);
-        interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        Self {
-            interval,
-            has_reported: false,
-        }
-    }
-
-    /// Waits until the next poll is due.
-    async fn tick(&mut self) {
-        if !self.has_reported {
-            return std::future::pending().await;
-        }
-        self.interval.tick().await;
-    }
-}
 
 /// The task that reads a source.
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -150,15 +113,6 @@ struct PendingAppend {
     position: Position,
     /// For a batch without messages, the sequence number that the next message will get.
     next_sequence_if_empty: Option<u64>,
-}
-
-/// Outcome of appending a batch to the log.
-enum BatchAppendOutcome {
-    Ticket(AppendTicket),
-    /// The batch is too large. Holds its size and the limit, in bytes.
-    TooLarge(ExcessSize),
-    /// Reading was stopped while waiting for capacity.
-    Stopped,
 }
 
 enum SourceReaderEvent {
@@ -322,336 +276,6 @@ impl SourceReader {
         }
     }
 
-    fn collect_notices(&self, source: &mut dyn Source) {
-        let notices = source.take_notices();
-        self.tables.tracker.apply_notices(None, &notices);
-    }
-
-    /// Publishes the source's report, gauges and tables.
-    fn publish_report(&mut self, source: &mut dyn Source) {
-        // First, so that the report is not older than a reset.
-        self.collect_notices(source);
-        let mut report = source.report();
-        if report.warning.is_none() {
-            report.warning.clone_from(&self.oversized.latest_warning);
-        }
-        self.report_timer.has_reported |= report != SourceReport::default();
-        let tables = std::mem::take(&mut report.tables);
-        self.tables.tracker.apply_listing(&tables);
-        for gauge in &report.gauges {
-            let labels = [&*self.context.workflow, &*self.context.source, &*gauge.name];
-            let metric = self.metrics.source_gauges.with_label_values(&labels);
-            metric.set(gauge.value);
-        }
-        self.mailbox.set_report(report);
-    }
-
-    /// Returns whether acknowledgments are driven by the checkpoint rather than by log durability
-    /// alone.
-    fn acknowledges_from_checkpoint(&self) -> bool {
-        self.level == AcknowledgmentLevel::Delivered || self.checkpoint.is_replicated()
-    }
-
-    /// Writes a batch to the buffer. Returns `false` if reading was stopped in the meantime.
-    ///
-    /// Safe positions are still acknowledged while the buffer is full, because a server may close a
-    /// connection that stays silent.
-    async fn ingest(
-        &mut self,
-        source: &mut dyn Source,
-        batch: SourceBatch,
-        pending: &mut PendingAppends,
-        outcome: &mut SourceReaderOutcome,
-    ) -> Result<bool, StopReason> {
-        self.position_tracker.begin_batch().await;
-        let SourceBatch {
-            mut messages,
-            position,
-        } = batch;
-        let position = source_position::after_read(&messages, position);
-        if let Some((alignment, step)) = &self.partition_observer {
-            alignment.add_partitions(step, Some(&position));
-        }
-        // Give the last message the batch's position, unless it may belong to a transaction that
-        // continues in the next read.
-        if let Some(last) = messages.last_mut().filter(|_| !self.transactions) {
-            last.position.get_or_insert_with(|| position.clone());
-        }
-        self.stamper.apply(&mut messages);
-        let appending = self.tables.tracker.count_ingested(&messages);
-        self.collect_notices(source);
-        if !self.save_tables().await? {
-            return Ok(false);
-        }
-        match self.buffer.clone() {
-            WorkflowBuffer::Ring(ring) if messages.is_empty() => {
-                self.checkpoint
-                    .record_idle_position(ring.bounds().1, &position);
-            }
-            WorkflowBuffer::Ring(ring) => {
-                let (stop, acks_from_checkpoint) =
-                    (self.stop.clone(), self.acknowledges_from_checkpoint());
-                let push = ring.push(messages, None);
-                tokio::pin!(push);
-                loop {
-                    tokio::select! {
-                        biased;
-                        () = stop.cancelled() => return Ok(false),
-                        _next = &mut push => break,
-                        Ok(()) = self.safe_position.changed(), if acks_from_checkpoint => {
-                            self.acknowledge_safe(source, outcome).await;
-                        }
-                        () = self.report_timer.tick() => self.publish_report(source),
-                    }
-                }
-            }
-            WorkflowBuffer::File(file) => {
-                if !self.sink_compares_positions && !self.transactions {
-                    thin_positions(&mut messages);
-                }
-                let appended = self.append(&file, &messages, &position, source, outcome);
-                let Some((ticket, is_position_only)) = appended.await? else {
-                    return Ok(false);
-                };
-                pending.push_back(PendingAppend {
-                    ticket,
-                    position: position.clone(),
-                    next_sequence_if_empty: is_position_only.then(|| file.bounds().1),
-                });
-            }
-        }
-        let tracker = &self.tables.tracker;
-        tracker.record_appended(appending, || self.buffer.bounds().1);
-        source_position::merge(&mut self.position, &position);
-        Ok(true)
-    }
-
-    /// I12: a mark is durable before the position that passes its cause. Returns `false` if reading
-    /// was stopped in the meantime.
-    async fn save_tables(&self) -> Result<bool, StopReason> {
-        tokio::select! {
-            biased;
-            saved = self.tables.save(SaveUrgency::Now) => saved.map(|()| true),
-            () = self.stop.cancelled() => Ok(false),
-        }
-    }
-
-    /// Acknowledges the checkpoint's latest safe position to the source.
-    async fn acknowledge_safe(
-        &mut self,
-        source: &mut dyn Source,
-        outcome: &mut SourceReaderOutcome,
-    ) {
-        let position = self.safe_position.borrow_and_update().clone();
-        if let Some(position) = position {
-            self.acknowledge(source, position, outcome).await;
-        }
-    }
-
-    /// Appends messages followed by the position, waiting while the log is full (I8). Oversized
-    /// messages become dead letters. Also returns whether the last batch holds only the position.
-    async fn append(
-        &mut self,
-        file: &FileBuffer,
-        messages: &[Message],
-        position: &Position,
-        source: &mut dyn Source,
-        outcome: &mut SourceReaderOutcome,
-    ) -> Result<Option<(AppendTicket, bool)>, StopReason> {
-        let size = match self
-            .append_batch(file, messages, Some(position), source, outcome)
-            .await?
-        {
-            BatchAppendOutcome::Ticket(ticket) => return Ok(Some((ticket, messages.is_empty()))),
-            BatchAppendOutcome::Stopped => return Ok(None),
-            BatchAppendOutcome::TooLarge(size) => size,
-        };
-        if messages.is_empty() {
-            let ExcessSize { bytes, max } = size;
-            let reason = format!(
-                "the source position is {bytes} bytes, which exceeds the log's limit of {max}"
-            );
-            return Err(StopReason::failed(reason));
-        }
-        // Append one at a time, each durable before the next, and write the position last.
-        for message in messages {
-            let single = std::slice::from_ref(message);
-            match self
-                .append_batch(file, single, None, source, outcome)
-                .await?
-            {
-                BatchAppendOutcome::Ticket(ticket) => {
-                    let written = ticket.await.map_err(LogError::from);
-                    written.map_err(|error| StopReason::failed(error.to_string()))?;
-                }
-                BatchAppendOutcome::Stopped => return Ok(None),
-                BatchAppendOutcome::TooLarge(size) => {
-                    self.oversized.dead_letter(message, size).await?;
-                }
-            }
-        }
-        self.publish_report(source);
-        let position_append = self.append_batch(file, &[], Some(position), source, outcome);
-        match position_append.await? {
-            BatchAppendOutcome::Ticket(ticket) => Ok(Some((ticket, true))),
-            BatchAppendOutcome::Stopped => Ok(None),
-            BatchAppendOutcome::TooLarge(_) => Err(StopReason::failed(
-                "the source position is too large for the log",
-            )),
-        }
-    }
-
-    /// Appends messages and an optional trailing position as one batch, waiting while the log is
-    /// full (I8).
-    async fn append_batch(
-        &mut self,
-        file: &FileBuffer,
-        messages: &[Message],
-        position: Option<&Position>,
-        source: &mut dyn Source,
-        outcome: &mut SourceReaderOutcome,
-    ) -> Result<BatchAppendOutcome, StopReason> {
-        let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
-        let mut reported_full = false;
-        loop {
-            let register = position.map(|position| (&*self.position_key, position));
-            let mut enqueued = file.enqueue(messages, register, false).await;
-            if matches!(
-                enqueued,
-                Err(LogError::Full(AppendError::StreamFull { .. }))
-            ) && self.sinks_await_transaction_end(file)
-            {
-                enqueued = file.enqueue(messages, register, true).await;
-            }
-            match enqueued {
-                Ok((ticket, _)) => {
-                    if let Some(last) = messages.last() {
-                        self.is_in_transaction = self.transactions && last.position.is_none();
-                    }
-                    if reported_full {
-                        self.status.set_reason(None);
-                    }
-                    return Ok(BatchAppendOutcome::Ticket(ticket));
-                }
-                Err(LogError::Failed(AppendError::TooLarge { bytes, max })) => {
-                    return Ok(BatchAppendOutcome::TooLarge(ExcessSize { bytes, max }));
-                }
-                Err(LogError::Full(error)) => {
-                    tracing::warn!(
-                        workflow = %self.context.workflow, %error,
-                        "the write-ahead log is full; pausing the source"
-                    );
-                    let shortage = CapacityShortage::from_append_error(&error, file.log());
-                    self.status
-                        .set_reason(Some(format!("the source is paused: {shortage}")));
-                    reported_full = true;
-                    let wait = tokio::time::sleep(backoff.next_delay());
-                    tokio::pin!(wait);
-                    let (stop, acks_from_checkpoint) =
-                        (self.stop.clone(), self.acknowledges_from_checkpoint());
-                    loop {
-                        tokio::select! {
-                            biased;
-                            () = stop.cancelled() => return Ok(BatchAppendOutcome::Stopped),
-                            () = &mut wait => break,
-                            Ok(()) = self.safe_position.changed(), if acks_from_checkpoint => {
-                                self.acknowledge_safe(source, outcome).await;
-                            }
-                            () = self.report_timer.tick() => self.publish_report(source),
-                        }
-                    }
-                }
-                Err(error @ LogError::Failed(_)) => {
-                    return Err(StopReason::failed(error.to_string()));
-                }
-            }
-        }
-    }
-
-    /// Returns whether sinks may be waiting for the rest of a transaction. The quota must admit it,
-    /// or the source and sinks would deadlock.
-    fn sinks_await_transaction_end(&self, file: &FileBuffer) -> bool {
-        let buffered = file.log().stream_bytes(file.stream_id()).unwrap_or(0);
-        self.is_in_transaction && buffered < 2 * TRANSACTION_BYTES_MAX as u64
-    }
-
-    /// Waits until all pending batches are durable.
-    async fn drain_pending(
-        &mut self,
-        source: &mut dyn Source,
-        pending: &mut PendingAppends,
-        outcome: &mut SourceReaderOutcome,
-    ) -> Result<(), StopReason> {
-        while !pending.is_empty() {
-            if let Err(error) = first_durable(pending).await {
-                return self.after_failed_write(&error);
-            }
-            self.on_durable(source, pending.pop_front(), outcome).await;
-        }
-        self.position_tracker.reset(self.position.as_ref());
-        Ok(())
-    }
-
-    /// I1: at level `durable`, a position is safe once the group commit is synced and, with a
-    /// metadata store, the next owner can recover it.
-    async fn on_durable(
-        &self,
-        source: &mut dyn Source,
-        append: Option<PendingAppend>,
-        outcome: &mut SourceReaderOutcome,
-    ) {
-        if let Some(PendingAppend {
-            position,
-            next_sequence_if_empty: Some(next),
-            ..
-        }) = &append
-        {
-            self.checkpoint.record_idle_position(*next, position);
-        }
-        let position = append.map(|append| append.position);
-        if let Some(position) = &position {
-            self.position_tracker.end_batch(position);
-        }
-        match (self.level, position) {
-            (AcknowledgmentLevel::Durable, Some(position)) if self.checkpoint.is_replicated() => {
-                self.checkpoint.record_position(Some(&position));
-            }
-            (AcknowledgmentLevel::Durable, Some(position)) => {
-                self.acknowledge(source, position, outcome).await;
-            }
-            _ => {}
-        }
-    }
-
-    /// I7: nothing in a failed group commit was acknowledged, so the source resumes from the
-    /// position stored in the log.
-    fn after_failed_write(&mut self, error: &LogError) -> Result<(), StopReason> {
-        tracing::error!(workflow = %self.context.workflow, %error, "failed to write a batch to the log");
-        let Some(log) = &self.log else {
-            return Ok(());
-        };
-        self.position = source_position::read(log.log(), &self.position_key)
-            .map_err(|error| StopReason::failed(error.to_string()))?;
-        self.position_tracker.reset(self.position.as_ref());
-        Ok(())
-    }
-
-    async fn acknowledge(
-        &self,
-        source: &mut dyn Source,
-        position: Position,
-        outcome: &mut SourceReaderOutcome,
-    ) {
-        match source.acknowledge(&position).await {
-            Ok(()) => outcome.acknowledged = Some(position),
-            // The next acknowledgment covers this one.
-            Err(error) => tracing::warn!(
-                workflow = %self.context.workflow, error = %error.report(),
-                "failed to acknowledge a position to the source"
-            ),
-        }
-    }
-
     async fn pause(
         &self,
         error: &ConnectorError,
@@ -696,51 +320,9 @@ impl SourceReader {
     }
 }
 
-impl SourceReaderOutcome {
-    /// Acknowledges the last safe position and closes the source. This is the last step of a drain.
-    pub(crate) async fn finish(self, safe: Option<Position>, workflow: &Text) {
-        let Some(mut source) = self.source else {
-            return;
-        };
-        if let Some(position) = safe.filter(|safe| self.acknowledged.as_ref() != Some(safe))
-            && let Err(error) = source.acknowledge(&position).await
-        {
-            tracing::warn!(
-                %workflow, error = %error.report(),
-                "failed to send the final acknowledgment to the source; some messages will be redelivered"
-            );
-        }
-        if let Err(error) = source.close().await {
-            tracing::warn!(%workflow, error = %error.report(), "source did not close cleanly");
-        }
-    }
-}
-
 async fn first_durable(pending: &mut PendingAppends) -> Result<(), LogError> {
     match pending.front_mut() {
         Some(append) => (&mut append.ticket).await.map(drop).map_err(LogError::from),
         None => Ok(()),
-    }
-}
-
-/// Strips unneeded positions. Keeps the last one of the batch and a few in between, so that a large
-/// batch can be acknowledged incrementally.
-fn thin_positions(messages: &mut [Message]) {
-    let Some((_, leading)) = messages.split_last_mut() else {
-        return;
-    };
-    if leading.len() < POSITION_STRIDE {
-        return;
-    }
-    for (index, message) in leading.iter_mut().enumerate() {
-        let is_whole = message
-            .position
-            .as_ref()
-            .is_none_or(Position::is_unpartitioned);
-        // Keep partial positions: the last one of each part is needed, and another part's position
-        // cannot replace it.
-        if is_whole && !(index + 1).is_multiple_of(POSITION_STRIDE) {
-            message.position = None;
-        }
     }
 }
