@@ -1,0 +1,244 @@
+//! Builds a pipeline from a plan and the state that was taken over, without starting anything.
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::{EngineResources, Pipeline, PipelineShared, inputs::open_inputs, tables};
+use crate::{
+    buffer::{
+        WorkflowBuffer,
+        checkpoint::{CheckpointSetup, Checkpointer},
+        outcomes::OutcomeLedger,
+        ownership::PositionReplica,
+        progress::DeliveryProgress,
+    },
+    dead_letter::{
+        DeadLetterQueue,
+        coordinator::ReplayCoordinator,
+        crash_guard::{CrashGuard, CrashRegistration},
+    },
+    delivery::{
+        FlowControl,
+        dispatcher::{EvaluatorContext, GraphVersions, TransactionalSources},
+    },
+    ingest::{position_tracker::IngestPositionTracker, source_mailbox::SourceMailbox},
+    observe::{metrics::EngineMetrics, run_series::RunSeries, status::WorkflowStatusReporter},
+    plan::ExecutionPlan,
+    primitives::{clock, compute::ComputePool},
+    runtime::{
+        options::EngineOptions,
+        takeover::{StartError, WorkflowTakeover},
+    },
+    state::{self, OperatorRunner, savepoint},
+    storage::{keys, log::DataLog},
+};
+
+impl Pipeline {
+    pub(crate) fn new(
+        plan: ExecutionPlan,
+        takeover: WorkflowTakeover,
+        log: Option<DataLog>,
+        dead_letters: Option<DeadLetterQueue>,
+        options: EngineOptions,
+        resources: EngineResources,
+    ) -> Result<Self, StartError> {
+        let is_draining_orphan = takeover.is_draining_orphan(&plan);
+        let stopped = CancellationToken::new();
+        let tables = tables::open(&plan, &takeover, log.as_ref());
+        let progress = delivery_progress(&plan, &takeover);
+        let (buffer, position) = (takeover.buffer, takeover.position);
+        let status = WorkflowStatusReporter::new(plan.sinks.len());
+        let auto_replays = plan.options.replays_automatically() && dead_letters.is_some();
+        let replay_coordinator = replay_coordinator(auto_replays, is_draining_orphan);
+        let inputs = (!is_draining_orphan).then(|| {
+            open_inputs(
+                &plan,
+                &buffer,
+                &progress,
+                &replay_coordinator,
+                &status,
+                &options,
+                &stopped,
+            )
+        });
+        let (source, ingresses) = inputs.transpose()?.unwrap_or_default();
+        let metrics = &options.metrics;
+        let shared = PipelineShared {
+            series: init_metrics(&takeover.versions, &plan, &progress, metrics),
+            start_seqs: next_seqs(&buffer, dead_letters.as_ref()),
+            started_ms: clock::now_ms(),
+            replay_coordinator,
+            flows: flows(&plan),
+            versions: takeover.versions,
+            taps: Arc::default(),
+            scope: takeover.scope,
+            epoch: takeover.epoch,
+            buffer,
+            progress,
+            status,
+            dead_letters,
+            ingresses,
+            source_mailbox: Arc::new(SourceMailbox::new()),
+            alignment: Arc::default(),
+            operator_statuses: Arc::default(),
+            tables,
+            dead_letter_census: std::sync::Mutex::default(),
+            drain: watch::Sender::new(None),
+            abort: CancellationToken::new(),
+            stopped,
+            public_plan: plan.public_view(),
+            plan,
+        };
+        let (replica, has_reader) = (takeover.replica, source.is_some());
+        let checkpoint = checkpointer(&shared, log.clone(), replica, position.clone(), has_reader);
+        let crash_registration = resources.crash_guard.as_ref().map(CrashGuard::register);
+        let (compute, registration) = (resources.compute, crash_registration.as_ref());
+        let only_replays = takeover.only_replays;
+        Ok(Self {
+            operators: operator_runners(&shared, log.as_ref(), metrics)?,
+            evaluator: evaluator(&shared, only_replays, compute, registration, metrics),
+            shared: Arc::new(shared),
+            source: source.filter(|_| !checkpoint.has_source_ended()),
+            checkpoint: Arc::new(checkpoint),
+            options,
+            host: resources.host,
+            block_gate: resources.block_gate,
+            log,
+            position_tracker: Arc::new(IngestPositionTracker::new(position.clone())),
+            position,
+            generation: takeover.generation,
+            stop_reading: CancellationToken::new(),
+            dead_letter_sink: None,
+            crash_registration,
+            log_revoked: CancellationToken::new(),
+        })
+    }
+}
+
+/// Creates the checkpointer. With a ring buffer, it also stores the source reader's position.
+fn checkpointer(
+    shared: &PipelineShared,
+    log: Option<DataLog>,
+    replica: Option<Arc<dyn PositionReplica>>,
+    start_position: Option<hermod_sdk::Position>,
+    has_reader: bool,
+) -> Checkpointer {
+    let plan = &shared.plan;
+    let stores_position = matches!(shared.buffer, WorkflowBuffer::Ring(_)) && has_reader;
+    Checkpointer::new(CheckpointSetup {
+        log,
+        plan,
+        scope: shared.scope.clone(),
+        epoch: shared.epoch,
+        buffer: shared.buffer.clone(),
+        position_key: stores_position.then(|| keys::position(&plan.id, &plan.source.id)),
+        progress: &shared.progress,
+        replica,
+        supports_savepoints: savepoint::are_supported(plan),
+        start_position,
+    })
+}
+
+fn delivery_progress(plan: &ExecutionPlan, takeover: &WorkflowTakeover) -> Arc<DeliveryProgress> {
+    let outcomes = OutcomeLedger::open(plan, &takeover.scope, &takeover.buffer);
+    let progress = DeliveryProgress::new(&takeover.cursors, takeover.buffer.ring());
+    Arc::new(progress.with_outcomes(outcomes))
+}
+
+/// Returns the sequence numbers of the next message and the next dead letter.
+fn next_seqs(buffer: &WorkflowBuffer, dead_letters: Option<&DeadLetterQueue>) -> (u64, u64) {
+    let next_dead_letter = dead_letters.map(|dead_letters| dead_letters.bounds().1);
+    (buffer.bounds().1, next_dead_letter.unwrap_or_default())
+}
+
+fn init_metrics(
+    versions: &GraphVersions,
+    plan: &ExecutionPlan,
+    progress: &DeliveryProgress,
+    metrics: &EngineMetrics,
+) -> RunSeries {
+    let source = [&*plan.id, &*plan.source.id];
+    progress.count_successes(metrics.processed.with_label_values(&source));
+    if let Some(current) = versions.current() {
+        metrics.init_workflow(plan, &current.graph);
+    }
+    RunSeries::new(metrics, plan)
+}
+
+fn replay_coordinator(auto_replays: bool, is_draining_orphan: bool) -> Arc<ReplayCoordinator> {
+    Arc::new(if auto_replays && is_draining_orphan {
+        ReplayCoordinator::without_replays()
+    } else {
+        ReplayCoordinator::new(auto_replays)
+    })
+}
+
+fn flows(plan: &ExecutionPlan) -> Vec<Arc<FlowControl>> {
+    let sinks = plan.sinks.iter();
+    let flows = sinks.map(|sink| Arc::new(FlowControl::new(&sink.delivery)));
+    flows.collect()
+}
+
+/// Creates a runner for each stateful operator of the current graph.
+fn operator_runners(
+    shared: &PipelineShared,
+    log: Option<&DataLog>,
+    metrics: &EngineMetrics,
+) -> Result<Vec<OperatorRunner>, StartError> {
+    let current = shared.versions.current();
+    let steps = current.map_or_else(Vec::new, |current| current.graph.stateful_operators());
+    if steps.is_empty() {
+        return Ok(Vec::new());
+    }
+    let (WorkflowBuffer::File(buffer), Some(log), Some(dead_letters)) =
+        (&shared.buffer, log, &shared.dead_letters)
+    else {
+        return Err(StartError::NoLog);
+    };
+    let operators = steps.into_iter().map(|(index, step)| {
+        let operator = OperatorRunner::new(state::OperatorSetup {
+            operator: step,
+            alignment: shared.alignment.clone(),
+            statuses: shared.operator_statuses.clone(),
+            index,
+            workflow: shared.plan.id.clone(),
+            scope: shared.scope.clone(),
+            log: log.clone(),
+            buffer: buffer.clone(),
+            dead_letters: dead_letters.clone(),
+            progress: shared.progress.clone(),
+            status: shared.status.clone(),
+            metrics: metrics.clone(),
+        });
+        operator.map_err(StartError::Log)
+    });
+    operators.collect()
+}
+
+/// Returns the context shared by all graph evaluators.
+fn evaluator(
+    shared: &PipelineShared,
+    only_replays: bool,
+    compute: Arc<ComputePool>,
+    registration: Option<&CrashRegistration>,
+    metrics: &EngineMetrics,
+) -> EvaluatorContext {
+    let plan = &shared.plan;
+    EvaluatorContext {
+        versions: shared.versions.clone(),
+        only_replays,
+        transactions: TransactionalSources::from_plan(plan),
+        sinks: plan.sinks.iter().map(|sink| sink.id.clone()).collect(),
+        dead_letters: shared.dead_letters.clone(),
+        status: shared.status.clone(),
+        metrics: metrics.clone(),
+        workflow: plan.id.clone(),
+        source: plan.source.id.clone(),
+        taps: shared.taps.clone(),
+        progress: shared.progress.clone(),
+        compute,
+        crash_watch: registration.and_then(|own| own.watch(&plan.id, &shared.buffer)),
+    }
+}
