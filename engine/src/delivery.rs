@@ -23,27 +23,23 @@ mod open;
 mod order;
 mod parked;
 mod pending_batch;
+mod positions;
 pub(crate) mod probes;
 mod quarantine;
 mod rate_limit;
 mod read_ahead;
 mod reauthenticating;
+mod reporter;
+mod sequential;
 mod shutdown;
 mod stop_conditions;
 mod tables;
 mod unconfirmed;
 mod writer;
 
-use std::sync::{
-    Arc, Mutex, MutexGuard, PoisonError,
-    atomic::{AtomicBool, Ordering},
-};
+use std::sync::Arc;
 
-use hermod_sdk::{
-    BatchToken, ConnectorError, ErrorPolicy, Position, Sink, SinkContext, SinkHost, SinkRecord,
-    SourceFactory, Text,
-};
-use prometheus::{Histogram, IntCounter};
+use hermod_sdk::{ConnectorError, ErrorPolicy, SinkContext, SinkHost, SourceFactory, Text};
 use tokio::time::Instant;
 
 use crate::{
@@ -54,18 +50,15 @@ use crate::{
         status::{SinkLane, WorkflowStatusReporter},
     },
     plan::{DeliveryPlan, SinkPlan},
-    primitives::{backoff::Backoff, retry_log::RetryLog, stop::StopReason},
-    storage::source_position,
+    primitives::{backoff::Backoff, stop::StopReason},
 };
-use batcher::{DeliveryAction, SinkBatcher};
-use committed::CommittedFilter;
-use dispatcher::SinkFeed;
+use dead_letters::SinkDeadLetters;
 use lanes::WriterCursor;
-use pending_batch::PendingBatch;
+use open::SinkTarget;
+use positions::SinkPositions;
 use rate_limit::SinkRateLimiter;
+use reporter::SinkReporter;
 use tables::SinkTables;
-use unconfirmed::UnconfirmedWrites;
-use writer::{BatchRetryState, BatchWriteEnd};
 
 pub(crate) use flow::FlowControl;
 pub(crate) use lanes::FeedConsumer;
@@ -113,354 +106,50 @@ pub(crate) struct SinkDelivery {
     workflow: Text,
     id: Text,
     plan: DeliveryPlan,
-    context: SinkContext,
-    host: SinkHost,
-    factory: Arc<dyn hermod_sdk::SinkFactory>,
+    target: SinkTarget,
+    reporter: Arc<SinkReporter>,
+    dead_letters: SinkDeadLetters,
+    positions: SinkPositions,
+    tables: SinkTables,
+    flow: Arc<FlowControl>,
+    rate_limiter: Option<Arc<SinkRateLimiter>>,
     progress: Arc<DeliveryProgress>,
     buffer: WorkflowBuffer,
-    dead_letters: Option<DeadLetterQueue>,
-    /// `None` with a ring buffer.
-    parked: Option<Arc<parked::ParkedRecords>>,
-    replay_coordinator: Arc<ReplayCoordinator>,
-    /// Whether the last request to the sink failed.
-    is_unreachable: Arc<AtomicBool>,
-    retry_log: Arc<RetryLog>,
-    status: WorkflowStatusReporter,
-    metrics: EngineMetrics,
-    writes: IntCounter,
-    write_errors: IntCounter,
-    skipped: IntCounter,
-    duplicates: duplicates::DuplicateTally,
-    errors: IntCounter,
-    duration: Histogram,
-    position_comparer: Option<Arc<dyn SourceFactory>>,
-    ignores_table_events: bool,
-    rate_limiter: Option<Arc<SinkRateLimiter>>,
-    /// The sink's last position in each partition, if the source is partitioned.
-    partition_positions: Arc<Mutex<Option<Position>>>,
     shutdown: SinkShutdown,
-    flow: Arc<FlowControl>,
-    crash_watch: Option<CrashWatch>,
-    tables: SinkTables,
 }
 
 impl SinkDelivery {
     pub(crate) fn new(setup: DeliverySetup) -> Self {
-        let tables = SinkTables::new(&setup);
-        let DeliverySetup {
-            index,
-            scope,
-            plan,
-            context,
-            host,
-            source,
-            progress,
-            buffer,
-            dead_letters,
-            replay_coordinator,
-            status,
-            metrics,
-            position_comparer,
-            ignores_table_events,
-            rate_limit,
-            shutdown,
-            flow,
-            crash_watch,
-            ..
-        } = setup;
-        let labels = [&*context.workflow, &*plan.id];
-        let stage_labels = [labels[0], &*source, "sink"];
-        let rate_limiter = rate_limit.map(|limit| {
-            let wait_counter = metrics.rate_limit_waits.with_label_values(&labels);
+        let rate_limiter = setup.rate_limit.map(|limit| {
+            let labels = [&*setup.context.workflow, &*setup.plan.id];
+            let wait_counter = setup.metrics.rate_limit_waits.with_label_values(&labels);
             Arc::new(SinkRateLimiter::new(limit, wait_counter))
         });
+
         Self {
-            index,
+            tables: SinkTables::new(&setup),
+            reporter: Arc::new(SinkReporter::new(&setup)),
+            dead_letters: SinkDeadLetters::new(&setup),
+            index: setup.index,
             lane: 0,
-            parked: order::load_parked(&buffer, &scope, &plan.id),
             cursor: WriterCursor::Whole,
-            writes: metrics.sink_writes.with_label_values(&labels),
-            write_errors: metrics.sink_write_errors.with_label_values(&labels),
-            skipped: metrics.sink_skipped.with_label_values(&labels),
-            duplicates: duplicates::DuplicateTally::new(
-                metrics.sink_duplicates.with_label_values(&labels),
-            ),
-            errors: metrics.errors.with_label_values(&stage_labels),
-            duration: metrics.duration.with_label_values(&[labels[0]]),
-            workflow: context.workflow.clone(),
-            source,
-            id: plan.id,
-            plan: plan.delivery,
-            context,
-            host,
-            factory: plan.factory,
-            progress,
-            buffer,
-            dead_letters,
-            replay_coordinator,
-            is_unreachable: Arc::default(),
-            retry_log: Arc::default(),
-            status,
-            metrics,
-            position_comparer,
-            ignores_table_events,
+            source: setup.source,
+            workflow: setup.context.workflow.clone(),
+            id: setup.plan.id,
+            plan: setup.plan.delivery,
+            target: SinkTarget {
+                factory: setup.plan.factory,
+                context: setup.context,
+                host: setup.host,
+                ignores_table_events: setup.ignores_table_events,
+            },
+            positions: SinkPositions::new(setup.position_comparer),
+            flow: setup.flow,
             rate_limiter,
-            partition_positions: Arc::default(),
-            shutdown,
-            flow,
-            crash_watch,
-            tables,
+            progress: setup.progress,
+            buffer: setup.buffer,
+            shutdown: setup.shutdown,
         }
-    }
-
-    /// Extends the offset's source position to all partitions: a sink stores one position, but each
-    /// batch advances only some partitions.
-    fn fill_partitions(&self, token: &mut BatchToken) {
-        if let Some(position) = token
-            .position
-            .as_mut()
-            .filter(|position| !position.is_unpartitioned())
-        {
-            let mut merged = self.partition_positions().clone();
-            source_position::merge(&mut merged, position);
-            *position = merged.unwrap_or_else(|| position.clone());
-        }
-    }
-
-    fn partition_positions(&self) -> MutexGuard<'_, Option<Position>> {
-        self.partition_positions
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn count_duplicates(&self, sink: &mut dyn Sink, written: &[SinkRecord]) {
-        let ids = sink.take_duplicates();
-        self.duplicates.record(&self.workflow, &self.id, &ids);
-        duplicates::record_outcomes(self.progress.outcomes(), &self.id, &ids, written);
-    }
-
-    /// Counts a failed write.
-    fn count_failure(&self) {
-        self.write_errors.inc();
-        self.errors.inc();
-    }
-
-    /// Writes until the feed ends, then flushes and closes the sink.
-    pub(crate) async fn run(self, feed: SinkFeed) -> Result<(), StopReason> {
-        let capabilities = self.factory.terms();
-        let partial = self.factory.spec().partial;
-        let mut batcher = SinkBatcher::new(feed, &self.plan, partial, capabilities);
-        let mut unconfirmed = UnconfirmedWrites::new(capabilities.confirms_later, self.backoff());
-        loop {
-            let Some(mut sink) = self.open().await? else {
-                return Ok(());
-            };
-            self.reconcile_offset(&mut *sink).await?;
-            if self
-                .write_all(&mut *sink, &mut batcher, &mut unconfirmed)
-                .await?
-                && self.finish(&mut *sink, &mut unconfirmed).await?
-            {
-                return Ok(());
-            }
-            // Redeliver whatever the sink accepted but never confirmed.
-            drop(unconfirmed.take_mark());
-            drop(sink.close().await);
-            let cursors = self.progress.cursors();
-            batcher.restart(cursors.get(self.index).copied().unwrap_or_default());
-        }
-    }
-
-    /// Merges the per-partition source positions that the sink has committed into those it tracks.
-    fn merge_committed_partitions(&self, sink: &dyn Sink) {
-        let offsets = sink.committed().iter();
-        for position in offsets.filter_map(|offset| offset.position.as_ref()) {
-            if !position.is_unpartitioned() {
-                source_position::merge(&mut self.partition_positions(), position);
-            }
-        }
-    }
-
-    /// Writes until the feed ends. Returns false if the sink lost accepted messages and must be
-    /// reopened.
-    async fn write_all(
-        &self,
-        sink: &mut dyn Sink,
-        batcher: &mut SinkBatcher,
-        unconfirmed: &mut UnconfirmedWrites,
-    ) -> Result<bool, StopReason> {
-        let mut committed =
-            CommittedFilter::new(sink, &*self.factory, self.position_comparer.clone());
-        self.merge_committed_partitions(sink);
-        let mut window = block_stream::BlockWindow::default();
-        let mut skipped = 0;
-        loop {
-            batcher.resize(self.flow.batch_messages());
-            let Some(action) = batcher.next(unconfirmed.deadline()).await? else {
-                return Ok(true);
-            };
-            let (mut records, boundary, transactions) = match action {
-                DeliveryAction::Write(records, boundary, transactions) => {
-                    (records, boundary, transactions)
-                }
-                DeliveryAction::Lost(_) | DeliveryAction::Flush
-                    if unconfirmed.has_pending() && !self.flush(sink, unconfirmed).await? =>
-                {
-                    return Ok(false);
-                }
-                DeliveryAction::Lost(lost) => {
-                    self.skip_lost(&lost).await?;
-                    continue;
-                }
-                DeliveryAction::Flush => continue,
-                DeliveryAction::Block(first) => {
-                    self.offer_blocks(sink, *first, batcher, &committed, &mut window)
-                        .await?;
-                    continue;
-                }
-            };
-            let stop_reason = self.cut_at_stop(&mut records);
-            self.tables.screen(&mut records).await?;
-            if let Some(stop_reason) = stop_reason {
-                // Write everything before the event, then stop, so that an operator can repair the
-                // target from that point.
-                let boundary = pending_batch::boundary_after(&records);
-                let is_written = records.is_empty()
-                    || self
-                        .deliver(
-                            sink,
-                            PendingBatch::new(committed.skip(records), boundary),
-                            unconfirmed,
-                        )
-                        .await?;
-                if is_written && self.finish(sink, unconfirmed).await? {
-                    return Err(stop_reason);
-                }
-                return Ok(false);
-            }
-            let total = records.len();
-            let records = committed.skip(records);
-            skipped += total - records.len();
-            if skipped > 0 && !records.is_empty() {
-                tracing::info!(
-                    workflow = %self.workflow, sink = %self.id, messages = skipped,
-                    "skipped messages already committed to the sink"
-                );
-                skipped = 0;
-            }
-            if !self
-                .deliver(
-                    sink,
-                    PendingBatch::new(records, boundary).with_transactions(transactions),
-                    unconfirmed,
-                )
-                .await?
-            {
-                return Ok(false);
-            }
-        }
-    }
-
-    /// Flushes a sink with deferred confirmation. Returns false if the flush failed and accepted
-    /// messages may be lost.
-    async fn flush(
-        &self,
-        sink: &mut dyn Sink,
-        unconfirmed: &mut UnconfirmedWrites,
-    ) -> Result<bool, StopReason> {
-        let started = Instant::now();
-        let flushed = sink.flush().await;
-        self.count_duplicates(sink, &[]);
-        match flushed {
-            Ok(()) => {
-                unconfirmed.backoff.reset();
-                // I3: the cursor advances only after confirmation.
-                if let Some(mark) = unconfirmed.take_mark() {
-                    self.advance(mark);
-                }
-                Ok(true)
-            }
-            Err(error) => {
-                self.back_off(&error, "flush", started, &mut unconfirmed.backoff)
-                    .await?;
-                Ok(false)
-            }
-        }
-    }
-
-    /// Delivers a batch and advances the cursor past it. Returns false if the sink lost previously
-    /// accepted messages.
-    async fn deliver(
-        &self,
-        sink: &mut dyn Sink,
-        batch: PendingBatch,
-        unconfirmed: &mut UnconfirmedWrites,
-    ) -> Result<bool, StopReason> {
-        let mut stack = self.isolate(batch);
-        let mut attempts = BatchRetryState::new(self.backoff());
-        let mut is_first_rejection = true;
-        while let Some(batch) = stack.pop() {
-            let bytes = batch.bytes();
-            let end = self.write_batch(sink, batch, &mut attempts, unconfirmed.has_pending());
-            match end.await? {
-                // I3: every message in the batch is confirmed or fsynced as a dead letter.
-                BatchWriteEnd::Done(mark) => {
-                    if let Some(position) = mark
-                        .position
-                        .as_ref()
-                        .filter(|candidate| !candidate.is_unpartitioned())
-                    {
-                        source_position::merge(&mut self.partition_positions(), position);
-                    }
-                    if let Some(mark) = unconfirmed.record(mark, bytes) {
-                        self.advance(mark);
-                    }
-                    if unconfirmed.is_due() && !self.flush(sink, unconfirmed).await? {
-                        return Ok(false);
-                    }
-                }
-                BatchWriteEnd::Lost => return Ok(false),
-                BatchWriteEnd::Rejected(batch) => {
-                    // One bad message causes many halves to be rejected, so only the first
-                    // rejection affects the batch size.
-                    if std::mem::take(&mut is_first_rejection) {
-                        self.flow.record_rejection(batch.len());
-                    }
-                    // The whole batch was rejected: bisect it, in order, until the bad message is
-                    // isolated.
-                    let (first, second) = batch.bisect();
-                    stack.push(second);
-                    stack.push(first);
-                }
-                BatchWriteEnd::Split(first, rest) => {
-                    stack.push(rest);
-                    stack.push(first);
-                    continue;
-                }
-            }
-            attempts = BatchRetryState::new(self.backoff());
-        }
-        Ok(true)
-    }
-
-    /// Flushes and closes the sink. Returns false if it lost accepted messages.
-    async fn finish(
-        &self,
-        sink: &mut dyn Sink,
-        unconfirmed: &mut UnconfirmedWrites,
-    ) -> Result<bool, StopReason> {
-        while !self.flush(sink, unconfirmed).await? {
-            if unconfirmed.has_pending() {
-                return Ok(false);
-            }
-        }
-        if let Err(error) = sink.close().await {
-            tracing::warn!(
-                workflow = %self.workflow, sink = %self.id, error = %error.report(),
-                "sink did not close cleanly; all data had already been flushed"
-            );
-        }
-        Ok(true)
     }
 
     fn backoff(&self) -> Backoff {
@@ -482,10 +171,10 @@ impl SinkDelivery {
         started: Instant,
         backoff: &mut Backoff,
     ) -> Result<(), StopReason> {
-        self.count_failure();
-        self.is_unreachable.store(true, Ordering::Relaxed);
+        self.reporter.count_failure();
+        self.reporter.mark_unreachable();
         let report = error.report();
-        self.status.set_lane_failure(
+        self.reporter.status.set_lane_failure(
             self.sink_lane(),
             Some(report.clone()),
             Some(error.kind_name()),
@@ -496,7 +185,7 @@ impl SinkDelivery {
                 self.id
             )));
         }
-        if let Some(attempts) = self.retry_log.record(&report) {
+        if let Some(attempts) = self.reporter.retry_log.record(&report) {
             tracing::warn!(
                 workflow = %self.workflow, sink = %self.id, action, kind = error.kind_name(),
                 attempts, error = %report, "sink request failed; retrying"

@@ -98,10 +98,10 @@ impl<'a> BufferedBlockStream<'a> {
         }
         self.delivery.progress.record_sent(self.boundary.next);
 
-        let context = &self.delivery.context;
+        let context = &self.delivery.target.context;
         let mut batch = PendingBatch::new(vec![block], self.boundary.clone())
             .take_as_sink_batch(&context.stream, context.epoch);
-        self.delivery.fill_partitions(&mut batch.token);
+        self.delivery.positions.fill_partitions(&mut batch.token);
         batch
     }
 }

@@ -3,8 +3,6 @@
 //! There is one attempt, which writes all rows or none. Retries, rejections, skipping and dead
 //! letters exist only for rows, so a block that needs any of them is expanded.
 
-use std::sync::atomic::Ordering;
-
 use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, ConnectorError, ErrorPolicy, Sink, SinkRecord,
 };
@@ -32,7 +30,8 @@ impl SinkDelivery {
         window: &mut BlockWindow,
     ) -> Result<(), StopReason> {
         let oldest_ms = Some(first.message.ingest_time_ms);
-        self.status
+        self.reporter
+            .status
             .set_oldest_in_flight(self.sink_lane(), oldest_ms);
 
         let is_probe = self.flow.admit().await.is_some();
@@ -56,8 +55,10 @@ impl SinkDelivery {
         if matches!(written, Ok(BlockWriteResult::Written)) {
             let rows = (boundary.next - batch.token.first) as usize;
             tracing::debug!(workflow = %self.workflow, sink = %self.id, rows, "loaded blocks");
-            self.record_confirmed(rows, oldest_ms);
-            self.status.set_oldest_in_flight(self.sink_lane(), None);
+            self.reporter.record_confirmed(rows, oldest_ms);
+            self.reporter
+                .status
+                .set_oldest_in_flight(self.sink_lane(), None);
             window.record(blocks, started.elapsed());
 
             // I3: the sink has confirmed every row.
@@ -93,16 +94,19 @@ impl SinkDelivery {
     /// Returns whether some rows from `first` on may have to be skipped, held back or isolated.
     pub(super) fn needs_rows(&self, first: u64) -> bool {
         first < self.flow.skip_until()
-            || self.is_unreachable.load(Ordering::Relaxed)
+            || self.reporter.is_unreachable()
             || self
+                .dead_letters
                 .parked
                 .as_ref()
                 .is_some_and(|parked| parked.has_earlier())
             || self
                 .dead_letters
+                .queue
                 .as_ref()
                 .is_some_and(|queue| !queue.key_queues().is_idle())
             || self
+                .dead_letters
                 .crash_watch
                 .as_ref()
                 .is_some_and(|watch| watch.covers(first) && watch.has_suspects())

@@ -1,17 +1,43 @@
 //! Dead-letters the messages that a sink does not receive. Each dead letter is durable before the
 //! cursor passes it (I3).
 
-use std::ops::Range;
+use std::{ops::Range, sync::Arc};
 
 use hermod_sdk::{ErrorKind, Message, Text};
 use hermod_wal::Batch;
 
-use super::{SinkDelivery, pending_batch::PendingRecord};
+use super::{
+    DeliverySetup, SinkDelivery, order::load_parked, parked::ParkedRecords,
+    pending_batch::PendingRecord,
+};
 use crate::{
     buffer::{LostRange, progress::ProgressMark},
-    dead_letter::{self, DeadLetterOrigin, store_dead_letters_with},
+    dead_letter::{
+        self, DeadLetterOrigin, DeadLetterQueue, crash_guard::CrashWatch, store_dead_letters_with,
+    },
     primitives::{clock, stop::StopReason},
 };
+
+/// Where a sink's dead letters go, and which messages must go there without being written.
+#[derive(Clone)]
+pub(super) struct SinkDeadLetters {
+    /// `None` if the engine has no log.
+    pub(super) queue: Option<DeadLetterQueue>,
+    /// `None` with a ring buffer.
+    pub(super) parked: Option<Arc<ParkedRecords>>,
+    /// Set if the previous process crashed.
+    pub(super) crash_watch: Option<CrashWatch>,
+}
+
+impl SinkDeadLetters {
+    pub(super) fn new(setup: &DeliverySetup) -> Self {
+        Self {
+            queue: setup.dead_letters.clone(),
+            parked: load_parked(&setup.buffer, &setup.scope, &setup.plan.id),
+            crash_watch: setup.crash_watch.clone(),
+        }
+    }
+}
 
 impl SinkDelivery {
     /// Advances the cursor past messages lost to log corruption, once a durable dead letter records
@@ -37,7 +63,8 @@ impl SinkDelivery {
         );
         self.tables.record_lost().await?;
         self.dead_letter(vec![entry]).await?;
-        self.metrics
+        self.reporter
+            .metrics
             .lost
             .with_label_values(&[&*self.workflow, &*self.id])
             .inc_by(range.to.saturating_sub(range.from));
@@ -107,7 +134,7 @@ impl SinkDelivery {
         let Some(first) = entries.first() else {
             return Ok(());
         };
-        let Some(dead_letters) = &self.dead_letters else {
+        let Some(dead_letters) = &self.dead_letters.queue else {
             return Err(StopReason::failed(format!(
                 "sink `{}` rejected a message, and there is no log to store dead letters in: {}",
                 self.id, first.reason
@@ -124,17 +151,19 @@ impl SinkDelivery {
         store_dead_letters_with(
             dead_letters,
             &entries,
-            &self.status,
-            &self.metrics,
+            &self.reporter.status,
+            &self.reporter.metrics,
             &self.workflow,
             Some(self.progress.outcomes()),
             add_operations,
         )
         .await?;
-        self.status
+        self.reporter
+            .status
             .count_errors(self.index, entries.len() as u64, &first.reason);
         let labels = [&*self.workflow, &*self.id];
-        self.metrics
+        self.reporter
+            .metrics
             .dead_letters
             .with_label_values(&labels)
             .inc_by(entries.len() as u64);

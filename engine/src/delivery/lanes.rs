@@ -177,8 +177,8 @@ impl LaneWriter {
         if lane.next().await.is_none() {
             return Ok(());
         }
-        let capabilities = delivery.factory.terms();
-        let partial = delivery.factory.spec().partial;
+        let capabilities = delivery.target.factory.terms();
+        let partial = delivery.target.factory.spec().partial;
         let mut batcher = SinkBatcher::new(lane, &delivery.plan, partial, capabilities);
         let mut unconfirmed = UnconfirmedWrites::new(None, delivery.backoff());
         let Some(mut sink) = delivery.open().await? else {

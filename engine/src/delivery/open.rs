@@ -1,6 +1,8 @@
 //! Opens a sink and reconciles its committed offset with the log.
 
-use hermod_sdk::Sink;
+use std::sync::Arc;
+
+use hermod_sdk::{ConnectorError, Sink, SinkContext, SinkFactory, SinkHost};
 use tokio::time::Instant;
 
 use super::{SinkDelivery, reauthenticating::ReauthenticatingSink};
@@ -10,6 +12,31 @@ use crate::{
     storage::{keys, log::LogError},
 };
 
+/// The connector that a sink writes through.
+#[derive(Clone)]
+pub(super) struct SinkTarget {
+    pub(super) factory: Arc<dyn SinkFactory>,
+    pub(super) context: SinkContext,
+    pub(super) host: SinkHost,
+    /// Whether table events that the connector cannot apply are skipped.
+    pub(super) ignores_table_events: bool,
+}
+
+impl SinkTarget {
+    async fn open(&self) -> Result<Box<dyn Sink>, ConnectorError> {
+        let sink = self
+            .factory
+            .open_in(self.context.clone(), &self.host)
+            .await?;
+        Ok(ReauthenticatingSink::wrap(
+            sink,
+            &self.factory,
+            &self.context,
+            &self.host,
+        ))
+    }
+}
+
 impl SinkDelivery {
     /// Rewinds a transactional sink whose committed offset is ahead of the log, for example after a
     /// restore from backup, so that it accepts the reused sequence numbers (I3).
@@ -17,7 +44,7 @@ impl SinkDelivery {
         let WorkflowBuffer::File(buffer) = &self.buffer else {
             return Ok(());
         };
-        let stream = &self.context.stream;
+        let stream = &self.target.context.stream;
         let Some(end) =
             sink_watermark::end_at_close(buffer.log(), &self.workflow, &self.id, stream)
         else {
@@ -69,13 +96,8 @@ impl SinkDelivery {
         loop {
             let attempt = async {
                 let started = Instant::now();
-                let opening = self.factory.open_in(self.context.clone(), &self.host);
-                match opening.await {
-                    Ok(sink) => {
-                        let (factory, context) = (&self.factory, &self.context);
-                        let sink = ReauthenticatingSink::wrap(sink, factory, context, &self.host);
-                        Ok(Some(sink))
-                    }
+                match self.target.open().await {
+                    Ok(sink) => Ok(Some(sink)),
                     Err(error) => self
                         .back_off(&error, "open", started, &mut backoff)
                         .await
@@ -88,7 +110,7 @@ impl SinkDelivery {
                 () = self.shutdown.wait_until_drained() => return Ok(None),
             };
             if let Some(sink) = opened {
-                self.status.set_lane_error(self.sink_lane(), None);
+                self.reporter.status.set_lane_error(self.sink_lane(), None);
                 return self.tables.track(sink).await.map(Some);
             }
         }

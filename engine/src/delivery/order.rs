@@ -48,7 +48,11 @@ impl SinkDelivery {
         batch: &mut PendingBatch,
     ) -> Result<(), StopReason> {
         self.drop_parked(batch);
-        let queues = self.dead_letters.as_ref().map(DeadLetterQueue::key_queues);
+        let queues = self
+            .dead_letters
+            .queue
+            .as_ref()
+            .map(DeadLetterQueue::key_queues);
         let Some(queues) = queues.filter(|queues| !queues.is_idle()) else {
             return Ok(());
         };
@@ -71,7 +75,7 @@ impl SinkDelivery {
                 "waiting for dead letter {}, which has the same key",
                 blocker.seq
             );
-            let parked = self.parked.as_ref();
+            let parked = self.dead_letters.parked.as_ref();
             let id = parked.map(|parked| parked.id_of(&pending.record));
             let mut entry = self.dead_letter_entry(pending, ErrorKind::Rejected, &reason);
             entry.kind = Text::from_static(WAITS);
@@ -86,7 +90,7 @@ impl SinkDelivery {
     async fn park(&self, waiting: WaitingMessages) -> Result<(), StopReason> {
         let WaitingMessages { entries, ids, .. } = waiting;
         let stored = self.dead_letter_with(entries, |chunk, batch| {
-            if let Some(parked) = &self.parked {
+            if let Some(parked) = &self.dead_letters.parked {
                 parked.record(&ids[chunk], batch);
             }
         });
@@ -95,7 +99,12 @@ impl SinkDelivery {
 
     /// Removes the records that an earlier run has already dead-lettered.
     fn drop_parked(&self, batch: &mut PendingBatch) {
-        let Some(parked) = self.parked.as_ref().filter(|parked| parked.has_earlier()) else {
+        let Some(parked) = self
+            .dead_letters
+            .parked
+            .as_ref()
+            .filter(|parked| parked.has_earlier())
+        else {
             return;
         };
         for pending in batch.drain() {

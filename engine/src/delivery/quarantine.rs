@@ -14,7 +14,7 @@ use crate::{
 impl SinkDelivery {
     pub(super) fn crash_watch_for(&self, records: &[SinkRecord]) -> Option<&CrashWatch> {
         let first = records.first()?;
-        let watch = self.crash_watch.as_ref();
+        let watch = self.dead_letters.crash_watch.as_ref();
         watch.filter(|watch| watch.covers(first.seq))
     }
 

@@ -22,7 +22,7 @@ impl SinkDelivery {
             return Some(schema_violation(message, reason));
         }
         let kind = self.tables.unapplicable_change(message)?;
-        (!self.ignores_table_events).then(|| self.unsupported_event(kind, message))
+        (!self.target.ignores_table_events).then(|| self.unsupported_event(kind, message))
     }
 
     fn unsupported_event(&self, kind: TableEventKind, message: &Message) -> StopReason {

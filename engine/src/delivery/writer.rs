@@ -1,10 +1,8 @@
 //! Writes one batch until each of its messages is written or dead-lettered.
 
-use std::{sync::atomic::Ordering, time::Duration};
+use std::time::Duration;
 
-use hermod_sdk::{
-    ConnectorError, ErrorKind, ErrorPolicy, RecordOutcome, Sink, SinkRecord, SinkWriteResult,
-};
+use hermod_sdk::{ConnectorError, ErrorKind, ErrorPolicy, RecordOutcome, Sink, SinkWriteResult};
 use tokio::time::Instant;
 
 use super::{SinkDelivery, pending_batch::PendingBatch};
@@ -12,7 +10,7 @@ use crate::{
     buffer::progress::ProgressMark,
     dead_letter::DeadLetterEntry,
     plan::OnOutage,
-    primitives::{backoff::Backoff, clock, stop::StopReason},
+    primitives::{backoff::Backoff, stop::StopReason},
 };
 
 /// The outcome of writing a batch.
@@ -81,9 +79,10 @@ impl SinkDelivery {
         attempts: &mut BatchRetryState,
         has_unconfirmed: bool,
     ) -> Result<BatchWriteEnd, StopReason> {
-        let (initial_len, confirms_later) =
-            (batch.len(), self.factory.terms().confirms_later.is_some());
-        self.status
+        let initial_len = batch.len();
+        let confirms_later = self.target.factory.terms().confirms_later.is_some();
+        self.reporter
+            .status
             .set_oldest_in_flight(self.sink_lane(), batch.oldest_ms());
         self.quarantine(&mut batch).await?;
         loop {
@@ -111,7 +110,7 @@ impl SinkDelivery {
             let (result, started) = self.write_once(sink, &mut batch).await;
             let outcome = match result {
                 Ok(SinkWriteResult::All) => {
-                    self.record_confirmed(messages, batch.oldest_ms());
+                    self.reporter.record_confirmed(messages, batch.oldest_ms());
                     batch.clear();
                     AttemptOutcome::Progress
                 }
@@ -145,8 +144,10 @@ impl SinkDelivery {
             self.finish_attempt(outcome, messages, started, &batch, attempts)
                 .await;
         }
-        self.status.set_lane_error(self.sink_lane(), None);
-        self.status.set_oldest_in_flight(self.sink_lane(), None);
+        self.reporter.status.set_lane_error(self.sink_lane(), None);
+        self.reporter
+            .status
+            .set_oldest_in_flight(self.sink_lane(), None);
         Ok(BatchWriteEnd::Done(batch.mark()))
     }
 
@@ -159,19 +160,18 @@ impl SinkDelivery {
         if let Some(limiter) = &self.rate_limiter {
             limiter.wait(pending.len()).await;
         }
-        let mut batch = pending.take_as_sink_batch(&self.context.stream, self.context.epoch);
-        self.fill_partitions(&mut batch.token);
+        let mut batch =
+            pending.take_as_sink_batch(&self.target.context.stream, self.target.context.epoch);
+        self.positions.fill_partitions(&mut batch.token);
         let started = Instant::now();
         let result = self
             .write_guarded(sink, &batch, pending.is_isolated())
             .await;
         pending.restore(batch);
         if let Ok(outcomes) = &result {
-            self.status
-                .count_delivered_events(self.index, written_events(pending.records(), outcomes));
-            self.trace(pending, outcomes, started);
+            self.reporter.record_outcomes(pending, outcomes, started);
         }
-        self.count_duplicates(sink, pending.records());
+        self.reporter.count_duplicates(sink, pending.records());
         (result, started)
     }
 
@@ -199,7 +199,7 @@ impl SinkDelivery {
         }
         let skipped = batch.remove_below(skip_until);
         if skipped > 0 {
-            self.skipped.inc_by(skipped as u64);
+            self.reporter.skipped.inc_by(skipped as u64);
             tracing::info!(
                 workflow = %self.workflow, sink = %self.id, messages = skipped,
                 "skipped messages as requested"
@@ -249,31 +249,6 @@ impl SinkDelivery {
         }
     }
 
-    /// Records each message's outcome in its trace.
-    fn trace(&self, batch: &PendingBatch, result: &SinkWriteResult, started: Instant) {
-        let spans = self.metrics.spans();
-        if !spans.is_enabled() {
-            return;
-        }
-        let (workflow, sink, elapsed) = (&self.workflow, &self.id, started.elapsed());
-        for (index, message) in batch.messages().enumerate() {
-            let outcome = match result {
-                SinkWriteResult::All => Some(&RecordOutcome::Written),
-                SinkWriteResult::Each(outcomes) => outcomes.get(index),
-            };
-            match outcome {
-                Some(RecordOutcome::Written) => {
-                    spans.delivered(workflow, sink, message, elapsed, None);
-                }
-                Some(RecordOutcome::Rejected { reason }) => {
-                    spans.delivered(workflow, sink, message, elapsed, Some(reason));
-                }
-                // The message will be retried.
-                Some(RecordOutcome::Retry { .. }) | None => {}
-            }
-        }
-    }
-
     /// I4: an outage never turns a table event into a dead letter, because later rows would overtake
     /// it.
     fn should_give_up(&self, outages: u32, batch: &PendingBatch) -> bool {
@@ -282,19 +257,6 @@ impl SinkDelivery {
             && batch
                 .messages()
                 .all(|message| message.table_event().is_none())
-    }
-
-    pub(super) fn record_confirmed(&self, messages: usize, oldest_ms: Option<i64>) {
-        self.writes.inc_by(messages as u64);
-        self.status.count_delivered(self.index, messages as u64);
-        if self.is_unreachable.swap(false, Ordering::Relaxed) {
-            self.retry_log.reset();
-            self.replay_coordinator.record_recovered(&self.id);
-        }
-        if let Some(oldest) = oldest_ms {
-            self.duration
-                .observe((clock::now_ms() - oldest).max(0) as f64 / 1000.0);
-        }
     }
 
     /// Removes the settled records from the batch, and summarizes all outcomes.
@@ -310,7 +272,7 @@ impl SinkDelivery {
                 RecordOutcome::Written => tally.written += 1,
                 RecordOutcome::Rejected { reason } => {
                     tally.rejected = true;
-                    self.count_failure();
+                    self.reporter.count_failure();
                     pending.rejections += 1;
                     if pending.rejections > self.plan.retry.rejection_retries() {
                         tally.dead_letters.push(self.dead_letter_entry(
@@ -334,7 +296,7 @@ impl SinkDelivery {
                     // Messages after a rejected one were not attempted, so this is neither a
                     // failure nor an outage.
                     if !tally.rejected {
-                        self.count_failure();
+                        self.reporter.count_failure();
                     }
                     tally.retried = true;
                     tally.wait = tally.wait.max(after.unwrap_or_default());
@@ -374,10 +336,10 @@ impl SinkDelivery {
         let made_progress = written > 0 || !dead_letters.is_empty();
         let is_outage = retried && !rejected;
         if is_outage {
-            self.is_unreachable.store(true, Ordering::Relaxed);
+            self.reporter.mark_unreachable();
         }
         if give_up {
-            self.replay_coordinator.record_retries_exhausted(&self.id);
+            self.reporter.record_retries_exhausted();
         }
         *outages = if made_progress {
             0
@@ -387,7 +349,7 @@ impl SinkDelivery {
         if let Some(reason) = blocked_reason
             .as_ref()
             .filter(|_| is_outage && !made_progress)
-            && let Some(attempts) = self.retry_log.record(reason)
+            && let Some(attempts) = self.reporter.retry_log.record(reason)
         {
             tracing::warn!(
                 workflow = %self.workflow, sink = %self.id, attempts, error = %reason,
@@ -395,9 +357,11 @@ impl SinkDelivery {
             );
         }
         if written > 0 {
-            self.record_confirmed(written, oldest_ms);
+            self.reporter.record_confirmed(written, oldest_ms);
         }
-        self.status.set_lane_error(self.sink_lane(), blocked_reason);
+        self.reporter
+            .status
+            .set_lane_error(self.sink_lane(), blocked_reason);
         self.dead_letter(dead_letters).await?;
         Ok(if give_up && written == 0 && !rejected {
             AttemptOutcome::GaveUp
@@ -420,7 +384,7 @@ impl SinkDelivery {
         batch: &mut PendingBatch,
         error: &ConnectorError,
     ) -> Result<AttemptOutcome, StopReason> {
-        self.count_failure();
+        self.reporter.count_failure();
         let mut dead_letters = Vec::new();
         for mut pending in batch.drain() {
             pending.rejections += 1;
@@ -430,7 +394,7 @@ impl SinkDelivery {
                 batch.push(pending);
             }
         }
-        self.status.set_lane_failure(
+        self.reporter.status.set_lane_failure(
             self.sink_lane(),
             Some(error.report()),
             Some(error.kind_name()),
@@ -446,27 +410,12 @@ impl SinkDelivery {
         batch: &mut PendingBatch,
         error: &ConnectorError,
     ) -> Result<(), StopReason> {
-        self.is_unreachable.store(true, Ordering::Relaxed);
-        self.replay_coordinator.record_retries_exhausted(&self.id);
+        self.reporter.mark_unreachable();
+        self.reporter.record_retries_exhausted();
         let report = error.report();
         let dead_letters = batch
             .drain()
             .map(|pending| self.dead_letter_entry(pending, error.kind(), &report));
         self.dead_letter(dead_letters.collect()).await
     }
-}
-
-/// Returns how many of the records that a sink has written are table events.
-fn written_events(records: &[SinkRecord], result: &SinkWriteResult) -> usize {
-    records
-        .iter()
-        .enumerate()
-        .filter(|(_, record)| record.message.table_event().is_some())
-        .filter(|(index, _)| match result {
-            SinkWriteResult::All => true,
-            SinkWriteResult::Each(outcomes) => {
-                outcomes.get(*index) == Some(&RecordOutcome::Written)
-            }
-        })
-        .count()
 }

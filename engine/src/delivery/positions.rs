@@ -1,0 +1,58 @@
+//! The source positions that a sink commits together with its messages.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use hermod_sdk::{BatchToken, Position, Sink, SinkFactory, SourceFactory};
+
+use super::committed::CommittedFilter;
+use crate::storage::source_position;
+
+/// How far a sink has come in its source. Clones share their state.
+#[derive(Clone)]
+pub(super) struct SinkPositions {
+    comparer: Option<Arc<dyn SourceFactory>>,
+    /// The sink's last position in each partition, if the source is partitioned.
+    partitions: Arc<Mutex<Option<Position>>>,
+}
+
+impl SinkPositions {
+    pub(super) fn new(comparer: Option<Arc<dyn SourceFactory>>) -> Self {
+        Self {
+            comparer,
+            partitions: Arc::default(),
+        }
+    }
+
+    /// Adopts what a newly opened sink has committed, and returns the filter for those messages.
+    pub(super) fn resume(&self, sink: &dyn Sink, factory: &dyn SinkFactory) -> CommittedFilter {
+        for offset in sink.committed() {
+            self.record(offset.position.as_ref());
+        }
+        CommittedFilter::new(sink, factory, self.comparer.clone())
+    }
+
+    /// Records a position that the sink has reached.
+    pub(super) fn record(&self, position: Option<&Position>) {
+        if let Some(position) = position.filter(|position| !position.is_unpartitioned()) {
+            source_position::merge(&mut self.partitions(), position);
+        }
+    }
+
+    /// Extends the offset's source position to all partitions: a sink stores one position, but each
+    /// batch advances only some partitions.
+    pub(super) fn fill_partitions(&self, token: &mut BatchToken) {
+        if let Some(position) = &token.position
+            && !position.is_unpartitioned()
+        {
+            let mut merged = self.partitions().clone();
+            source_position::merge(&mut merged, position);
+            token.position = merged;
+        }
+    }
+
+    fn partitions(&self) -> MutexGuard<'_, Option<Position>> {
+        self.partitions
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+}
