@@ -1,8 +1,9 @@
 //! Delivers buffered messages to sinks.
 //!
 //! The [`dispatcher`] evaluates the graph and feeds each sink, after [`probes`] has tested the
-//! connections. The other modules form the writer of one sink: batching in log order, retries,
-//! bisection, dead letters and the sink cursor. [`tables`] wraps it for database tables.
+//! connections. A sink is written either [`sequential`]ly, one batch after the other, or [`keyed`],
+//! with many requests at once. Both share the dead letters, the reporting and the sink cursor.
+//! [`tables`] wraps them for database tables.
 
 mod batch_size;
 mod batcher;
@@ -11,16 +12,18 @@ mod block_stream;
 mod block_writer;
 mod breaker;
 mod committed;
+mod consumer;
 mod controls;
 mod dead_letters;
 pub(crate) mod dispatcher;
 mod duplicates;
+mod eviction;
 mod flow;
 mod input;
-mod lane_progress;
-mod lanes;
+mod keyed;
 mod open;
 mod order;
+mod outcomes;
 mod parked;
 mod pending_batch;
 mod positions;
@@ -43,25 +46,25 @@ use hermod_sdk::{ConnectorError, ErrorPolicy, SinkContext, SinkHost, SourceFacto
 use tokio::time::Instant;
 
 use crate::{
-    buffer::{WorkflowBuffer, progress::DeliveryProgress, table_store::TableStore},
-    dead_letter::{DeadLetterQueue, coordinator::ReplayCoordinator, crash_guard::CrashWatch},
-    observe::{
-        metrics::EngineMetrics,
-        status::{SinkLane, WorkflowStatusReporter},
+    buffer::{
+        WorkflowBuffer,
+        progress::{DeliveryProgress, ProgressMark},
+        table_store::TableStore,
     },
+    dead_letter::{DeadLetterQueue, coordinator::ReplayCoordinator, crash_guard::CrashWatch},
+    observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
     plan::{DeliveryPlan, SinkPlan},
     primitives::{backoff::Backoff, stop::StopReason},
 };
 use dead_letters::SinkDeadLetters;
-use lanes::WriterCursor;
 use open::SinkTarget;
 use positions::SinkPositions;
 use rate_limit::SinkRateLimiter;
 use reporter::SinkReporter;
 use tables::SinkTables;
 
+pub(crate) use consumer::FeedConsumer;
 pub(crate) use flow::FlowControl;
-pub(crate) use lanes::FeedConsumer;
 pub use reauthenticating::OBJECT_SINK_KIND;
 pub(crate) use shutdown::SinkShutdown;
 
@@ -96,13 +99,10 @@ pub(crate) struct DeliverySetup {
     pub(crate) tables: Arc<TableStore>,
 }
 
-/// The task that writes to one sink, or to one of its lanes. Clones share the sink's state.
+/// Everything that writes to one sink. Clones share the sink's state.
 #[derive(Clone)]
 pub(crate) struct SinkDelivery {
     index: usize,
-    lane: usize,
-    cursor: WriterCursor,
-    source: Text,
     workflow: Text,
     id: Text,
     plan: DeliveryPlan,
@@ -131,9 +131,6 @@ impl SinkDelivery {
             reporter: Arc::new(SinkReporter::new(&setup)),
             dead_letters: SinkDeadLetters::new(&setup),
             index: setup.index,
-            lane: 0,
-            cursor: WriterCursor::Whole,
-            source: setup.source,
             workflow: setup.context.workflow.clone(),
             id: setup.plan.id,
             plan: setup.plan.delivery,
@@ -156,11 +153,9 @@ impl SinkDelivery {
         Backoff::new(self.plan.retry.interval(), self.plan.retry.interval_max())
     }
 
-    fn sink_lane(&self) -> SinkLane {
-        SinkLane {
-            sink: self.index,
-            lane: self.lane,
-        }
+    /// Advances the cursor past messages that are written or durably dead-lettered (I3).
+    fn advance(&self, mark: ProgressMark) {
+        self.progress.advance(self.index, mark);
     }
 
     /// Reports a failure and backs off. A non-retryable failure stops the workflow.
@@ -174,8 +169,8 @@ impl SinkDelivery {
         self.reporter.count_failure();
         self.reporter.mark_unreachable();
         let report = error.report();
-        self.reporter.status.set_lane_failure(
-            self.sink_lane(),
+        self.reporter.status.set_sink_failure(
+            self.index,
             Some(report.clone()),
             Some(error.kind_name()),
         );
@@ -185,12 +180,8 @@ impl SinkDelivery {
                 self.id
             )));
         }
-        if let Some(attempts) = self.reporter.retry_log.record(&report) {
-            tracing::warn!(
-                workflow = %self.workflow, sink = %self.id, action, kind = error.kind_name(),
-                attempts, error = %report, "sink request failed; retrying"
-            );
-        }
+        self.reporter
+            .log_failure(action, error.kind_name(), &report);
         let wait = error
             .retry_after()
             .unwrap_or_default()

@@ -38,7 +38,7 @@ pub(crate) use evaluation::{
     EvaluationOutput, FailureCause, GraphInput, GraphObserver, StepFailure,
 };
 pub(crate) use lineage::DIVERGED_REASON;
-pub(crate) use lookups::LookupResults;
+pub(crate) use lookups::{LookupObserver, LookupResults, MissingLookupKey};
 pub(crate) use schema_gate::{SCHEMA, STOP_REASON, SchemaDriftPolicy};
 pub(crate) use selection::ON_ROW_EXIT;
 pub(crate) use sink_set::SinkSet;
@@ -129,10 +129,22 @@ impl CompiledGraph {
         }
     }
 
-    /// Adopts the schema of another version. A backlog is validated against the current schema, so
-    /// that fixing the schema also unblocks messages that are already buffered.
-    pub(crate) fn adopt_schema(&mut self, other: &Self) {
+    /// Adopts the schema and the lookups' rate limits of another version, so that fixing them also
+    /// helps the messages that are already buffered.
+    pub(crate) fn adopt_settings(&mut self, other: &Self) {
         self.schema_gate.clone_from(&other.schema_gate);
+
+        for (step, info) in self.steps.iter_mut().zip(&self.step_infos) {
+            let index = other
+                .step_infos
+                .iter()
+                .position(|other| other.id == info.id);
+            if let StepAction::Lookup(lookup) = &mut step.action
+                && let Some(current) = index.and_then(|index| other.lookup(index))
+            {
+                lookup.rate_limit = current.rate_limit;
+            }
+        }
     }
 
     /// Returns the steps in definition order.

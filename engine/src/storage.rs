@@ -12,5 +12,6 @@ pub(crate) mod keys;
 pub(crate) mod log;
 pub(crate) mod row_records;
 pub(crate) mod row_schemas;
+pub(crate) mod settled;
 pub(crate) mod source_position;
 pub(crate) mod wire;

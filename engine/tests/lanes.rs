@@ -19,9 +19,8 @@ use crate::kit::{
     sink_plan, wait_until,
 };
 
-/// Maximum lead of the fastest lane over the slowest, plus the largest chunk that is partitioned at
-/// once.
-const MAX_LEAD: usize = 16_384 + 4096;
+/// The most unsettled messages that a sink holds.
+const WINDOW: usize = 16_384;
 
 /// Returns a sink that supports parallel writers and reports an outcome per message.
 fn sink() -> MemorySink {
@@ -119,11 +118,7 @@ async fn i3_crash_redelivers_messages_past_cursor_and_loses_nothing() {
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
         let is_not_stuck = |message: &&Message| message.key != stuck;
         let other_count = messages.iter().filter(is_not_stuck).count();
-        // Only messages in the stuck key's lane may be blocked by it.
-        wait_until("the other lanes are far ahead", || {
-            sink.count() > other_count / 2
-        })
-        .await;
+        wait_until("the other keys are written", || sink.count() == other_count).await;
         let next = workflow.status().sinks[0].next as usize;
         assert!(next <= first_stuck.unwrap(), "seed {seed}: {next}");
         assert!(source.acknowledged() as usize <= first_stuck.unwrap());
@@ -140,14 +135,13 @@ async fn i3_crash_redelivers_messages_past_cursor_and_loses_nothing() {
         let plan = sharded_plan(&source, &sink, "key", 3);
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
         wait_until("all are acknowledged", || source.acknowledged() == 5000).await;
-        let mut seen = BTreeSet::new();
+        let mut seen: BTreeSet<usize> = before.values().flatten().copied().collect();
         for (key, after) in written_by_key(&sink) {
             let before = before.get(&key).cloned().unwrap_or_default();
             assert!(
                 before.is_sorted() && after.is_sorted(),
                 "seed {seed}, {key}"
             );
-            seen.extend(before);
             seen.extend(after);
         }
         assert_eq!(seen.len(), 5000, "seed {seed}");
@@ -157,11 +151,12 @@ async fn i3_crash_redelivers_messages_past_cursor_and_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i9_stuck_key_blocks_other_lanes_only_at_lead_limit() {
+async fn i9_stuck_key_blocks_others_only_once_its_messages_fill_the_window() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let messages = numbered_messages(40_000).into_iter().enumerate();
-    let messages = messages.map(|(n, message)| message.with_key(format!("k{}", n % 97)));
+    let messages = messages
+        .map(|(n, message)| message.with_key(format!("k{}", if n % 2 == 0 { 0 } else { n % 194 })));
     let source = MemorySource::new(messages).finite();
     let (sink, is_stuck) = (sink(), Arc::new(AtomicBool::new(true)));
     let highest = Arc::new(AtomicUsize::new(0));
@@ -178,18 +173,16 @@ async fn i9_stuck_key_blocks_other_lanes_only_at_lead_limit() {
     });
     let plan = sharded_plan(&source, &sink, "key", 8);
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
-    wait_until("the others reach the lead limit", || {
-        highest.load(Ordering::SeqCst) > MAX_LEAD - 4096 - 200
+    wait_until("the status names the key", || {
+        let bottleneck = workflow.flows().remove(0).bottleneck.unwrap_or_default();
+        bottleneck.contains("key `k0` is failing; reading is paused")
     })
     .await;
     assert_eq!(workflow.status().sinks[0].next, 0);
-    wait_until("the stuck lane is reported", || {
-        workflow.status().sinks[0].trouble.is_some()
-    })
-    .await;
+    assert!(workflow.status().sinks[0].trouble.is_some());
     is_stuck.store(false, Ordering::SeqCst);
     workflow.ended().await;
-    assert!(highest.load(Ordering::SeqCst) <= MAX_LEAD);
+    assert_eq!(highest.load(Ordering::SeqCst), 2 * WINDOW - 3);
     assert_eq!(sink.count(), 40_000);
     assert!(
         written_by_key(&sink)

@@ -31,6 +31,8 @@ struct DoublingLookup(Arc<DoublingLookupState>);
 struct DoublingLookupState {
     requests: Mutex<Vec<Vec<Value>>>,
     is_down: AtomicBool,
+    requests_each_key: AtomicBool,
+    failing_key: Mutex<Value>,
     is_misconfigured: AtomicBool,
 }
 
@@ -39,7 +41,7 @@ impl Lookup for DoublingLookup {
     async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
         let requested = keys.iter().map(|key| key[0].clone()).collect();
         self.0.requests.lock().unwrap().push(requested);
-        if self.0.is_down.load(SeqCst) {
+        if self.0.is_down.load(SeqCst) || keys[0][0] == *self.0.failing_key.lock().unwrap() {
             let message = "the database is away";
             return Err(ConnectorError::new(ErrorKind::Unavailable, message));
         }
@@ -54,6 +56,10 @@ impl Lookup for DoublingLookup {
             None => LookupResult::Refused("it is no number".to_owned()),
         };
         Ok(keys.iter().map(resolve).collect())
+    }
+
+    fn requests_each_key(&self) -> bool {
+        self.0.requests_each_key.load(SeqCst)
     }
 
     fn decimal_comma(&self) -> Option<bool> {
@@ -216,4 +222,26 @@ async fn i12_result_keeps_its_decimal_comma() {
     let enriched = sink.state.written.lock().unwrap()[0].clone();
     assert_eq!(&**enriched.metadata.get("decimal_comma").unwrap(), "true");
     workflow.drain(std::time::Duration::from_mins(1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i14_only_the_failing_key_is_asked_for_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let sink = MemorySink::new();
+    let doubles = DoublingLookup::default();
+    doubles.0.requests_each_key.store(true, SeqCst);
+    *doubles.0.failing_key.lock().unwrap() = json!(250);
+    let workflow = start_running(&engine(Some(&log)), chained_lookup_plan(&doubles, &sink)).await;
+
+    submit(&workflow, (200..300).map(Value::from)).await;
+    wait_until("the earlier messages have moved on", || sink.count() == 50).await;
+    wait_until("the cause is shown", || workflow.status().reason.is_some()).await;
+    *doubles.0.failing_key.lock().unwrap() = Value::Null;
+    wait_until("all are delivered", || sink.count() == 100).await;
+
+    let expected: Vec<String> = (0..100).map(|n| n.to_string()).collect();
+    assert_eq!(sink.ids(), expected);
+    let requests = doubles.0.requests.lock().unwrap();
+    assert_eq!(requests.iter().filter(|keys| keys[0] != 250).count(), 199);
 }

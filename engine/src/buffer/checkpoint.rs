@@ -152,13 +152,16 @@ impl Checkpointer {
     /// Writes any changes and waits until they are durable.
     pub(crate) async fn write(&self) -> Result<(), StopReason> {
         let mut last_checkpoint = self.last_checkpoint.lock().await;
-        let (cursors, low_mark) = (self.progress.cursors(), self.progress.low());
+        // The low mark comes first, so that the buffer is never trimmed past a stored cursor.
+        let low_mark = self.progress.low();
+        let (cursors, settled) = self.progress.checkpoint(self.buffer.stream());
         let first_retained = match &self.retention {
             Some(retention) => retention.first_retained(low_mark.next).await,
             None => low_mark.next,
         };
         if let Some(log) = &self.log {
             self.check_epoch(log)?;
+            let settled = self.changed_ranges(settled);
             let changed = match &self.buffer {
                 WorkflowBuffer::File(file) => {
                     self.progress.outcomes().collect_changes(
@@ -177,10 +180,16 @@ impl Checkpointer {
                     self.position_key.is_some() && low_mark.position != last_checkpoint.position
                 }
             };
-            if changed {
+            if changed || !settled.is_empty() {
                 let result = log
                     .append(|| {
-                        self.build_batch(&cursors, first_retained, &last_checkpoint, &low_mark)
+                        self.build_batch(
+                            &cursors,
+                            &settled,
+                            first_retained,
+                            &last_checkpoint,
+                            &low_mark,
+                        )
                     })
                     .await;
                 result.map_err(|error| match error {
@@ -303,9 +312,23 @@ impl Checkpointer {
         Ok(())
     }
 
+    /// Returns the registers of settled ranges that differ from the log's, with their new values.
+    fn changed_ranges(&self, settled: Vec<Option<Vec<u8>>>) -> Vec<(String, Option<Vec<u8>>)> {
+        let WorkflowBuffer::File(file) = &self.buffer else {
+            return Vec::new();
+        };
+        self.sinks
+            .iter()
+            .map(|sink| keys::settled(&self.scope, sink))
+            .zip(settled)
+            .filter(|(name, value)| file.log().register(name).as_deref() != value.as_deref())
+            .collect()
+    }
+
     fn build_batch(
         &self,
         cursors: &[u64],
+        settled: &[(String, Option<Vec<u8>>)],
         first_retained: u64,
         last_checkpoint: &LastCheckpoint,
         low_mark: &super::progress::ProgressMark,
@@ -322,6 +345,13 @@ impl Checkpointer {
                             stream,
                         };
                         batch.set(&keys::cursor(&self.scope, sink), &cursor.to_bytes());
+                    }
+                }
+                for (name, value) in settled {
+                    if let Some(value) = value {
+                        batch.set(name, value);
+                    } else {
+                        batch.unset(name);
                     }
                 }
                 last_checkpoint.outcomes.add_to(&mut batch);

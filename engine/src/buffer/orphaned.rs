@@ -205,6 +205,7 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
         keys::held_by(scope, ""),
         keys::outcomes(scope, ""),
         keys::parked(scope),
+        keys::settled(scope, ""),
         keys::sink_watermarks(scope),
     ];
     for prefix in prefixes {

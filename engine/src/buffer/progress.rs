@@ -13,7 +13,7 @@ use prometheus::IntCounter;
 use tokio::sync::{Notify, watch};
 
 use super::{RingBuffer, outcomes::OutcomeLedger};
-use crate::storage::source_position;
+use crate::storage::{settled::SettledRanges, source_position};
 use successes::SuccessCounter;
 
 /// A point in the buffer. Everything below `next` is confirmed, dead-lettered or filtered out (I3).
@@ -53,6 +53,8 @@ pub(crate) struct DeliveryProgress {
 #[derive(Default)]
 struct ProgressState {
     sinks: Vec<SinkProgress>,
+    /// What each sink has settled ahead of its cursor.
+    settled: Vec<SettledRanges>,
     /// A position that arrived without messages. It applies once everything below its sequence
     /// number is passed.
     idle_mark: ProgressMark,
@@ -103,6 +105,7 @@ impl DeliveryProgress {
         };
         let state = ProgressState {
             sinks: cursors.iter().map(at_cursor).collect(),
+            settled: vec![SettledRanges::default(); cursors.len()],
             idle_mark: ProgressMark::default(),
             successes: None,
             sent: 0,
@@ -170,7 +173,9 @@ impl DeliveryProgress {
         if mark.position.is_some() {
             progress.position_seq = mark.next;
         }
+        let cursor = mark.next;
         progress.mark.advance_to(mark);
+        state.settled[sink].trim(cursor);
         let low = state.low();
         if let Some(successes) = &mut state.successes {
             successes.advance(low.next);
@@ -228,6 +233,26 @@ impl DeliveryProgress {
     pub(crate) fn cursors(&self) -> Vec<u64> {
         let cursor = |cursor: &SinkProgress| cursor.mark.next;
         self.lock().sinks.iter().map(cursor).collect()
+    }
+
+    /// Reads or changes what a sink has settled ahead of its cursor.
+    pub(crate) fn with_settled<T>(
+        &self,
+        sink: usize,
+        access: impl FnOnce(&mut SettledRanges) -> T,
+    ) -> T {
+        access(&mut self.lock().settled[sink])
+    }
+
+    /// Returns every sink's cursor and its encoded settled ranges, as of one instant.
+    pub(crate) fn checkpoint(&self, stream: &str) -> (Vec<u64>, Vec<Option<Vec<u8>>>) {
+        let state = self.lock();
+        state
+            .sinks
+            .iter()
+            .zip(&state.settled)
+            .map(|(sink, settled)| (sink.mark.next, settled.encode(stream, sink.mark.next)))
+            .unzip()
     }
 
     /// Records that a sink has received the blocks below `next`.

@@ -63,7 +63,7 @@ pub(super) enum DeliveryAction {
 
 impl SinkBatcher {
     pub(super) fn new(
-        feed: impl Into<WriterInput>,
+        feed: WriterInput,
         plan: &DeliveryPlan,
         partial: bool,
         capabilities: SinkCapabilities,
@@ -71,7 +71,7 @@ impl SinkBatcher {
         let unique_by = (partial && plan.ordered && capabilities.order != SinkOrdering::Nothing)
             .then_some(capabilities.order);
         Self {
-            feed: feed.into(),
+            feed,
             messages_max: plan.batch.messages.max(1),
             bytes_max: plan.batch.bytes,
             wait: Duration::from_millis(plan.batch.wait_ms),
@@ -376,7 +376,6 @@ mod tests {
     use hermod_sdk::Message;
 
     use super::*;
-    use crate::delivery::lanes::LaneReceiver;
 
     fn batcher(seqs: &[u64], messages_max: usize, one_per_key: bool) -> SinkBatcher {
         let record = |seq: &u64| SinkRecord {
@@ -388,8 +387,10 @@ mod tests {
             next: 10,
             ..SinkWork::default()
         };
+        let (sender, queue) = tokio::sync::mpsc::channel(1);
+        sender.try_send(work).unwrap();
         let mut batcher = SinkBatcher::new(
-            LaneReceiver::from_work([work]),
+            WriterInput::ReadAhead(queue),
             &DeliveryPlan::default(),
             one_per_key,
             SinkCapabilities::new(),

@@ -32,7 +32,7 @@ impl SinkDelivery {
         let oldest_ms = Some(first.message.ingest_time_ms);
         self.reporter
             .status
-            .set_oldest_in_flight(self.sink_lane(), oldest_ms);
+            .set_oldest_in_flight(self.index, oldest_ms);
 
         let is_probe = self.flow.admit().await.is_some();
         if is_probe || committed.is_active() || self.needs_rows(first.seq) {
@@ -56,9 +56,7 @@ impl SinkDelivery {
             let rows = (boundary.next - batch.token.first) as usize;
             tracing::debug!(workflow = %self.workflow, sink = %self.id, rows, "loaded blocks");
             self.reporter.record_confirmed(rows, oldest_ms);
-            self.reporter
-                .status
-                .set_oldest_in_flight(self.sink_lane(), None);
+            self.reporter.status.set_oldest_in_flight(self.index, None);
             window.record(blocks, started.elapsed());
 
             // I3: the sink has confirmed every row.

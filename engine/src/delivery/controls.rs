@@ -11,12 +11,15 @@ pub(super) struct SinkControls {
     /// All messages below this sequence number are skipped.
     skip_until: AtomicU64,
     retry_requested: Notify,
+    /// Counts the requests to retry, and is also notified when the sink is paused or resumed.
+    changes: watch::Sender<u64>,
 }
 
 impl SinkControls {
     /// Pauses or resumes the sink.
     pub(super) fn set_paused(&self, is_paused: bool) {
         self.paused.send_replace(is_paused);
+        self.changes.send_modify(|_| {});
     }
 
     pub(super) fn is_paused(&self) -> bool {
@@ -33,6 +36,11 @@ impl SinkControls {
     /// Wakes all writers that are waiting for the sink to recover.
     pub(super) fn retry_now(&self) {
         self.retry_requested.notify_waiters();
+        self.changes.send_modify(|retries| *retries += 1);
+    }
+
+    pub(super) fn subscribe(&self) -> watch::Receiver<u64> {
+        self.changes.subscribe()
     }
 
     /// Waits until an immediate retry is requested.

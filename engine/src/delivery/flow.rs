@@ -1,16 +1,20 @@
 //! Flow control for a sink: whether it is written to, and with what batch size.
 
-use std::time::Duration;
+use std::{
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
 
-use tokio::time::Instant;
+use tokio::{sync::watch, time::Instant};
 
 use super::{
     batch_size::AdaptiveBatchSize,
     breaker::{BreakerProbePermit, CircuitBreaker},
     controls::SinkControls,
+    eviction::Eviction,
 };
 use crate::{
-    observe::flow::SinkFlow,
+    observe::flow::{BreakerState, SinkFlow},
     plan::{DeliveryPlan, OnOutage},
 };
 
@@ -22,6 +26,16 @@ pub(crate) struct FlowControl {
     /// Whether messages wait for the whole duration of an outage.
     waits_for_recovery: bool,
     controls: SinkControls,
+    pub(super) eviction: Eviction,
+    keyed: Mutex<KeyedFlow>,
+}
+
+/// What a sink that is written per key adds to its status.
+#[derive(Clone, Debug, Default)]
+pub(super) struct KeyedFlow {
+    pub(super) breaker: Option<BreakerState>,
+    pub(super) requests_max: Option<usize>,
+    pub(super) bottleneck: Option<String>,
 }
 
 impl FlowControl {
@@ -31,15 +45,50 @@ impl FlowControl {
             batch_size: AdaptiveBatchSize::new(plan.batch.messages),
             waits_for_recovery: plan.on_outage == OnOutage::Wait,
             controls: SinkControls::default(),
+            eviction: Eviction::default(),
+            keyed: Mutex::default(),
         }
     }
 
     /// Returns the state shown to users.
     pub(crate) fn snapshot(&self) -> SinkFlow {
+        let keyed = self.keyed().clone();
         SinkFlow {
-            breaker: self.breaker.state(),
+            breaker: keyed.breaker.unwrap_or_else(|| self.breaker.state()),
+            requests_max: keyed.requests_max,
+            blocking_seq: self.eviction.blocking_seq(),
+            bottleneck: keyed.bottleneck,
             batch_messages: self.batch_size.current(),
             is_paused: self.controls.is_paused(),
+        }
+    }
+
+    pub(super) fn keyed(&self) -> MutexGuard<'_, KeyedFlow> {
+        self.keyed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns a receiver that changes with every control, and counts the requests to retry.
+    pub(super) fn watch_controls(&self) -> watch::Receiver<u64> {
+        self.controls.subscribe()
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.controls.is_paused()
+    }
+
+    /// Asks for the blocking message to be dead-lettered. Returns whether there is one.
+    pub(crate) fn evict(&self, seq: Option<u64>) -> bool {
+        let is_accepted = self.eviction.request(seq);
+        if is_accepted {
+            self.retry_now();
+        }
+        is_accepted
+    }
+
+    /// Makes the batches that probe an unreachable sink small, unless they become dead letters.
+    pub(super) fn record_outage(&self) {
+        if self.waits_for_recovery {
+            self.batch_size.record_outage();
         }
     }
 
@@ -111,9 +160,8 @@ impl FlowControl {
         if self
             .breaker
             .record_failure(started, wait, !self.waits_for_recovery)
-            && self.waits_for_recovery
         {
-            self.batch_size.record_outage();
+            self.record_outage();
         }
         tokio::select! {
             () = self.breaker.wait_after_failure(wait) => {}

@@ -1,17 +1,17 @@
 //! The input of a sink writer.
 
-use tokio::time::Instant;
-
-use super::{
-    dispatcher::{SinkFeed, SinkWork},
-    lanes::LaneReceiver,
+use tokio::{
+    sync::mpsc,
+    time::{Instant, timeout_at},
 };
+
+use super::dispatcher::{SinkFeed, SinkWork};
 use crate::primitives::stop::StopReason;
 
-/// A sink's whole feed, or one of its lanes.
+/// A sink's feed, or the queue into which another task reads it.
 pub(super) enum WriterInput {
     Whole(Box<SinkFeed>),
-    Lane(LaneReceiver),
+    ReadAhead(mpsc::Receiver<SinkWork>),
 }
 
 impl From<SinkFeed> for WriterInput {
@@ -20,18 +20,12 @@ impl From<SinkFeed> for WriterInput {
     }
 }
 
-impl From<LaneReceiver> for WriterInput {
-    fn from(lane: LaneReceiver) -> Self {
-        Self::Lane(lane)
-    }
-}
-
 impl WriterInput {
     /// Waits for the next work item. Returns `None` at the end.
     pub(super) async fn next(&mut self) -> Result<Option<SinkWork>, StopReason> {
         match self {
             Self::Whole(feed) => feed.next().await,
-            Self::Lane(lane) => Ok(lane.next().await),
+            Self::ReadAhead(queue) => Ok(queue.recv().await),
         }
     }
 
@@ -42,7 +36,10 @@ impl WriterInput {
     ) -> Result<Option<SinkWork>, StopReason> {
         match self {
             Self::Whole(feed) => feed.next_until(deadline).await,
-            Self::Lane(lane) => Ok(lane.next_until(deadline).await),
+            Self::ReadAhead(queue) => Ok(match deadline {
+                None => queue.try_recv().ok(),
+                Some(deadline) => timeout_at(deadline, queue.recv()).await.ok().flatten(),
+            }),
         }
     }
 
@@ -50,12 +47,12 @@ impl WriterInput {
     pub(super) fn is_finished(&self) -> bool {
         match self {
             Self::Whole(feed) => feed.is_finished(),
-            Self::Lane(lane) => lane.is_finished(),
+            Self::ReadAhead(queue) => queue.is_closed() && queue.is_empty(),
         }
     }
 
-    /// Rewinds to `cursor`. Lanes never rewind: only a sink that confirms later or loads blocks
-    /// needs to, and it has a single writer.
+    /// Rewinds to `cursor`. A queue never rewinds: only a sink that confirms later or loads blocks
+    /// needs to, and it reads its own feed.
     pub(super) fn restart(&mut self, cursor: u64) {
         if let Self::Whole(feed) = self {
             feed.restart(cursor);

@@ -93,6 +93,7 @@ impl SinkDelivery {
     /// sink has nothing left to write.
     pub(super) async fn open(&self) -> Result<Option<Box<dyn Sink>>, StopReason> {
         let mut backoff = self.backoff();
+        let mut has_failed = false;
         loop {
             let attempt = async {
                 let started = Instant::now();
@@ -110,9 +111,12 @@ impl SinkDelivery {
                 () = self.shutdown.wait_until_drained() => return Ok(None),
             };
             if let Some(sink) = opened {
-                self.reporter.status.set_lane_error(self.sink_lane(), None);
+                if has_failed {
+                    self.reporter.status.set_sink_error(self.index, None);
+                }
                 return self.tables.track(sink).await.map(Some);
             }
+            has_failed = true;
         }
     }
 }

@@ -15,8 +15,8 @@ pub(super) struct BatchBoundary {
 
 pub(super) struct PendingBatch {
     records: Vec<SinkRecord>,
-    // Number of times the sink rejected each record.
-    rejections: Vec<u32>,
+    // The `rejections` and the `tag` of each record.
+    notes: Vec<(u32, u32)>,
     boundary: BatchBoundary,
     transactions: TransactionBoundaries,
     /// Whether this was split from a batch that keeps crashing the process.
@@ -27,14 +27,16 @@ pub(super) struct PendingBatch {
 pub(super) struct PendingRecord {
     pub(super) record: SinkRecord,
     pub(super) rejections: u32,
+    /// Lets the batch's creator recognize the records that remain in it.
+    pub(super) tag: u32,
 }
 
 impl PendingBatch {
     pub(super) fn new(records: Vec<SinkRecord>, boundary: BatchBoundary) -> Self {
-        let rejections = vec![0; records.len()];
+        let notes = vec![(0, 0); records.len()];
         Self {
             records,
-            rejections,
+            notes,
             boundary,
             transactions: TransactionBoundaries::default(),
             is_isolated: false,
@@ -133,30 +135,34 @@ impl PendingBatch {
 
     pub(super) fn clear(&mut self) {
         self.records.clear();
-        self.rejections.clear();
+        self.notes.clear();
     }
 
     /// Removes the records below `seq` and returns their count.
     pub(super) fn remove_below(&mut self, seq: u64) -> usize {
         let removed = self.records.partition_point(|record| record.seq < seq);
         self.records.drain(..removed);
-        self.rejections.drain(..removed);
+        self.notes.drain(..removed);
         removed
     }
 
     /// Removes all records. Use [`PendingBatch::push`] to add back those that must be retried.
     pub(super) fn drain(&mut self) -> impl Iterator<Item = PendingRecord> + use<> {
         let records = std::mem::take(&mut self.records);
-        let rejections = std::mem::take(&mut self.rejections);
+        let notes = std::mem::take(&mut self.notes);
         records
             .into_iter()
-            .zip(rejections)
-            .map(|(record, rejections)| PendingRecord { record, rejections })
+            .zip(notes)
+            .map(|(record, (rejections, tag))| PendingRecord {
+                record,
+                rejections,
+                tag,
+            })
     }
 
     pub(super) fn push(&mut self, pending: PendingRecord) {
         self.records.push(pending.record);
-        self.rejections.push(pending.rejections);
+        self.notes.push((pending.rejections, pending.tag));
     }
 
     /// Returns whether the batch can be bisected. Records with the same sequence number stay
@@ -197,7 +203,7 @@ impl PendingBatch {
     fn split_at(mut self, index: usize) -> (Self, Self) {
         let second = Self {
             records: self.records.split_off(index),
-            rejections: self.rejections.split_off(index),
+            notes: self.notes.split_off(index),
             boundary: self.boundary,
             transactions: self.transactions.clone(),
             is_isolated: self.is_isolated,
@@ -206,7 +212,7 @@ impl PendingBatch {
         (
             Self {
                 records: self.records,
-                rejections: self.rejections,
+                notes: self.notes,
                 boundary,
                 transactions: self.transactions,
                 is_isolated: self.is_isolated,

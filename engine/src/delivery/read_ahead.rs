@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 use super::{
     SinkDelivery,
     dispatcher::{SINK_QUEUE_CAPACITY, SinkFeed, SinkWork},
-    lanes::LaneWriter,
+    input::WriterInput,
 };
 use crate::primitives::stop::StopReason;
 
@@ -19,11 +19,14 @@ pub(crate) struct FeedReadAhead {
 }
 
 impl SinkDelivery {
-    /// Separates reading from writing. Like a lane, the writer cannot rewind, so the sink must
+    /// Separates reading from writing. The writer cannot rewind, so the sink must
     /// confirm each write at once.
-    pub(crate) fn into_read_ahead(self) -> (FeedReadAhead, LaneWriter) {
+    pub(crate) fn into_read_ahead(self) -> (FeedReadAhead, ReadAheadWriter) {
         let (queue, receiver) = mpsc::channel(SINK_QUEUE_CAPACITY);
-        let writer = LaneWriter::new(self.clone(), receiver);
+        let writer = ReadAheadWriter {
+            delivery: self.clone(),
+            queue: receiver,
+        };
         let reader = FeedReadAhead {
             delivery: self,
             queue,
@@ -43,5 +46,21 @@ impl FeedReadAhead {
             next = feed.next().await?;
         }
         Ok(())
+    }
+}
+
+/// Writes what a [`FeedReadAhead`] forwards.
+pub(crate) struct ReadAheadWriter {
+    delivery: SinkDelivery,
+    queue: mpsc::Receiver<SinkWork>,
+}
+
+impl ReadAheadWriter {
+    /// Writes until the feed ends, then flushes and closes the sink.
+    pub(crate) async fn run(mut self) -> Result<(), StopReason> {
+        if self.queue.recv().await.is_none() {
+            return Ok(());
+        }
+        self.delivery.run(WriterInput::ReadAhead(self.queue)).await
     }
 }

@@ -27,7 +27,7 @@ pub(super) struct SinkReporter {
     id: Text,
     pub(super) status: WorkflowStatusReporter,
     pub(super) metrics: EngineMetrics,
-    pub(super) retry_log: RetryLog,
+    retry_log: RetryLog,
     progress: Arc<DeliveryProgress>,
     replay_coordinator: Arc<ReplayCoordinator>,
     /// Whether the last request to the sink failed.
@@ -79,6 +79,26 @@ impl SinkReporter {
     /// Records that an outage has caused dead letters.
     pub(super) fn record_retries_exhausted(&self) {
         self.replay_coordinator.record_retries_exhausted(&self.id);
+    }
+
+    /// Logs that a write was answered, but none of its messages was accepted.
+    pub(super) fn log_refusal(&self, reason: &str) {
+        if let Some(attempts) = self.retry_log.record(reason) {
+            tracing::warn!(
+                workflow = %self.workflow, sink = %self.id, attempts, error = %reason,
+                "sink is not accepting messages; retrying"
+            );
+        }
+    }
+
+    /// Logs a failure that will be retried.
+    pub(super) fn log_failure(&self, action: &str, kind: &str, report: &str) {
+        if let Some(attempts) = self.retry_log.record(report) {
+            tracing::warn!(
+                workflow = %self.workflow, sink = %self.id, action, kind,
+                attempts, error = %report, "sink request failed; retrying"
+            );
+        }
     }
 
     /// Counts a failed write.

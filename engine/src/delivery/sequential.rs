@@ -7,7 +7,7 @@ use super::{
     SinkDelivery,
     batcher::{DeliveryAction, SinkBatcher},
     block_stream,
-    dispatcher::SinkFeed,
+    input::WriterInput,
     pending_batch::{self, PendingBatch},
     unconfirmed::UnconfirmedWrites,
     writer::{BatchRetryState, BatchWriteEnd},
@@ -16,16 +16,20 @@ use crate::primitives::stop::StopReason;
 
 impl SinkDelivery {
     /// Writes until the feed ends, then flushes and closes the sink.
-    pub(crate) async fn run(self, feed: SinkFeed) -> Result<(), StopReason> {
+    pub(super) async fn run(self, feed: WriterInput) -> Result<(), StopReason> {
         let capabilities = self.target.factory.terms();
         let partial = self.target.factory.spec().partial;
+        let is_connector = matches!(feed, WriterInput::Whole(_));
         let mut batcher = SinkBatcher::new(feed, &self.plan, partial, capabilities);
         let mut unconfirmed = UnconfirmedWrites::new(capabilities.confirms_later, self.backoff());
         loop {
             let Some(mut sink) = self.open().await? else {
                 return Ok(());
             };
-            self.reconcile_offset(&mut *sink).await?;
+            self.reporter.status.set_sink_error(self.index, None);
+            if is_connector {
+                self.reconcile_offset(&mut *sink).await?;
+            }
             if self
                 .write_all(&mut *sink, &mut batcher, &mut unconfirmed)
                 .await?
@@ -43,7 +47,7 @@ impl SinkDelivery {
 
     /// Writes until the feed ends. Returns false if the sink lost accepted messages and must be
     /// reopened.
-    pub(super) async fn write_all(
+    async fn write_all(
         &self,
         sink: &mut dyn Sink,
         batcher: &mut SinkBatcher,

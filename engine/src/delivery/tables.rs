@@ -71,7 +71,7 @@ impl SinkTables {
         }
     }
 
-    /// Returns the bookkeeping for one of the sink's lanes, whose offsets say nothing about the others.
+    /// Returns the bookkeeping for concurrent writers, whose offsets say nothing about each other.
     pub(super) fn for_lane(&self) -> Self {
         Self {
             is_lane: true,

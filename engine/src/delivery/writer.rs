@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use hermod_sdk::{ConnectorError, ErrorKind, ErrorPolicy, RecordOutcome, Sink, SinkWriteResult};
+use hermod_sdk::{
+    ConnectorError, ErrorKind, ErrorPolicy, RecordOutcome, RequestFailure, Sink, SinkWriteResult,
+};
 use tokio::time::Instant;
 
-use super::{SinkDelivery, pending_batch::PendingBatch};
+use super::{SinkDelivery, outcomes::OutcomeTally, pending_batch::PendingBatch};
 use crate::{
     buffer::progress::ProgressMark,
-    dead_letter::DeadLetterEntry,
     plan::OnOutage,
     primitives::{backoff::Backoff, stop::StopReason},
 };
@@ -42,24 +43,16 @@ enum AttemptOutcome {
     GaveUp,
 }
 
-/// Summary of the per-message outcomes of one write.
-#[derive(Default)]
-struct OutcomeTally {
-    written: usize,
-    /// Longest delay that the sink requested.
-    wait: Duration,
-    /// Reason for the first message that remains in the batch.
-    blocked_reason: Option<String>,
-    retried: bool,
-    rejected: bool,
-    dead_letters: Vec<DeadLetterEntry>,
-}
-
 /// Retry state of a batch.
 pub(super) struct BatchRetryState {
     backoff: Backoff,
     /// Number of consecutive attempts that failed with an outage.
     outages: u32,
+    /// Whether a request with this batch may have reached the service. Its members are then fixed,
+    /// because its idempotency key is made from them.
+    may_have_arrived: bool,
+    /// Why the latest attempt settled nothing.
+    last_error: Option<(ErrorKind, String)>,
 }
 
 impl BatchRetryState {
@@ -67,6 +60,8 @@ impl BatchRetryState {
         Self {
             backoff,
             outages: 0,
+            may_have_arrived: false,
+            last_error: None,
         }
     }
 }
@@ -83,9 +78,15 @@ impl SinkDelivery {
         let confirms_later = self.target.factory.terms().confirms_later.is_some();
         self.reporter
             .status
-            .set_oldest_in_flight(self.sink_lane(), batch.oldest_ms());
+            .set_oldest_in_flight(self.index, batch.oldest_ms());
         self.quarantine(&mut batch).await?;
+
         loop {
+            if let Some((kind, error)) = attempts.last_error.take()
+                && self.offer_eviction(&batch)
+            {
+                return self.evict(batch, kind, &error).await;
+            }
             match self.tables.split_after_truncate(batch) {
                 (first, Some(rest)) => return Ok(BatchWriteEnd::Split(first, rest)),
                 (unsplit, None) => batch = unsplit,
@@ -93,19 +94,23 @@ impl SinkDelivery {
             self.enforce_key_order(&mut batch).await?;
             self.drop_skipped(&mut batch).await?;
             if batch.is_empty() {
-                break;
+                return Ok(self.end_batch(&batch));
             }
+
             let probe = self.flow.admit().await;
             // Check again, because the sink may have been paused for a long time.
             if self.drop_skipped(&mut batch).await? > 0 {
                 continue;
             }
-            if let Some((_, probe_size)) = &probe {
+            if let Some((_, probe_size)) = &probe
+                && !attempts.may_have_arrived
+            {
                 match batch.split_leading(*probe_size) {
                     (first, Some(rest)) => return Ok(BatchWriteEnd::Split(first, rest)),
                     (unsplit, None) => batch = unsplit,
                 }
             }
+
             let messages = batch.len();
             let (result, started) = self.write_once(sink, &mut batch).await;
             let outcome = match result {
@@ -115,23 +120,22 @@ impl SinkDelivery {
                     AttemptOutcome::Progress
                 }
                 Ok(SinkWriteResult::Each(outcomes)) => {
-                    self.settle(&mut batch, outcomes, &mut attempts.outages)
-                        .await?
+                    self.settle(&mut batch, outcomes, attempts).await?
                 }
                 Err(error) => match error.kind().policy() {
                     ErrorPolicy::DeadLetter if batch.is_divisible() => {
                         self.flow.record_data_error();
                         return Ok(BatchWriteEnd::Rejected(batch));
                     }
-                    ErrorPolicy::DeadLetter => self.handle_rejection(&mut batch, &error).await?,
+                    ErrorPolicy::DeadLetter => {
+                        self.handle_rejection(&mut batch, &error, attempts).await?
+                    }
                     ErrorPolicy::Pause if self.should_give_up(attempts.outages, &batch) => {
                         self.give_up(&mut batch, &error).await?;
                         AttemptOutcome::GaveUp
                     }
                     ErrorPolicy::Pause | ErrorPolicy::Stop => {
-                        attempts.outages += 1;
-                        self.back_off(&error, "write", started, &mut attempts.backoff)
-                            .await?;
+                        self.await_retry(&batch, &error, started, attempts).await?;
                         // I3: the failure may also have lost accepted but unconfirmed messages of
                         // this batch.
                         if has_unconfirmed || (confirms_later && batch.len() < initial_len) {
@@ -144,15 +148,39 @@ impl SinkDelivery {
             self.finish_attempt(outcome, messages, started, &batch, attempts)
                 .await;
         }
-        self.reporter.status.set_lane_error(self.sink_lane(), None);
-        self.reporter
-            .status
-            .set_oldest_in_flight(self.sink_lane(), None);
-        Ok(BatchWriteEnd::Done(batch.mark()))
+    }
+
+    pub(super) fn end_batch(&self, batch: &PendingBatch) -> BatchWriteEnd {
+        self.flow.eviction.offer(None);
+        self.reporter.status.set_sink_error(self.index, None);
+        self.reporter.status.set_oldest_in_flight(self.index, None);
+        BatchWriteEnd::Done(batch.mark())
+    }
+
+    /// Backs off after the failure of a whole batch, unless an operator wants it evicted.
+    async fn await_retry(
+        &self,
+        batch: &PendingBatch,
+        error: &ConnectorError,
+        started: Instant,
+        attempts: &mut BatchRetryState,
+    ) -> Result<(), StopReason> {
+        attempts.outages += 1;
+        attempts.may_have_arrived |= !matches!(
+            error.request_failure(),
+            None | Some(RequestFailure::NotSent)
+        );
+        attempts.last_error = Some((error.kind(), error.report()));
+
+        if error.kind().policy() == ErrorPolicy::Pause && self.offer_eviction(batch) {
+            return Ok(());
+        }
+        self.back_off(error, "write", started, &mut attempts.backoff)
+            .await
     }
 
     /// Makes one write attempt within the rate limit. Returns its result and when it started.
-    async fn write_once(
+    pub(super) async fn write_once(
         &self,
         sink: &mut dyn Sink,
         pending: &mut PendingBatch,
@@ -177,7 +205,7 @@ impl SinkDelivery {
 
     /// Removes the messages that a user chose to skip for this sink, and returns their count (I3:
     /// deliberate and counted).
-    async fn drop_skipped(&self, batch: &mut PendingBatch) -> Result<usize, StopReason> {
+    pub(super) async fn drop_skipped(&self, batch: &mut PendingBatch) -> Result<usize, StopReason> {
         let skip_until = self.flow.skip_until();
         let records = batch.records();
         let records = &records[..records.partition_point(|record| record.seq < skip_until)];
@@ -217,6 +245,10 @@ impl SinkDelivery {
         rest: &PendingBatch,
         attempts: &mut BatchRetryState,
     ) {
+        if attempts.last_error.is_some() && self.offer_eviction(rest) {
+            return;
+        }
+
         match outcome {
             AttemptOutcome::Progress => {
                 self.flow.record_success(messages, started);
@@ -259,72 +291,15 @@ impl SinkDelivery {
                 .all(|message| message.table_event().is_none())
     }
 
-    /// Removes the settled records from the batch, and summarizes all outcomes.
-    fn tally(
-        &self,
-        batch: &mut PendingBatch,
-        outcomes: Vec<RecordOutcome>,
-        give_up: bool,
-    ) -> OutcomeTally {
-        let mut tally = OutcomeTally::default();
-        for (mut pending, outcome) in batch.drain().zip(outcomes) {
-            match outcome {
-                RecordOutcome::Written => tally.written += 1,
-                RecordOutcome::Rejected { reason } => {
-                    tally.rejected = true;
-                    self.reporter.count_failure();
-                    pending.rejections += 1;
-                    if pending.rejections > self.plan.retry.rejection_retries() {
-                        tally.dead_letters.push(self.dead_letter_entry(
-                            pending,
-                            ErrorKind::Rejected,
-                            &reason,
-                        ));
-                    } else {
-                        tally.blocked_reason.get_or_insert(reason);
-                        batch.push(pending);
-                    }
-                }
-                RecordOutcome::Retry { reason, .. } if give_up => {
-                    tally.dead_letters.push(self.dead_letter_entry(
-                        pending,
-                        ErrorKind::Unavailable,
-                        &reason,
-                    ));
-                }
-                RecordOutcome::Retry { reason, after } => {
-                    // Messages after a rejected one were not attempted, so this is neither a
-                    // failure nor an outage.
-                    if !tally.rejected {
-                        self.reporter.count_failure();
-                    }
-                    tally.retried = true;
-                    tally.wait = tally.wait.max(after.unwrap_or_default());
-                    tally.blocked_reason.get_or_insert(reason);
-                    batch.push(pending);
-                }
-            }
-        }
-        tally
-    }
-
     /// Applies per-message outcomes. Records left in the batch must be retried.
     async fn settle(
         &self,
         batch: &mut PendingBatch,
         outcomes: Vec<RecordOutcome>,
-        outages: &mut u32,
+        attempts: &mut BatchRetryState,
     ) -> Result<AttemptOutcome, StopReason> {
-        if outcomes.len() != batch.len() {
-            let (actual, expected) = (outcomes.len(), batch.len());
-            let reason = format!(
-                "sink `{}` returned {actual} outcomes for {expected} messages",
-                self.id
-            );
-            return Err(StopReason::failed(reason));
-        }
         let oldest_ms = batch.oldest_ms();
-        let give_up = self.should_give_up(*outages, batch);
+        let give_up = self.should_give_up(attempts.outages, batch);
         let OutcomeTally {
             written,
             wait,
@@ -332,36 +307,40 @@ impl SinkDelivery {
             retried,
             rejected,
             dead_letters,
-        } = self.tally(batch, outcomes, give_up);
+        } = self.tally(batch, outcomes, give_up)?;
         let made_progress = written > 0 || !dead_letters.is_empty();
         let is_outage = retried && !rejected;
+        let kind = if rejected {
+            ErrorKind::Rejected
+        } else {
+            ErrorKind::Unavailable
+        };
+        attempts.last_error = blocked_reason
+            .clone()
+            .filter(|_| !made_progress)
+            .map(|reason| (kind, reason));
+        attempts.may_have_arrived |= self.target.factory.terms().requests.is_some();
+
         if is_outage {
             self.reporter.mark_unreachable();
         }
         if give_up {
             self.reporter.record_retries_exhausted();
         }
-        *outages = if made_progress {
+        attempts.outages = if made_progress {
             0
         } else {
-            *outages + u32::from(is_outage)
+            attempts.outages + u32::from(is_outage)
         };
-        if let Some(reason) = blocked_reason
-            .as_ref()
-            .filter(|_| is_outage && !made_progress)
-            && let Some(attempts) = self.reporter.retry_log.record(reason)
-        {
-            tracing::warn!(
-                workflow = %self.workflow, sink = %self.id, attempts, error = %reason,
-                "sink is not accepting messages; retrying"
-            );
+        if is_outage && let Some((_, reason)) = &attempts.last_error {
+            self.reporter.log_refusal(reason);
         }
         if written > 0 {
             self.reporter.record_confirmed(written, oldest_ms);
         }
         self.reporter
             .status
-            .set_lane_error(self.sink_lane(), blocked_reason);
+            .set_sink_error(self.index, blocked_reason);
         self.dead_letter(dead_letters).await?;
         Ok(if give_up && written == 0 && !rejected {
             AttemptOutcome::GaveUp
@@ -383,23 +362,15 @@ impl SinkDelivery {
         &self,
         batch: &mut PendingBatch,
         error: &ConnectorError,
+        attempts: &mut BatchRetryState,
     ) -> Result<AttemptOutcome, StopReason> {
-        self.reporter.count_failure();
-        let mut dead_letters = Vec::new();
-        for mut pending in batch.drain() {
-            pending.rejections += 1;
-            if pending.rejections > self.plan.retry.rejection_retries() {
-                dead_letters.push(self.dead_letter_entry(pending, error.kind(), &error.report()));
-            } else {
-                batch.push(pending);
-            }
-        }
-        self.reporter.status.set_lane_failure(
-            self.sink_lane(),
+        attempts.last_error = Some((error.kind(), error.report()));
+        self.reporter.status.set_sink_failure(
+            self.index,
             Some(error.report()),
             Some(error.kind_name()),
         );
-        self.dead_letter(dead_letters).await?;
+        self.reject_all(batch, error).await?;
         Ok(AttemptOutcome::Wait(
             error.retry_after().unwrap_or_default(),
         ))
@@ -412,10 +383,7 @@ impl SinkDelivery {
     ) -> Result<(), StopReason> {
         self.reporter.mark_unreachable();
         self.reporter.record_retries_exhausted();
-        let report = error.report();
-        let dead_letters = batch
-            .drain()
-            .map(|pending| self.dead_letter_entry(pending, error.kind(), &report));
-        self.dead_letter(dead_letters.collect()).await
+        self.dead_letter_all(batch, error.kind(), &error.report())
+            .await
     }
 }

@@ -4,6 +4,7 @@
 //! fetches all missing keys at once and evaluates again.
 
 mod cache;
+mod client;
 
 use std::collections::HashMap;
 
@@ -11,6 +12,7 @@ use hermod_sdk::{LookupResult, Text, TransformError};
 use serde_json::Value;
 
 pub(super) use cache::{LookupCacheLimits, LookupResultCache};
+pub(crate) use client::{LookupClient, LookupObserver};
 
 /// Maximum bytes of results to hold. Beyond this, they are cleared between messages (I9).
 const BYTES_MAX: usize = 32 << 20;
@@ -53,7 +55,7 @@ impl KeyLookupOutcome {
 /// A key that has not been looked up yet.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct MissingLookupKey {
-    key: Box<[u8]>,
+    pub(crate) key: Box<[u8]>,
     /// The key's values, as passed to the source.
     pub(crate) values: Vec<Value>,
 }

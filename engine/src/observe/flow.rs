@@ -38,4 +38,11 @@ pub struct SinkFlow {
     pub batch_messages: usize,
     /// Whether a user has paused the sink.
     pub is_paused: bool,
+    /// How many requests may be in flight at present, if the sink is written per key.
+    pub requests_max: Option<usize>,
+    /// Sequence number of the oldest failing message, which an operator can send to the dead-letter
+    /// queue. If a whole batch fails, this is its first message.
+    pub blocking_seq: Option<u64>,
+    /// The key or the ordering rule that holds the sink back, and what to do about it.
+    pub bottleneck: Option<String>,
 }

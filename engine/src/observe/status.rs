@@ -132,8 +132,9 @@ struct ReportedStatus {
 
 #[derive(Clone, Debug, Default)]
 struct ReportedSinkStatus {
-    /// Status of each lane. Most sinks have one.
-    lanes: Vec<ReportedLaneStatus>,
+    error: Option<OngoingError>,
+    error_kind: Option<&'static str>,
+    oldest_ms: Option<i64>,
     lagging: bool,
     /// Messages delivered since the start of the run.
     delivered: u64,
@@ -141,38 +142,6 @@ struct ReportedSinkStatus {
     delivered_events: u64,
     errors: u64,
     last_error: Option<LastError>,
-}
-
-#[derive(Clone, Debug, Default)]
-struct ReportedLaneStatus {
-    error: Option<OngoingError>,
-    error_kind: Option<&'static str>,
-    oldest_ms: Option<i64>,
-}
-
-impl ReportedSinkStatus {
-    fn lane(&mut self, lane: usize) -> &mut ReportedLaneStatus {
-        if self.lanes.len() <= lane {
-            self.lanes
-                .resize_with(lane + 1, ReportedLaneStatus::default);
-        }
-        &mut self.lanes[lane]
-    }
-
-    /// Returns the combined error of all lanes.
-    fn error(&self) -> Option<OngoingError> {
-        merge_errors(self.lanes.iter().filter_map(|lane| lane.error.as_ref()))
-    }
-
-    /// Returns the kind of the error whose reason [`Self::error`] reports.
-    fn error_kind(&self) -> Option<&'static str> {
-        let reason = self.error()?.reason;
-        let is_reported = |error: &OngoingError| error.reason == reason;
-        let mut lanes = self.lanes.iter();
-        lanes
-            .find(|lane| lane.error.as_ref().is_some_and(is_reported))?
-            .error_kind
-    }
 }
 
 /// Combines several errors, keeping the earliest start and the latest reason.
@@ -193,14 +162,6 @@ fn merge_errors<'a>(errors: impl Iterator<Item = &'a OngoingError>) -> Option<On
             ..latest
         }
     })
-}
-
-/// Identifies one writer of a sink.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct SinkLane {
-    /// Index of the sink in the plan.
-    pub(crate) sink: usize,
-    pub(crate) lane: usize,
 }
 
 /// Shared handle through which a workflow's components report their status.
@@ -268,6 +229,14 @@ impl WorkflowStatusReporter {
         self.lock().reason = reason;
     }
 
+    /// Like [`Self::set_reason`], but keeps the reason why the workflow has failed.
+    pub(crate) fn set_passing_reason(&self, reason: Option<String>) {
+        let mut status = self.lock();
+        if status.state != WorkflowRunState::Failed {
+            status.reason = reason;
+        }
+    }
+
     /// Sets or clears the source reader's error.
     pub(crate) fn set_source_error(&self, reason: Option<String>) {
         self.set_source_failure(reason, None);
@@ -305,36 +274,22 @@ impl WorkflowStatusReporter {
         reason: Option<String>,
         kind: Option<&'static str>,
     ) {
-        self.set_lane_failure(SinkLane { sink, lane: 0 }, reason, kind);
-    }
-
-    /// Sets or clears the error of one lane of a sink.
-    pub(crate) fn set_lane_error(&self, lane: SinkLane, reason: Option<String>) {
-        self.set_lane_failure(lane, reason, None);
-    }
-
-    /// Sets or clears the error of one lane of a sink, together with the name of its kind.
-    pub(crate) fn set_lane_failure(
-        &self,
-        SinkLane { sink, lane }: SinkLane,
-        reason: Option<String>,
-        kind: Option<&'static str>,
-    ) {
         if let Some(state) = self.lock().sinks.get_mut(sink) {
-            state.lane(lane).error_kind = kind;
-            update_error(&mut state.lane(lane).error, reason);
+            state.error_kind = kind;
+            update_error(&mut state.error, reason);
         }
     }
 
-    /// Records the ingest time of a lane's oldest in-flight message, or `None` once it is
+    /// Sets or clears a sink's error.
+    pub(crate) fn set_sink_error(&self, sink: usize, reason: Option<String>) {
+        self.set_sink_failure(sink, reason, None);
+    }
+
+    /// Records the ingest time of a sink's oldest in-flight message, or `None` once it is
     /// delivered.
-    pub(crate) fn set_oldest_in_flight(
-        &self,
-        SinkLane { sink, lane }: SinkLane,
-        oldest_ms: Option<i64>,
-    ) {
+    pub(crate) fn set_oldest_in_flight(&self, sink: usize, oldest_ms: Option<i64>) {
         if let Some(state) = self.lock().sinks.get_mut(sink) {
-            state.lane(lane).oldest_ms = oldest_ms;
+            state.oldest_ms = oldest_ms;
         }
     }
 
@@ -413,18 +368,14 @@ impl WorkflowStatusReporter {
     /// Returns the kind of each sink's error.
     pub(crate) fn sink_error_kinds(&self) -> Vec<Option<&'static str>> {
         let state = self.lock();
-        state
-            .sinks
-            .iter()
-            .map(ReportedSinkStatus::error_kind)
-            .collect()
+        state.sinks.iter().map(|sink| sink.error_kind).collect()
     }
 
     /// Fills in the reported fields of a sink's status.
     pub(crate) fn fill_sink_status(&self, sink: usize, status: &mut SinkStatus) {
         if let Some(state) = self.lock().sinks.get(sink) {
-            status.trouble = state.error();
-            status.oldest_ms = state.lanes.iter().filter_map(|lane| lane.oldest_ms).min();
+            status.trouble.clone_from(&state.error);
+            status.oldest_ms = state.oldest_ms;
             status.lagging = state.lagging;
         }
     }
@@ -459,16 +410,9 @@ mod tests {
     #[test]
     fn error_kind_follows_the_reported_error() {
         let status = WorkflowStatusReporter::new(2);
-        status.set_lane_failure(
-            SinkLane { sink: 1, lane: 2 },
-            Some("no table".to_owned()),
-            Some("misconfigured"),
-        );
+        status.set_sink_failure(1, Some("no table".to_owned()), Some("misconfigured"));
         assert_eq!(status.sink_error_kinds(), [None, Some("misconfigured")]);
-        status.set_lane_error(
-            SinkLane { sink: 1, lane: 2 },
-            Some("retry later".to_owned()),
-        );
+        status.set_sink_error(1, Some("retry later".to_owned()));
         assert_eq!(status.sink_error_kinds(), [None, None]);
         status.set_source_failure(Some("wrong password".to_owned()), Some("auth"));
         assert_eq!(status.source_error_kind(), Some("auth"));

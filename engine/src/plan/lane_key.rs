@@ -1,16 +1,22 @@
-//! The partitioning key that assigns a message to a lane.
+//! The key by which a sink's messages are kept in order.
 
 use std::{
     fmt,
     hash::{DefaultHasher, Hash, Hasher},
 };
 
-use hermod_sdk::{Message, Payload, get_path};
+use bytes::Bytes;
+use hermod_sdk::{Message, Operation, Payload, get_path};
 use serde_json::Value;
 
 /// The valid key forms, for error messages.
 const VALID_FORMS: &str =
     "a path into the payload such as `customer.id`, `key`, `@id`, or `@metadata.NAME`";
+
+/// The metadata that marks the delete and the create into which a source has split an update of a
+/// row's key.
+const CASCADE_MARK: &str = "_hermod_cascade";
+const KEY_CHANGE: &str = "key_change";
 
 /// The part of a message used as its key. Messages with the same key are written in log order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +29,10 @@ pub(crate) enum LaneKey {
     Metadata(String),
     /// A value in the payload.
     Payload(String),
+    /// All messages stay in one order.
+    Total,
+    /// No message waits for another.
+    Unordered,
 }
 
 impl fmt::Display for LaneKey {
@@ -32,17 +42,22 @@ impl fmt::Display for LaneKey {
             Self::Id => f.write_str("@id"),
             Self::Metadata(name) => write!(f, "@metadata.{name}"),
             Self::Payload(path) => f.write_str(path),
+            Self::Total => f.write_str("@total"),
+            Self::Unordered => f.write_str("@unordered"),
         }
     }
 }
 
-/// The lane assignment of a message.
+/// The messages that a message must stay in order with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LaneRoute {
-    /// The lane with this index.
-    Lane(usize),
-    /// The message affects other keys, or unknown ones. All lanes finish their earlier messages,
-    /// then wait until it is written.
+    /// Those whose key has this hash.
+    Key(u64),
+    /// The others without a key.
+    Keyless,
+    /// None.
+    Free,
+    /// All, because the message affects other keys, or unknown ones.
     Barrier,
 }
 
@@ -69,50 +84,71 @@ impl LaneKey {
         matches!(self, Self::Payload(_))
     }
 
-    /// Returns the lane for a message from `source`. Messages without the key share the first lane.
-    pub(crate) fn route(&self, source: &str, message: &Message, lanes: usize) -> LaneRoute {
-        if message.table_event().is_some() {
-            return LaneRoute::Barrier;
-        }
-        let hash = |key: &[u8]| {
-            let mut hasher = DefaultHasher::new();
-            (source, key).hash(&mut hasher);
-            hasher.finish()
-        };
-        let key_hash = match self {
-            Self::Key => message.key.as_deref().map(hash),
-            Self::Id => Some(hash(message.id.as_bytes())),
+    /// Returns a message's key, if it has one.
+    pub(crate) fn value_of(&self, message: &Message) -> Option<Bytes> {
+        match self {
+            Self::Key => message.key.clone(),
+            Self::Id => Some(message.id.as_bytes().clone()),
             Self::Metadata(name) => message
                 .metadata
                 .get(name)
-                .map(|value| hash(value.as_bytes())),
-            Self::Payload(path) => {
-                let is_absent = message.payload.is_absent();
-                // Cheap: the bytes are shared, and the parsed value is not kept.
-                let row = if is_absent {
-                    message.before.clone().map(Payload::from)
-                } else {
-                    Some(message.payload.clone())
-                };
-                let key = row.and_then(|mut row| text_at(row.value().ok()?, path));
-                if key.is_none() && is_absent {
-                    // I4: a delete that carries only the row's identity must not overtake earlier
-                    // writes to that row.
-                    return LaneRoute::Barrier;
-                }
-                key.map(|key| hash(key.as_bytes()))
-            }
+                .map(|value| value.as_bytes().clone()),
+            Self::Payload(path) if message.payload.is_absent() => text_before(message, path),
+            // Cheap: the bytes are shared, and the parsed value is not kept.
+            Self::Payload(path) => text_at(message.payload.clone(), path),
+            Self::Total | Self::Unordered => None,
+        }
+    }
+
+    pub(crate) fn route(&self, message: &Message) -> LaneRoute {
+        if message.table_event().is_some() {
+            return LaneRoute::Barrier;
+        }
+        if *self == Self::Unordered {
+            return LaneRoute::Free;
+        }
+
+        let key = self.value_of(message);
+        if self.may_change_key(message, key.as_ref()) {
+            return LaneRoute::Barrier;
+        }
+        key.map_or(LaneRoute::Keyless, |key| {
+            let mut hasher = DefaultHasher::new();
+            key.hash(&mut hasher);
+            LaneRoute::Key(hasher.finish())
+        })
+    }
+
+    /// I4: returns whether earlier changes of the message's row may be queued under another key.
+    fn may_change_key(&self, message: &Message, key: Option<&Bytes>) -> bool {
+        if message
+            .metadata
+            .get(CASCADE_MARK)
+            .is_some_and(|mark| *mark == KEY_CHANGE)
+        {
+            return true;
+        }
+        let Self::Payload(path) = self else {
+            return false;
         };
-        LaneRoute::Lane(key_hash.map_or(0, |hash| (hash % lanes.max(1) as u64) as usize))
+
+        // A delete may carry only the row's identity.
+        let is_delete = message.payload.is_absent() || message.operation == Operation::Delete;
+        (is_delete && key.is_none())
+            || text_before(message, path).is_some_and(|before| Some(&before) != key)
     }
 }
 
+fn text_before(message: &Message, path: &str) -> Option<Bytes> {
+    text_at(Payload::from(message.before.clone()?), path)
+}
+
 /// Returns the value at a path as a string, so that a number and its string form are the same key.
-fn text_at(root: &Value, path: &str) -> Option<String> {
-    match get_path(root, path)? {
+fn text_at(mut row: Payload, path: &str) -> Option<Bytes> {
+    match get_path(row.value().ok()?, path)? {
         Value::Null => None,
-        Value::String(text) => Some(text.clone()),
-        other => Some(other.to_string()),
+        Value::String(text) => Some(text.clone().into()),
+        other => Some(other.to_string().into()),
     }
 }
 
@@ -124,11 +160,11 @@ mod tests {
 
     fn route(key: &str, message: &Message) -> LaneRoute {
         let key = LaneKey::parse(key).unwrap();
-        key.route("in", message, 32)
+        key.route(message)
     }
 
     #[test]
-    fn i4_same_key_maps_to_same_lane() {
+    fn i4_same_key_maps_to_same_queue() {
         let first = Message::new("1", r#"{"customer":{"id":7},"n":1}"#).with_key("a");
         let second = Message::new("2", r#"{"customer":{"id":"7"},"n":2}"#).with_key("b");
         assert_eq!(route("customer.id", &first), route("customer.id", &second));
@@ -136,8 +172,8 @@ mod tests {
         assert_ne!(route("key", &first), route("key", &second));
         assert_eq!(route("key", &first), route("@key", &first));
         for message in [&first, &second] {
-            assert_eq!(route("nothing.here", message), LaneRoute::Lane(0));
-            assert_eq!(route("@metadata.tenant", message), LaneRoute::Lane(0));
+            assert_eq!(route("nothing.here", message), LaneRoute::Keyless);
+            assert_eq!(route("@metadata.tenant", message), LaneRoute::Keyless);
         }
     }
 
@@ -151,6 +187,14 @@ mod tests {
         assert_eq!(route("customer", &deleted), route("customer", &written));
         let event = Message::of_table("t", TableEvent::truncate(false, false));
         assert_eq!(route("key", &event), LaneRoute::Barrier);
+    }
+
+    #[test]
+    fn i4_key_change_is_a_barrier() {
+        let mut moved = Message::new("1", r#"{"id":1,"customer":8}"#);
+        moved.before = Some(r#"{"id":1,"customer":7}"#.into());
+        assert_eq!(route("customer", &moved), LaneRoute::Barrier);
+        assert_ne!(route("id", &moved), LaneRoute::Barrier);
     }
 
     #[test]

@@ -1,14 +1,31 @@
 //! The parallelism of a sink, and which sinks support it.
 
-use hermod_sdk::{DeliveryGuarantee, SinkFactory};
+use hermod_sdk::{DeliveryGuarantee, RequestUnit, SinkFactory};
 
-use super::LaneKey;
+use super::{ExecutionPlan, LaneKey, SinkPlan};
 
 /// A sink's parallelism settings from the workflow definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LanePlan {
+    /// The most requests in flight.
     pub(crate) count: usize,
     pub(crate) key: LaneKey,
+}
+
+impl ExecutionPlan {
+    /// Returns how a sink is written per key, or `None` if it gets one batch after the other.
+    ///
+    /// A sink that sends each message separately is always written per key, if only with one queue,
+    /// so that each message is retried and checkpointed by itself.
+    pub(crate) fn lanes_of(&self, sink: &SinkPlan) -> Option<LanePlan> {
+        let sends_each = sink.factory.terms().requests == Some(RequestUnit::Message)
+            && lanes_unsupported_reason(&*sink.factory).is_none();
+        let serial = sends_each.then_some(LanePlan {
+            count: 1,
+            key: LaneKey::Total,
+        });
+        self.options_of(&sink.id).lanes.or(serial)
+    }
 }
 
 /// Returns why a sink cannot have parallel writers, or `None` if it can.
@@ -22,5 +39,5 @@ pub(crate) fn lanes_unsupported_reason(factory: &dyn SinkFactory) -> Option<&'st
     (!factory.terms().lanes).then_some("its target supports only one writer at a time")
 }
 
-/// Maximum number of lanes per sink. Each has its own connection.
+/// Maximum number of lanes for a sink whose lanes are connections.
 pub(crate) const LANES_MAX: usize = 32;

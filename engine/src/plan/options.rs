@@ -122,4 +122,6 @@ pub(crate) struct SinkOptions {
     pub(crate) rate_limit: Option<u64>,
     /// Set if the sink has more than one lane.
     pub(crate) lanes: Option<LanePlan>,
+    /// How long a message may fail while others succeed. Without it, there is no limit.
+    pub(crate) dead_letter_after_ms: Option<u64>,
 }

@@ -13,11 +13,13 @@ use super::{
     BufferLocation, ExecutionPlan, IdempotencyPlan, LANES_MAX, LaneKey, LanePlan, LookupSource,
     SinkOptions, SinkPlan, StepDocument, WorkflowOptions, WorkflowPlan, lanes_unsupported_reason,
 };
+use crate::primitives::request_pool::REQUESTS_MAX;
 use lookup_adapter::LOOKUP_SOURCE_KIND;
 
 const BUFFER_REPLICAS: &str = "buffer_copies";
 const BUFFER_SINK: &str = "buffer_sink_id";
 const CLUSTER_BUFFER: &str = "cluster_buffer";
+const DEAD_LETTER_AFTER: &str = "dead_letter_after";
 const DEAD_LETTER_SINK: &str = "dead_letter_sink_id";
 const IDEMPOTENCY: &str = "idempotency";
 const KEEP: &str = "keep";
@@ -44,7 +46,13 @@ pub(crate) fn encoded_option_keys(step_type: &str) -> &'static [&'static str] {
             PRIORITIZE_DEAD_LETTERS,
             VERIFY,
         ],
-        "sink" => &[LANES, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY],
+        "sink" => &[
+            DEAD_LETTER_AFTER,
+            LANES,
+            ON_TABLE_EVENT,
+            RATE_LIMIT,
+            SHARD_KEY,
+        ],
         _ => &[],
     }
 }
@@ -222,6 +230,7 @@ fn encode_sink_options(options: &SinkOptions, config: &mut Map<String, Value>) {
         ignores_table_events,
         rate_limit,
         lanes,
+        dead_letter_after_ms,
     } = options;
 
     encode(
@@ -230,6 +239,7 @@ fn encode_sink_options(options: &SinkOptions, config: &mut Map<String, Value>) {
         ignores_table_events.then_some("ignore"),
     );
     encode(config, RATE_LIMIT, *rate_limit);
+    encode(config, DEAD_LETTER_AFTER, *dead_letter_after_ms);
     if let Some(LanePlan { count, key }) = lanes {
         encode(config, LANES, Some(count));
         encode(config, SHARD_KEY, Some(key.to_string()));
@@ -238,16 +248,25 @@ fn encode_sink_options(options: &SinkOptions, config: &mut Map<String, Value>) {
 
 fn decode_sink_options(config: &Map<String, Value>, sink: &SinkPlan) -> SinkOptions {
     // A plan that an application built has not been validated.
+    let count_max = if sink.factory.terms().requests.is_some() {
+        REQUESTS_MAX
+    } else {
+        LANES_MAX
+    };
     let count = decode::<usize>(config, LANES)
         .filter(|count| *count > 1 && lanes_unsupported_reason(&*sink.factory).is_none())
-        .map(|count| count.min(LANES_MAX));
-    let key = decode::<String>(config, SHARD_KEY).and_then(|key| LaneKey::parse(&key).ok());
+        .map(|count| count.min(count_max));
+    let key = decode::<String>(config, SHARD_KEY).and_then(|key| {
+        let unordered = (key == LaneKey::Unordered.to_string()).then_some(LaneKey::Unordered);
+        LaneKey::parse(&key).ok().or(unordered)
+    });
 
     SinkOptions {
         ignores_table_events: config
             .get(ON_TABLE_EVENT)
             .is_some_and(|policy| policy == "ignore"),
         rate_limit: decode(config, RATE_LIMIT),
+        dead_letter_after_ms: decode(config, DEAD_LETTER_AFTER),
         lanes: count.zip(key).map(|(count, key)| LanePlan { count, key }),
     }
 }

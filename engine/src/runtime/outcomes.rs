@@ -15,7 +15,7 @@ use crate::{
         outcomes::{OutcomeLedger, RunSink, SinkEvidence},
     },
     dead_letter::{DeadLetterQueue, DeadLetterState},
-    storage::{cursor::StoredCursor, keys},
+    storage::{cursor::StoredCursor, keys, settled::SettledRanges},
 };
 
 /// What became of a message.
@@ -90,7 +90,18 @@ pub fn run_outcomes(workflow: &Workflow, epoch: u64, seqs: &[u64]) -> Vec<Messag
         .map(|sink| sink.id.clone());
     let reader = OutcomeReader {
         // Read first: whatever a cursor has passed is in the ledger by then.
-        cursors: sinks.zip(workflow.progress().cursors()).collect(),
+        cursors: sinks.clone().zip(workflow.progress().cursors()).collect(),
+        settled: sinks
+            .enumerate()
+            .map(|(index, sink)| {
+                (
+                    sink,
+                    workflow
+                        .progress()
+                        .with_settled(index, |settled| settled.clone()),
+                )
+            })
+            .collect(),
         ledger: workflow.progress().outcomes(),
         dead_letters: workflow.dead_letters(),
         end: workflow.next_seq(),
@@ -119,6 +130,7 @@ pub fn stored_outcomes(log: &Log, workflow: &str, epoch: u64, seqs: &[u64]) -> V
         });
     let reader = OutcomeReader {
         cursors: cursors.collect(),
+        settled: BTreeMap::new(),
         ledger: &OutcomeLedger::load(log, workflow, &name, end),
         dead_letters: DeadLetterQueue::open(log, workflow),
         end,
@@ -142,6 +154,7 @@ impl MessageOutcome {
 
 struct OutcomeReader<'a> {
     cursors: BTreeMap<Text, u64>,
+    settled: BTreeMap<Text, SettledRanges>,
     ledger: &'a OutcomeLedger,
     dead_letters: Option<DeadLetterQueue>,
     end: u64,
@@ -208,7 +221,13 @@ impl OutcomeReader<'_> {
         let ahead = self
             .cursors
             .get(sink)
-            .and_then(|cursor| seq.checked_sub(*cursor));
+            .and_then(|cursor| seq.checked_sub(*cursor))
+            .filter(|_| {
+                !self
+                    .settled
+                    .get(sink)
+                    .is_some_and(|settled| settled.contains(seq))
+            });
         let mut dead_letter = None;
         let outcome = match self.ledger.evidence(sink, seq) {
             SinkEvidence::DeadLettered(numbers) => {

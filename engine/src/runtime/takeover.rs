@@ -483,6 +483,7 @@ fn removed_sinks(
         }
         removed.push(keys::sink_watermark(scope, sink));
         removed.push(keys::held_by(scope, sink));
+        removed.push(keys::settled(scope, sink));
         removed.push(name);
     }
     Ok(removed)
@@ -570,7 +571,7 @@ fn versions(
             continue;
         }
         let mut graph = compile(&graph, plan).map_err(|error| corrupt(&prefix, &error))?;
-        graph.adopt_schema(&current);
+        graph.adopt_settings(&current);
         compiled.push((first_seq, Arc::new(graph)));
     }
     let mut set = Vec::new();

@@ -8,6 +8,7 @@
 //! | `epoch/{workflow}` | register | epoch of the last owner, u64 |
 //! | `defaults/{workflow}` | register | the version of the defaults with which the workflow first ran on this node; see [`super::epoch`] |
 //! | `cursor/{workflow}/{sink}` | register | a sink's cursor ([`super::cursor`]) |
+//! | `settled/{workflow}/{sink}` | register | what a sink has settled ahead of its cursor ([`super::settled`]) |
 //! | `closed/{workflow}/{sink}` | register | end of the buffer when a transactional sink was last closed, until it is reopened ([`crate::buffer::sink_watermark`]) |
 //! | `graph/{workflow}/{from}/{part}` | register | graph version for messages from this sequence number on |
 //! | `position/{workflow}/{source}` | register | a source's position |
@@ -234,6 +235,10 @@ pub(crate) fn defaults(workflow: &str) -> String {
 
 pub(crate) fn cursor(workflow: &str, sink: &str) -> String {
     format!("cursor/{workflow}/{sink}")
+}
+
+pub(crate) fn settled(scope: &str, sink: &str) -> String {
+    format!("settled/{scope}/{sink}")
 }
 
 pub(crate) fn sink_watermark(workflow: &str, sink: &str) -> String {

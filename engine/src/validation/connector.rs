@@ -4,7 +4,10 @@ use hermod_sdk::{ConfigProblems, SinkEntry, SourceOpener, Text, nearest};
 use serde_json::{Map, Value};
 
 use super::{
-    delivery::delivery, edition::Edition, keys, lanes, pitfalls, short_form::misspelled_setting,
+    delivery::{dead_letter_after, delivery},
+    edition::Edition,
+    keys, lanes, pitfalls,
+    short_form::misspelled_setting,
 };
 use crate::{
     graph::{DECODE, ENCODE},
@@ -47,6 +50,7 @@ pub(super) struct ConnectorSettings {
     pub(super) ignores_table_events: Option<bool>,
     pub(super) rate_limit: Option<u64>,
     pub(super) lanes: Option<u64>,
+    pub(super) dead_letter_after_ms: Option<u64>,
 }
 
 impl ConnectorSettings {
@@ -83,6 +87,7 @@ impl ConnectorSettings {
             ),
             rate_limit: section.number("rate_limit", RATE_LIMIT_RANGE, report),
             lanes: section.number("lanes", lanes::COUNT_RANGE, report),
+            dead_letter_after_ms: dead_letter_after(section, report),
         }
     }
 
@@ -93,6 +98,7 @@ impl ConnectorSettings {
             ("on_table_event", self.ignores_table_events.is_some()),
             ("rate_limit", self.rate_limit.is_some()),
             ("lanes", self.lanes.is_some()),
+            ("dead_letter_after", self.dead_letter_after_ms.is_some()),
         ]
         .into_iter()
         .find_map(|(key, is_set)| is_set.then_some(key))

@@ -127,13 +127,14 @@ fn build_plan(
     let sinks = connector::sinks(&mut root, catalog, edition, &defaults, report);
     root.check_unread_keys(&UnparsedKeys::NONE, report);
     pitfalls::warn_of_unwritable_deletes(bundle, report);
-    assemble(settings?, &sources, sinks, report)
+    assemble(settings?, &sources, sinks, edition, report)
 }
 
 fn assemble(
     mut settings: WorkflowSettings,
     sources: &[DeclaredConnector<SourcePlan>],
     sinks: Vec<DeclaredConnector<SinkPlan>>,
+    edition: Edition,
     report: &mut ValidationReport,
 ) -> Option<ExecutionPlan> {
     let mut draft = settings.graph.take()?;
@@ -154,7 +155,14 @@ fn assemble(
     .into_iter()
     .filter_map(|(id, pointer)| Some((id?, pointer)))
     .collect();
-    let used = used_sinks(&draft, sinks, &auxiliary, &settings.sharding, report);
+    let used = used_sinks(
+        &draft,
+        sinks,
+        &auxiliary,
+        &settings.sharding,
+        edition,
+        report,
+    );
     let lookup_sources = lookup_source::lookup_sources(&draft, sources, report);
     let source = used_source(&draft, sources, report);
     let graph = draft.check(&used.ids, report);
@@ -313,6 +321,7 @@ fn used_sinks(
     sinks: Vec<DeclaredConnector<SinkPlan>>,
     auxiliary: &[(&str, &str)],
     sharding: &ShardingSettings,
+    edition: Edition,
     report: &mut ValidationReport,
 ) -> UsedSinks {
     check_references(draft, "sink", &sinks, report);
@@ -338,10 +347,20 @@ fn used_sinks(
     };
     for declared in sinks {
         if references.contains(declared.id.as_str()) {
+            let lanes = sharding.lanes_of(&declared, edition, report);
+            let dead_letter_after_ms = declared.settings.dead_letter_after_ms;
+            if dead_letter_after_ms.is_some() && lanes.is_none() {
+                let message = "has no effect, because this sink writes all messages in one order";
+                report.warn(format!("{}/dead_letter_after", declared.pointer), message);
+            }
+
             let options = SinkOptions {
                 ignores_table_events: declared.settings.ignores_table_events == Some(true),
                 rate_limit: declared.settings.rate_limit,
-                lanes: sharding.lanes_of(&declared, report),
+                dead_letter_after_ms: dead_letter_after_ms
+                    .or(edition.dead_letter_after_ms())
+                    .filter(|_| lanes.is_some()),
+                lanes,
             };
             used.options.insert(declared.id.as_str().into(), options);
             used.ids.push(Text::from(declared.id));

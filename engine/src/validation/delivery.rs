@@ -77,6 +77,19 @@ pub(super) fn delivery(
     plan
 }
 
+/// Parses how long a message may fail while others succeed, in milliseconds, up to a year.
+pub(super) fn dead_letter_after(
+    section: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> Option<u64> {
+    const KEY: &str = "dead_letter_after";
+
+    if section.value(KEY)? == "never" {
+        return Some(u64::MAX);
+    }
+    section.duration_ms(KEY, 1..=31_536_000_000, report)
+}
+
 /// Parses the retry count and initial interval. An initial interval above the maximum raises the
 /// maximum. An omitted retry count stays unset.
 pub(super) fn retry_plan(

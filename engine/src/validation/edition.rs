@@ -5,6 +5,7 @@
 //! never stored, so they do not depend on when or where a source or sink was first saved.
 
 pub(crate) mod defaults;
+mod delivery;
 
 use std::{fmt, str::FromStr};
 
@@ -82,6 +83,12 @@ impl Edition {
         {
             workflow.insert(KEY.to_owned(), edition.clone());
         }
+    }
+
+    /// Returns whether sinks that make independent requests are ordered per key by default, and a
+    /// message that keeps failing becomes a dead letter.
+    pub(super) fn delivers_per_key(self) -> bool {
+        self > Self::FIRST
     }
 
     fn stated_in(bundle: &Value) -> Result<Option<Self>, ConfigProblem> {

@@ -2,11 +2,12 @@
 
 use std::ops::RangeInclusive;
 
-use super::connector::DeclaredConnector;
+use super::{connector::DeclaredConnector, edition::Edition};
 use crate::plan::{
     DocumentSection, LANES_MAX, LaneKey, LanePlan, SinkPlan, ValidationReport,
     lanes_unsupported_reason,
 };
+use crate::primitives::request_pool::REQUESTS_MAX;
 
 const LANES: &str = "lanes";
 const SHARD_KEY: &str = "shard_key";
@@ -15,8 +16,8 @@ const SHARD_KEY: &str = "shard_key";
 /// latency with few connections.
 const LANES_DEFAULT: u64 = 4;
 
-/// Valid number of lanes.
-pub(super) const COUNT_RANGE: RangeInclusive<u64> = 1..=(LANES_MAX as u64);
+/// Valid number of lanes. Only an adaptive pool may have more than [`LANES_MAX`].
+pub(super) const COUNT_RANGE: RangeInclusive<u64> = 1..=(REQUESTS_MAX as u64);
 
 /// Go Hermod's setting for a shard key in the message metadata.
 const SHARD_KEY_META: &str = "shard_key_meta";
@@ -59,10 +60,19 @@ impl ShardingSettings {
     pub(super) fn lanes_of(
         &self,
         sink: &DeclaredConnector<SinkPlan>,
+        edition: Edition,
         report: &mut ValidationReport,
     ) -> Option<LanePlan> {
         let plan = sink.plan.as_ref()?;
-        let default = if self.key.is_some() { LANES_DEFAULT } else { 1 };
+        let is_pooled = edition.delivers_per_key() && plan.factory.terms().requests.is_some();
+        let (key, default) = match &self.key {
+            _ if is_pooled && !plan.delivery.ordered => {
+                (Some(LaneKey::Unordered), REQUESTS_MAX as u64)
+            }
+            key if is_pooled => (key.clone().or(Some(LaneKey::Key)), REQUESTS_MAX as u64),
+            Some(key) => (Some(key.clone()), LANES_DEFAULT),
+            None => (None, 1),
+        };
         let count = sink.settings.lanes.or(self.count).unwrap_or(default);
         if count <= 1 {
             return None;
@@ -73,7 +83,14 @@ impl ShardingSettings {
             (None, Some(_)) => format!("/workflow/{LANES}"),
             (None, None) => format!("/workflow/{SHARD_KEY}"),
         };
-        let Some(key) = &self.key else {
+        if count > LANES_MAX as u64 && !is_pooled {
+            let message = format!(
+                "must be between 1 and {LANES_MAX}, except for an `http` sink in edition 2"
+            );
+            report.error(pointer, message);
+            return None;
+        }
+        let Some(key) = &key else {
             let message = format!(
                 "multiple lanes require a `{SHARD_KEY}` on the workflow; order is preserved per key value"
             );

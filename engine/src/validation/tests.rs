@@ -176,7 +176,7 @@ impl<const KIND: usize> SinkConnector for FakeSink<KIND> {
     }
     fn terms(_: &FakeConnectorConfig) -> SinkCapabilities {
         if KINDS[KIND] == "http" {
-            SinkCapabilities::new().with_parallel_lanes()
+            SinkCapabilities::new().with_requests(hermod_sdk::RequestUnit::Message)
         } else {
             SinkCapabilities::new()
         }

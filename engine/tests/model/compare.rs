@@ -162,7 +162,9 @@ impl ModelComparison<'_> {
         let Some(first) = arrivals.first() else {
             return Ok(());
         };
-        let (node, is_partial) = (first.origin.0, self.scenario.behaviors[sink].partial);
+        let node = first.origin.0;
+        let behavior = self.scenario.behaviors[sink];
+        let is_per_key = behavior.partial || behavior.lanes > 1;
         let is_deterministic = matches!(
             self.scenario.graph.nodes[node].kind,
             ModelStepKind::Source | ModelStepKind::Count { .. } | ModelStepKind::Deduplicate { .. }
@@ -183,7 +185,7 @@ impl ModelComparison<'_> {
             else {
                 continue;
             };
-            let key = if is_partial { entry.key } else { String::new() };
+            let key = if is_per_key { entry.key } else { String::new() };
             let before = latest.insert(key, *offset);
             if before.is_some_and(|before| before > *offset) {
                 return Err(format!(

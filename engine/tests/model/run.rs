@@ -11,7 +11,7 @@ use hermod_engine::{
     AcknowledgmentLevel, DeadLetter, DeadLetterError, DeadLetterQueue, Engine, OnSlowSink,
     SinkPlan, Workflow, WorkflowOutcome, WorkflowPlan,
 };
-use hermod_sdk::Message;
+use hermod_sdk::{Message, RequestUnit};
 use hermod_wal::Log;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
@@ -358,18 +358,24 @@ fn random_behavior(rng: &mut StdRng) -> SinkBehavior {
         },
         rejects_whole_batch: !partial && rng.random_bool(0.3),
         partial,
-        lanes: if partial && rng.random_bool(0.5) {
+        lanes: if rng.random_bool(0.4) {
             rng.random_range(2..5)
         } else {
             1
         },
+        requests: [
+            None,
+            None,
+            Some(RequestUnit::Message),
+            Some(RequestUnit::Batch),
+        ][rng.random_range(0..4)],
         faults: rng.random_range(0..6),
     }
 }
 
 /// Runs a future while the paused clock auto-advances by at most one tick at a time. The engine
 /// waits for disk I/O, which the clock does not know about and would otherwise skip far ahead of.
-async fn with_ticking_clock<T>(future: impl Future<Output = T>) -> T {
+pub(super) async fn with_ticking_clock<T>(future: impl Future<Output = T>) -> T {
     let ticks = async {
         loop {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -381,7 +387,7 @@ async fn with_ticking_clock<T>(future: impl Future<Output = T>) -> T {
     }
 }
 
-fn runtime() -> tokio::runtime::Runtime {
+pub(super) fn runtime() -> tokio::runtime::Runtime {
     let mut builder = tokio::runtime::Builder::new_current_thread();
     builder
         .enable_all()

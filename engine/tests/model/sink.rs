@@ -11,8 +11,8 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind, RecordOutcome, Sink,
-    SinkCapabilities, SinkContext, SinkFactory, SinkWriteResult,
+    Batch, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind, RecordOutcome, RequestUnit,
+    Sink, SinkCapabilities, SinkContext, SinkFactory, SinkWriteResult,
 };
 use rand::{RngExt as _, rngs::StdRng};
 
@@ -28,6 +28,7 @@ pub(super) struct SinkBehavior {
     /// Whether the sink accepts messages that follow one it did not accept.
     pub(super) partial: bool,
     pub(super) lanes: u64,
+    pub(super) requests: Option<RequestUnit>,
     /// Number of writes that get a fault injected.
     pub(super) faults: u32,
 }
@@ -214,7 +215,9 @@ impl SinkFactory for FaultyTarget {
 
     fn terms(&self) -> SinkCapabilities {
         let capabilities = SinkCapabilities::new();
-        if self.0.behavior.lanes > 1 {
+        if let Some(unit) = self.0.behavior.requests {
+            capabilities.with_requests(unit)
+        } else if self.0.behavior.lanes > 1 {
             capabilities.with_parallel_lanes()
         } else {
             capabilities

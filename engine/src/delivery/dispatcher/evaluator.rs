@@ -2,6 +2,7 @@
 //! failed messages.
 
 mod deferred;
+mod fetches;
 mod gaps;
 mod guarded;
 mod lookups;
@@ -34,6 +35,7 @@ use crate::{
     },
 };
 use deferred::DeferredObserver;
+use fetches::LookupFetches;
 use gaps::RouteGaps;
 pub(crate) use parallel::{EvaluatedPart, ParallelEvaluator};
 
@@ -48,7 +50,8 @@ pub(crate) struct EvaluatedChunk {
     pub(crate) next: u64,
     pub(crate) position: Option<Position>,
     pub(crate) boundaries: TransactionBoundaries,
-    /// Entries that were not evaluated because the output had reached [`OUTPUT_BYTES_MAX`].
+    /// Entries that were not evaluated because the output had reached [`OUTPUT_BYTES_MAX`], or
+    /// because they wait for lookups.
     pub(crate) rest: Vec<BufferEntry>,
 }
 
@@ -98,6 +101,7 @@ struct GraphEvaluator {
     filtered: IntCounter,
     taps: Arc<TapRegistry>,
     out: EvaluationOutput,
+    fetches: LookupFetches,
     gaps: RouteGaps,
     counters: EvaluatorCounters,
     tap_sessions: Vec<TapChunkSession>,
@@ -239,6 +243,7 @@ impl GraphEvaluator {
         let mut out = EvaluationOutput::default();
         out.by_sink.resize_with(cx.sinks.len(), Vec::new);
         Self {
+            fetches: LookupFetches::new(cx.status.clone(), cx.workflow.clone()),
             gaps: RouteGaps::new(cx.sinks.len()),
             filtered: cx.metrics.filtered.with_label_values(&[&*cx.workflow]),
             crash_watch: cx.crash_watch.filter(|_| cx.versions.computes()),
@@ -336,7 +341,10 @@ impl GraphEvaluator {
                 tokio::task::yield_now().await;
                 slice_start = Instant::now();
             }
-            current = Some(version);
+            let version = current.insert(version);
+            if !self.fetches.is_idle() && self.would_wait(following, version, sinks).await {
+                break;
+            }
         }
         self.end_chunk(current.as_deref(), next..end);
         let chunk = EvaluatedChunk {
@@ -352,11 +360,13 @@ impl GraphEvaluator {
     /// Ends a chunk whose last message used `version`. `skipped` holds the sequence numbers that
     /// were left for the next chunk.
     fn end_chunk(&mut self, version: Option<&GraphVersion>, skipped: Range<u64>) {
+        if skipped.start >= self.fetches.seqs.end {
+            self.clear_lookups();
+        }
         if let Some(version) = version.filter(|_| !skipped.is_empty()) {
             self.counters.release(&version.counters, skipped);
         }
         self.end_version(version);
-        self.out.lookups.clear();
     }
 
     /// Returns an empty record list for each sink, with room for `count` records if it is enabled.

@@ -88,6 +88,18 @@ impl FailureRecorder {
         }
     }
 
+    /// Returns whether an earlier run has settled a message for these sinks, ahead of their cursors.
+    fn is_settled(&self, seq: u64, sinks: &[Text]) -> bool {
+        !sinks.is_empty()
+            && sinks.iter().all(|id| {
+                let index = self.sinks.iter().position(|sink| sink == id);
+                index.is_some_and(|index| {
+                    self.progress
+                        .with_settled(index, |settled| settled.contains(seq))
+                })
+            })
+    }
+
     /// Writes the failures as dead letters, and waits until they are on disk.
     pub(super) async fn record(&mut self, failures: Vec<FailedMessage>) -> Result<(), StopReason> {
         let Some(first) = failures.first() else {
@@ -105,7 +117,11 @@ impl FailureRecorder {
         for failed in failures {
             self.progress.exclude(failed.seq..failed.seq + 1);
             let cause = failed.failure.cause;
+            let seq = failed.seq;
             let entry = self.entry(failed, time_ms);
+            if self.is_settled(seq, &entry.sinks) {
+                continue;
+            }
             self.log(&entry, cause);
             for sink in &entry.sinks {
                 let labels = [&*self.workflow, &**sink];
@@ -113,6 +129,10 @@ impl FailureRecorder {
             }
             entries.push(entry);
         }
+        if entries.is_empty() {
+            return Ok(());
+        }
+
         let (status, metrics, workflow) = (&self.status, &self.metrics, &self.workflow);
         let ledger = Some(self.progress.outcomes());
         store_dead_letters_with(

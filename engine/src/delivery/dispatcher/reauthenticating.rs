@@ -43,12 +43,19 @@ impl Lookup for ReauthenticatingLookup {
     async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
         let lookup = self.current().clone();
         lookup.find(keys).await.inspect_err(|error| {
+            // An answer that finds no fault with the credentials may concern only this key.
+            let may_be_stale = error.is_denied() || error.request_failure().is_none();
             if error.kind() == ErrorKind::ACTION_REQUIRED
+                && may_be_stale
                 && let Ok(fresh) = self.factory.create(&self.query)
             {
                 *self.current() = fresh;
             }
         })
+    }
+
+    fn requests_each_key(&self) -> bool {
+        self.current().requests_each_key()
     }
 
     fn decimal_comma(&self) -> Option<bool> {

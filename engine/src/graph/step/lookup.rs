@@ -18,7 +18,8 @@ use crate::{
         images,
         lineage::{DerivedSchemas, SchemaProbe, TraceFields},
         lookups::{
-            KeyLookupOutcome, LookupCacheLimits, LookupResultCache, LookupResults, MissingLookupKey,
+            KeyLookupOutcome, LookupCacheLimits, LookupClient, LookupResultCache, LookupResults,
+            MissingLookupKey,
         },
         numeral::DecimalMark,
         value::{CombinedDecimalMark, NullRule},
@@ -82,7 +83,8 @@ pub(crate) struct LookupStep {
     cache: LookupResultCache,
     schemas: DerivedSchemas,
     /// The lookup client, or the reason it is unavailable.
-    client: OnceLock<Result<Arc<dyn hermod_sdk::Lookup>, String>>,
+    client: OnceLock<Result<Arc<LookupClient>, String>>,
+    pub(in crate::graph) rate_limit: Option<u64>,
 }
 
 impl TraceFields for LookupStep {
@@ -113,6 +115,7 @@ impl LookupStep {
             }),
             schemas: DerivedSchemas::default(),
             client: OnceLock::new(),
+            rate_limit: config.rate_limit,
         }
     }
 
@@ -126,7 +129,7 @@ impl LookupStep {
         let lookup = sources.iter().find(|plan| plan.id == self.source);
         let lookup = lookup.map(|plan| plan.factory.create(&self.query));
         let client = match lookup {
-            Some(Ok(client)) => Ok(client),
+            Some(Ok(lookup)) => Ok(Arc::new(LookupClient::new(lookup, self.rate_limit))),
             Some(Err(problems)) => Err(problems.to_string()),
             None => Err(
                 "the source is no longer in the workflow; restore it until the existing backlog \
@@ -142,7 +145,7 @@ impl LookupStep {
     ///
     /// # Errors
     /// Returns the reason the source is unavailable.
-    pub(crate) fn client(&self) -> Result<&Arc<dyn hermod_sdk::Lookup>, &str> {
+    pub(crate) fn client(&self) -> Result<&Arc<LookupClient>, &str> {
         match self.client.get() {
             Some(Ok(client)) => Ok(client),
             Some(Err(reason)) => Err(reason),

@@ -32,7 +32,7 @@ use crate::{
         takeover::{StartError, WorkflowTakeover},
     },
     state::{self, OperatorRunner, savepoint},
-    storage::{keys, log::DataLog},
+    storage::{keys, log::DataLog, settled::SettledRanges},
 };
 
 impl Pipeline {
@@ -144,6 +144,19 @@ fn checkpointer(
 fn delivery_progress(plan: &ExecutionPlan, takeover: &WorkflowTakeover) -> Arc<DeliveryProgress> {
     let outcomes = OutcomeLedger::open(plan, &takeover.scope, &takeover.buffer);
     let progress = DeliveryProgress::new(&takeover.cursors, takeover.buffer.ring());
+
+    for (index, sink) in plan.sinks.iter().enumerate() {
+        if let WorkflowBuffer::File(file) = &takeover.buffer
+            && plan.lanes_of(sink).is_some()
+            && let Some(bytes) = file
+                .log()
+                .register(&keys::settled(&takeover.scope, &sink.id))
+        {
+            let backlog = takeover.cursors[index]..file.bounds().1;
+            let stored = SettledRanges::decode(&bytes, file.name(), &backlog);
+            progress.with_settled(index, |settled| *settled = stored.unwrap_or_default());
+        }
+    }
     Arc::new(progress.with_outcomes(outcomes))
 }
 

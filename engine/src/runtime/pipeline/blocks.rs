@@ -38,7 +38,7 @@ impl Pipeline {
         let options = self.shared.plan.options_of(&sink.id);
         capabilities.loads_blocks
             && capabilities.confirms_later.is_none()
-            && options.lanes.is_none()
+            && self.shared.plan.lanes_of(sink).is_none()
             && options.rate_limit.is_none()
             && sink.delivery.batch.messages >= BATCH_MESSAGES_MIN
     }

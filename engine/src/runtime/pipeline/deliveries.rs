@@ -61,7 +61,7 @@ impl Pipeline {
                 drain: self.shared.drain.subscribe(),
                 end: end.clone(),
             };
-            let writer = self.writer(tasks, failure_tx, index, shutdown.clone(), cursors[index]);
+            let writer = self.writer(tasks, failure_tx, index, shutdown.clone());
             let (probes, sink) = (probes.clone(), sink.clone());
             let replay_coordinator = self.shared.replay_coordinator.clone();
             self.spawn_component(tasks, "delivery", failure_tx, async move {
@@ -99,36 +99,31 @@ impl Pipeline {
         self.spawn_component(tasks, "dispatcher", failure_tx, dispatcher.run(end));
     }
 
-    /// Starts the sink's writers that have tasks of their own, and returns the consumer of its feed.
+    /// Returns the consumer of a sink's feed, and starts its writer if that has a task of its own.
     fn writer(
         &self,
         tasks: &TaskGroup,
         failure_tx: &mpsc::Sender<(&'static str, StopReason)>,
         index: usize,
         shutdown: SinkShutdown,
-        cursor: u64,
     ) -> FeedConsumer {
         let delivery = self.delivery(index, shutdown);
-        let description = format!("sink `{}`", delivery.id());
-        let (consumer, writers) = match self.shared.plan.options_of(delivery.id()).lanes {
-            Some(lane_plan) => {
-                let (router, writers) = delivery.into_lanes(lane_plan, cursor);
-                (FeedConsumer::Lanes(Box::new(router)), writers)
-            }
-            None if self.operator_at(index).is_some() => {
-                let (reader, writer) = delivery.into_read_ahead();
-                (FeedConsumer::ReadAhead(Box::new(reader)), vec![writer])
-            }
-            None => return FeedConsumer::Single(Box::new(delivery)),
-        };
-
-        for writer in writers {
-            let description = description.clone();
-            self.spawn_component(tasks, "lane", failure_tx, async move {
-                panics::supervise(&description, writer.run()).await
-            });
+        let plan = &self.shared.plan;
+        let sink = &plan.sinks[index];
+        if let Some(lanes) = plan.lanes_of(sink) {
+            let keyed = delivery.into_keyed(lanes, &plan.options_of(&sink.id));
+            return FeedConsumer::Keyed(Box::new(keyed));
         }
-        consumer
+        if self.operator_at(index).is_none() {
+            return FeedConsumer::Single(Box::new(delivery));
+        }
+
+        let description = format!("sink `{}`", sink.id);
+        let (reader, writer) = delivery.into_read_ahead();
+        self.spawn_component(tasks, "writer", failure_tx, async move {
+            panics::supervise(&description, writer.run()).await
+        });
+        FeedConsumer::ReadAhead(Box::new(reader))
     }
 
     /// Returns the stateful operator that has this index among the sinks.

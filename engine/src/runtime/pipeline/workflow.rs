@@ -252,6 +252,16 @@ impl Workflow {
         flow.inspect(|flow| flow.skip(until.min(end))).is_some()
     }
 
+    /// Sends the message that blocks a sink to the dead-letter queue, unless it succeeds first. A
+    /// failing batch is bisected to find it.
+    ///
+    /// Returns `false` if no message blocks the sink, or if `seq` is given and is not the sink's
+    /// [`blocking_seq`](SinkFlow::blocking_seq).
+    pub fn dead_letter_blocking(&self, sink: &str, seq: Option<u64>) -> bool {
+        self.shared.dead_letters.is_some()
+            && self.find_flow(sink).is_some_and(|flow| flow.evict(seq))
+    }
+
     /// Returns the epoch of this run. Each run has its own.
     pub fn epoch(&self) -> u64 {
         self.shared.epoch

@@ -49,6 +49,7 @@ pub(super) const CONNECTOR: &[&str] = &[
     "on_slow_sink",
     "ordered",
     "lanes",
+    "dead_letter_after",
     "rate_limit",
     "on_table_event",
 ];

@@ -33,6 +33,25 @@ fn shard_key_enables_lanes_and_each_sink_can_override_count() {
 }
 
 #[test]
+fn only_edition_2_orders_requests_per_key_and_lets_messages_expire() {
+    let limit = |bundle: &Value| {
+        let plan = check(bundle, &CATALOG).ok().unwrap().plan;
+        ExecutionPlan::from(plan)
+            .options_of(&"out".into())
+            .dead_letter_after_ms
+    };
+    assert_eq!(limit(&sharded("shard_key", "key")), None);
+
+    let mut bundle = sharded("edition", "2");
+    assert_eq!(lanes(&bundle), Some((256, "Key".to_owned())));
+    assert_eq!(limit(&bundle), Some(3_600_000));
+    bundle["sinks"][0]["ordered"] = json!(false);
+    assert_eq!(lanes(&bundle), Some((256, "Unordered".to_owned())));
+    bundle["workflow"]["edition"] = json!(1);
+    assert_eq!(lanes(&bundle), None);
+}
+
+#[test]
 fn rejects_lanes_that_would_break_guarantee() {
     let assert_rejected = |bundle: &Value, pointer: &str, message: &str| {
         let problems = problems(bundle);

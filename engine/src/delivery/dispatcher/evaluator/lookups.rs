@@ -2,24 +2,21 @@
 //!
 //! Evaluation never blocks, and messages stay in order (I4). If a message lacks a lookup result,
 //! its evaluation is rolled back, the following messages are scanned for the keys that they will
-//! need, all keys are fetched in one batch, and the message is evaluated again. A result can lead
-//! to another lookup, in which case this repeats.
+//! need, all keys are requested at once, and the message is evaluated again. A result can lead to
+//! another lookup, in which case this repeats. If results are slow to arrive, the chunk ends early,
+//! so that the messages that have theirs move on (I14).
 
-use std::time::Instant;
+use std::{collections::BTreeMap, time::Instant};
 
-use hermod_sdk::{ConnectorError, ErrorPolicy, Lookup, LookupResult, Message};
-use serde_json::Value;
+use hermod_sdk::Message;
 
 use super::{ChunkOutput, GraphEvaluator, TURN};
 use crate::{
     buffer::BufferEntry,
     dead_letter::crash_guard::{CrashEvidence, GuardedAttempt},
-    delivery::dispatcher::{
-        GraphVersion,
-        preparation::{DependencyOutage, OutageReporter},
-    },
-    graph::{CompiledGraph, GraphInput, GraphObserver, LookupResults, SinkSet},
-    primitives::{panics, stop::StopReason},
+    delivery::dispatcher::GraphVersion,
+    graph::{GraphInput, GraphObserver, SinkSet},
+    primitives::stop::StopReason,
 };
 
 /// Maximum number of keys per lookup batch. The keys of a single message can exceed it.
@@ -37,19 +34,59 @@ impl GraphEvaluator {
         enabled_sinks: SinkSet,
         output: &mut ChunkOutput<'_>,
     ) -> Result<(), StopReason> {
+        if !self.fetches.seqs.contains(&entry.seq) {
+            self.clear_lookups();
+            let last = following
+                .iter()
+                .take_while(|entry| self.has_version(entry, version))
+                .last();
+            self.fetches.seqs = entry.seq..last.unwrap_or(&entry).seq + 1;
+        }
         self.out.lookups.clear_if_full();
+
         // Cloning is cheap: strings and bytes are reference-counted.
         while !execute(attempt, || {
             self.evaluate_one(entry.clone(), version, enabled_sinks, output)
         }) {
-            self.look_ahead(following, version, enabled_sinks).await;
-            let reporter = OutageReporter {
-                status: &self.status,
-                workflow: &self.workflow,
-            };
-            fetch_missing(&version.graph, &mut self.out.lookups, reporter).await?;
+            let needed = self.out.lookups.take_missing();
+            if !self.fetches.has_requested(&needed) {
+                self.look_ahead(following, version, enabled_sinks).await;
+                let mut by_step: BTreeMap<_, _> = needed.iter().cloned().collect();
+                for (step, keys) in self.out.lookups.take_missing() {
+                    by_step.entry(step).or_default().extend(keys);
+                }
+                for (step, keys) in by_step {
+                    self.fetches.request(&version.graph, step, keys)?;
+                }
+            }
+            self.fetches
+                .wait_for(&needed, &version.graph, &mut self.out.lookups)
+                .await?;
         }
         Ok(())
+    }
+
+    /// Returns whether the first of the following entries lacks a result.
+    pub(super) async fn would_wait(
+        &mut self,
+        following: &[BufferEntry],
+        version: &GraphVersion,
+        enabled_sinks: SinkSet,
+    ) -> bool {
+        self.look_ahead(&following[..following.len().min(1)], version, enabled_sinks)
+            .await;
+        !self.out.lookups.take_missing().is_empty()
+    }
+
+    pub(super) fn clear_lookups(&mut self) {
+        self.out.lookups.clear();
+        self.fetches.clear();
+    }
+
+    fn has_version(&self, entry: &BufferEntry, version: &GraphVersion) -> bool {
+        self.versions
+            .for_seq(entry.seq)
+            .is_some_and(|own| std::ptr::eq(&raw const **own, version))
     }
 
     /// Collects the lookup keys that the following entries will need.
@@ -61,10 +98,9 @@ impl GraphEvaluator {
     ) {
         let (filtered, mut slice_start) = (self.out.filtered, Instant::now());
         for entry in following {
-            let entry_version = self.versions.for_seq(entry.seq);
-            let is_same_version = entry_version
-                .is_some_and(|entry_version| std::ptr::eq(&raw const **entry_version, version));
-            if !is_same_version || self.out.lookups.missing_count() >= KEYS_MAX {
+            if !self.fetches.seqs.contains(&entry.seq)
+                || self.out.lookups.missing_count() >= KEYS_MAX
+            {
                 break;
             }
             if let Some((is_raw, enabled_sinks)) = self.route(entry, enabled_sinks) {
@@ -96,65 +132,6 @@ fn execute<T>(attempt: Option<&GuardedAttempt>, work: impl FnOnce() -> T) -> T {
     match attempt {
         Some(attempt) => attempt.execute(work),
         None => work(),
-    }
-}
-
-/// Fetches all missing results, retrying indefinitely so that an outage creates no dead letters.
-async fn fetch_missing(
-    graph: &CompiledGraph,
-    cache: &mut LookupResults,
-    reporter: OutageReporter<'_>,
-) -> Result<(), StopReason> {
-    for (step, request) in cache.take_missing() {
-        let Some(lookup) = graph.lookup(step) else {
-            continue;
-        };
-        let (id, source) = (&graph.steps()[step].id, lookup.source());
-        let client = lookup.client().map_err(|reason| {
-            StopReason::failed(format!(
-                "step `{id}` cannot query source `{source}`: {reason}"
-            ))
-        })?;
-        let keys: Vec<Vec<Value>> = request
-            .iter()
-            .map(|missing| missing.values.clone())
-            .collect();
-        let context = format!("step `{id}` cannot get a response from source `{source}`");
-        let query = find_with_retry(&**client, &keys, &context, reporter);
-        let results = panics::supervise(&format!("the lookup in step `{id}`"), query).await?;
-        if results.len() != keys.len() {
-            let (responses, keys) = (results.len(), keys.len());
-            let message = format!("source `{source}` returned {responses} results for {keys} keys");
-            return Err(StopReason::failed(message));
-        }
-        for (request, result) in request.into_iter().zip(results) {
-            lookup.store_result(step, request, result, cache);
-        }
-    }
-    Ok(())
-}
-
-async fn find_with_retry(
-    client: &dyn Lookup,
-    keys: &[Vec<Value>],
-    context: &str,
-    reporter: OutageReporter<'_>,
-) -> Result<Vec<LookupResult>, StopReason> {
-    let mut outage = DependencyOutage::new(context, reporter);
-    loop {
-        let error: ConnectorError = match client.find(keys).await {
-            Ok(results) => {
-                outage.end();
-                return Ok(results);
-            }
-            Err(error) => error,
-        };
-        if error.kind().policy() == ErrorPolicy::DeadLetter {
-            outage.end();
-            let rejected = LookupResult::Refused(error.report());
-            return Ok(vec![rejected; keys.len()]);
-        }
-        outage.wait(&error).await?;
     }
 }
 

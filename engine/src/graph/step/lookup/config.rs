@@ -64,6 +64,10 @@ pub(super) struct LookupStepConfig {
     /// The value to write with `on_miss: default`.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub(super) default: Value,
+    /// The most keys to look up per second.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 10_000_000))]
+    pub(super) rate_limit: Option<u64>,
     /// The maximum number of cached results.
     #[serde(default = "default_cache_entries")]
     #[schemars(range(min = 1, max = 1_000_000), extend("x-advanced" = true))]

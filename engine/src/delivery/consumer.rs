@@ -1,0 +1,36 @@
+//! The ways in which a sink consumes its feed.
+
+use super::{SinkDelivery, dispatcher::SinkFeed, keyed::KeyedDelivery, read_ahead::FeedReadAhead};
+use crate::primitives::stop::StopReason;
+
+pub(crate) enum FeedConsumer {
+    /// A single writer.
+    Single(Box<SinkDelivery>),
+    /// A queue per key, and a pool of writers.
+    Keyed(Box<KeyedDelivery>),
+    /// A single writer in a task of its own.
+    ReadAhead(Box<FeedReadAhead>),
+}
+
+impl FeedConsumer {
+    /// Runs until the feed ends.
+    pub(crate) async fn run(self, feed: SinkFeed) -> Result<(), StopReason> {
+        let delivery = match &self {
+            Self::Single(delivery) => &**delivery,
+            Self::Keyed(keyed) => &*keyed.delivery,
+            Self::ReadAhead(reader) => &reader.delivery,
+        };
+        tokio::select! {
+            biased;
+            // I4: the backlogs of previous owners go first.
+            () = delivery.progress.wait_until_unblocked() => {}
+            () = delivery.shutdown.wait_until_drained() => return Ok(()),
+        }
+
+        match self {
+            Self::Single(delivery) => delivery.run(feed.into()).await,
+            Self::Keyed(keyed) => keyed.run(feed).await,
+            Self::ReadAhead(reader) => reader.run(feed).await,
+        }
+    }
+}

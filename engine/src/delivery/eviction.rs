@@ -1,0 +1,98 @@
+//! Lets an operator send the message that blocks a sink to the dead-letter queue.
+//!
+//! The writer offers the messages of its failing write. Once an operator asks, it bisects them
+//! without backing off, and dead-letters the first that fails by itself.
+
+use std::{
+    ops::RangeInclusive,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use hermod_sdk::ErrorKind;
+
+use super::{SinkDelivery, pending_batch::PendingBatch, writer::BatchWriteEnd};
+use crate::primitives::stop::StopReason;
+
+#[derive(Debug, Default)]
+pub(super) struct Eviction(Mutex<EvictionState>);
+
+#[derive(Debug, Default)]
+struct EvictionState {
+    offered: Option<RangeInclusive<u64>>,
+    requested: Option<RangeInclusive<u64>>,
+}
+
+impl Eviction {
+    /// Sets or clears the sequence numbers of the failing write.
+    pub(super) fn offer(&self, seqs: Option<RangeInclusive<u64>>) {
+        self.lock().offered = seqs;
+    }
+
+    pub(super) fn blocking_seq(&self) -> Option<u64> {
+        self.lock().offered.as_ref().map(|seqs| *seqs.start())
+    }
+
+    /// Accepts the offer, if there is one and it starts at `seq`.
+    pub(super) fn request(&self, seq: Option<u64>) -> bool {
+        let mut state = self.lock();
+        let offered = state.offered.as_ref();
+        let is_accepted = offered.is_some_and(|seqs| seq.is_none_or(|seq| seq == *seqs.start()));
+        if is_accepted {
+            state.requested = state.offered.take();
+        }
+        is_accepted
+    }
+
+    /// Returns whether an operator's request covers a message.
+    pub(super) fn is_requested(&self, seq: u64) -> bool {
+        self.lock()
+            .requested
+            .as_ref()
+            .is_some_and(|seqs| seqs.contains(&seq))
+    }
+
+    /// Ends the request, and returns the dead letter's reason.
+    pub(super) fn complete(&self, error: &str) -> String {
+        *self.lock() = EvictionState::default();
+        format!("an operator gave up on this message: {error}")
+    }
+
+    fn lock(&self) -> MutexGuard<'_, EvictionState> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl SinkDelivery {
+    /// Offers a batch that has just failed. Returns whether an operator has asked for its eviction.
+    pub(super) fn offer_eviction(&self, batch: &PendingBatch) -> bool {
+        let records = batch.records();
+        let Some((first, last)) = records.first().zip(records.last()) else {
+            return false;
+        };
+
+        // I4: later rows must not overtake a table event. With deferred confirmation, a failure is
+        // not that of one batch.
+        let is_evictable = first.message.table_event().is_none()
+            && self.target.factory.terms().confirms_later.is_none();
+        let eviction = &self.flow.eviction;
+        eviction.offer(is_evictable.then_some(first.seq..=last.seq));
+        is_evictable && eviction.is_requested(first.seq)
+    }
+
+    /// Bisects a failing batch, or dead-letters its only message.
+    pub(super) async fn evict(
+        &self,
+        mut batch: PendingBatch,
+        kind: ErrorKind,
+        error: &str,
+    ) -> Result<BatchWriteEnd, StopReason> {
+        if batch.is_divisible() {
+            let (first, second) = batch.bisect();
+            return Ok(BatchWriteEnd::Split(first, second));
+        }
+
+        let reason = self.flow.eviction.complete(error);
+        self.dead_letter_all(&mut batch, kind, &reason).await?;
+        Ok(self.end_batch(&batch))
+    }
+}

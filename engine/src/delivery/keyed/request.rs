@@ -1,0 +1,104 @@
+//! A request to a sink, and the result of one attempt at it.
+
+use std::time::Duration;
+
+use hermod_sdk::{ConnectorError, ErrorKind};
+use tokio::time::Instant;
+
+use super::queues::{QueuedRecord, RecordTicket};
+use crate::primitives::{
+    backoff::Backoff,
+    request_pool::{RetryHistory, TransientFailure},
+};
+
+/// Records that are written together. A retry has the same records, unless the sink has settled
+/// some of them or refused them all.
+pub(super) struct KeyedRequest {
+    /// In log order.
+    pub(super) records: Vec<QueuedRecord>,
+    pub(super) created: Instant,
+    pub(super) history: RetryHistory,
+    /// The sink's number of successes when the request was created.
+    pub(super) successes_before: u64,
+    pub(super) failures: u32,
+    /// How many attempts in a row the service answered with a failure of its own.
+    pub(super) refusals: u32,
+    /// Whether the service may have processed one of the attempts.
+    pub(super) is_uncertain: bool,
+    pub(super) error: Option<WriteFailure>,
+}
+
+impl KeyedRequest {
+    pub(super) fn new(
+        records: Vec<QueuedRecord>,
+        backoff: Backoff,
+        successes_before: u64,
+        now: Instant,
+    ) -> Self {
+        Self {
+            records,
+            created: now,
+            history: RetryHistory::new(backoff),
+            successes_before,
+            failures: 0,
+            refusals: 0,
+            is_uncertain: false,
+            error: None,
+        }
+    }
+
+    /// Returns the ticket of the first record. The request must not be empty.
+    pub(super) fn first(&self) -> RecordTicket {
+        self.records[0].ticket
+    }
+}
+
+/// An error, as the status and dead letters show it.
+#[derive(Clone, Debug)]
+pub(super) struct WriteFailure {
+    pub(super) kind: ErrorKind,
+    pub(super) kind_name: &'static str,
+    pub(super) report: String,
+}
+
+impl WriteFailure {
+    pub(super) fn new(kind: ErrorKind, report: String) -> Self {
+        Self {
+            kind,
+            kind_name: kind.name(),
+            report,
+        }
+    }
+}
+
+impl From<&ConnectorError> for WriteFailure {
+    fn from(error: &ConnectorError) -> Self {
+        Self {
+            kind: error.kind(),
+            kind_name: error.kind_name(),
+            report: error.report(),
+        }
+    }
+}
+
+/// How an attempt ended. The request keeps the records that are not settled.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum AttemptVerdict {
+    /// The sink wrote some or all records, and may have asked for a pause.
+    Accepted(Duration),
+    /// The sink rejected particular records and wrote none, or nothing was left to send.
+    Rejected(Duration),
+    /// The sink rejected the batch without naming a record.
+    RejectedWhole,
+    Failed(TransientFailure),
+    /// The batch keeps crashing the process, so it was not sent (I13).
+    Crashing,
+}
+
+/// Records that become dead letters without another attempt.
+pub(super) struct AbandonedRecords {
+    pub(super) records: Vec<QueuedRecord>,
+    pub(super) error: WriteFailure,
+    /// Whether the sink's recovery should replay them, if replay is automatic.
+    pub(super) is_outage: bool,
+}

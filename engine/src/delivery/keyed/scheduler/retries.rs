@@ -1,0 +1,230 @@
+//! Decides whether the unsettled records of a request are retried, split up or abandoned.
+
+use std::{collections::BTreeSet, mem};
+
+use tokio::time::Instant;
+
+use super::KeyScheduler;
+use crate::{
+    delivery::keyed::{
+        queues::{KEYLESS, QueuedRecord},
+        request::{AbandonedRecords, AttemptVerdict, KeyedRequest},
+    },
+    primitives::request_pool::{FailureClass, TransientFailure},
+};
+
+/// A batch that the service answers with a failure this many times in a row, while it accepts
+/// others, is refused for its content.
+const REFUSALS_BEFORE_SPLIT: u32 = 5;
+
+/// With `on_outage: dead_letter`, a service that responds is taken to be down only once this many
+/// requests have run out of retries, one after the other. Until then, every message is tried.
+const EXHAUSTED_BEFORE_OUTAGE: u32 = 5;
+
+impl KeyScheduler {
+    /// Records the end of an attempt.
+    pub(in crate::delivery::keyed) fn finish(
+        &mut self,
+        mut request: KeyedRequest,
+        verdict: AttemptVerdict,
+        started: Instant,
+        now: Instant,
+    ) {
+        self.pool.release();
+        self.suspects_in_flight -= usize::from(request.history.failures_among_successes() > 0);
+
+        match verdict {
+            AttemptVerdict::Accepted(pause) => {
+                self.pool.record_success(started, now);
+                self.pool.pause(now + pause);
+                self.exhausted = None;
+
+                let mut rest = self.request_for(request.records, now);
+                rest.successes_before = request.successes_before;
+                self.schedule(rest, now);
+            }
+            AttemptVerdict::Rejected(pause) => {
+                self.pool.record_rejection(now);
+                if request.error.is_some() {
+                    let due = now + request.history.next_delay().max(pause);
+                    self.retry_or_evict(request, due, now);
+                } else {
+                    self.schedule(request, now + pause);
+                }
+            }
+            AttemptVerdict::RejectedWhole => {
+                self.pool.record_rejection(now);
+                // One bad message has many halves rejected, so only the first affects the size.
+                if request.refusals == 0 {
+                    self.flow.record_rejection(request.records.len());
+                }
+                request.refusals = 1;
+                self.split(request, now);
+            }
+            AttemptVerdict::Failed(failure) => self.handle_failure(request, failure, started, now),
+            AttemptVerdict::Crashing => {
+                for record in &mut request.records {
+                    record.ticket.is_isolated = true;
+                }
+                self.queues.put_back(request.records);
+            }
+        }
+    }
+
+    fn handle_failure(
+        &mut self,
+        mut request: KeyedRequest,
+        failure: TransientFailure,
+        started: Instant,
+        now: Instant,
+    ) {
+        let first = request.first();
+        // Messages without a key have nothing in common that could make them all fail.
+        let key = if first.key == KEYLESS {
+            first.id.seq
+        } else {
+            first.key
+        };
+        let among_successes = request.history.failures_among_successes();
+        let due = self
+            .pool
+            .record_failure(key, &mut request.history, failure, started, now);
+        if self.pool.is_down() {
+            self.flow.record_outage();
+        }
+
+        // I14: a rate limit that lets other requests through uses up no retries.
+        let is_only_slow = failure.class == FailureClass::Throttled
+            && request.history.failures_among_successes() > among_successes;
+        request.failures = request.failures.saturating_add(u32::from(!is_only_slow));
+        request.is_uncertain |= matches!(
+            failure.class,
+            FailureClass::TimedOut | FailureClass::Uncertain
+        );
+        request.refusals = if failure.class == FailureClass::Refused {
+            request.refusals.saturating_add(1)
+        } else {
+            0
+        };
+
+        let is_exhausted = self.gives_up_in_outage()
+            && request.failures > self.options.plan.retry.outage_retries();
+        let is_expired = request
+            .history
+            .blamed_for()
+            .zip(self.options.dead_letter_after)
+            .is_some_and(|(elapsed, limit)| elapsed >= limit);
+
+        if request.records[0].is_table_event() {
+            // I4: later rows would overtake its dead letter.
+            self.schedule(request, due);
+        } else if self.is_refused_batch(&request, is_exhausted || is_expired) {
+            self.split(request, now);
+        } else if is_exhausted {
+            self.exhaust(request, failure.class, now);
+        } else if is_expired {
+            self.abandon(request, false, |error| format!("failed for longer than `dead_letter_after` while other messages succeeded: {error}"));
+        } else {
+            self.retry_or_evict(request, due, now);
+        }
+    }
+
+    /// Returns whether a batch fails for one of its records, and the service has stored none.
+    fn is_refused_batch(&self, request: &KeyedRequest, is_last_chance: bool) -> bool {
+        let refusals_needed = if is_last_chance {
+            1
+        } else {
+            REFUSALS_BEFORE_SPLIT
+        };
+        // The halves get other idempotency keys. A working service that had stored the batch would
+        // have confirmed one of its retries.
+        let is_service_working = if request.is_uncertain {
+            request.history.failures_among_successes() >= REFUSALS_BEFORE_SPLIT
+        } else {
+            self.pool.successes() > request.successes_before
+        };
+        request.records.len() > 1
+            && request.refusals >= refusals_needed
+            && is_service_working
+            && !self.pool.is_down()
+    }
+
+    /// Abandons a request that has no retries left. In an outage, a whole batch goes with it, or a
+    /// backlog would take the retries of each of its messages to clear.
+    fn exhaust(&mut self, mut request: KeyedRequest, class: FailureClass, now: Instant) {
+        let (count, latest) = self.exhausted.get_or_insert((0, request.created));
+        if request.created >= *latest {
+            *count = count.saturating_add(1);
+            *latest = now;
+        }
+
+        if class == FailureClass::Unreachable
+            || (self.pool.is_down() && *count >= EXHAUSTED_BEFORE_OUTAGE)
+        {
+            let is_alone = self.pool.successes() > request.successes_before && !self.pool.is_down();
+            if !is_alone {
+                self.queues.take_along(
+                    &mut request.records,
+                    self.options.plan.batch.messages,
+                    request.created,
+                );
+            }
+        }
+        self.abandon(request, true, str::to_owned);
+    }
+
+    pub(super) fn retry_or_evict(&mut self, request: KeyedRequest, due: Instant, now: Instant) {
+        let flow = self.flow.clone();
+        let is_evicted = request.error.is_some()
+            && request.records.first().is_some_and(|first| {
+                !first.is_table_event() && flow.eviction.is_requested(first.ticket.id.seq)
+            });
+        if !is_evicted {
+            self.schedule(request, due);
+            return;
+        }
+
+        self.pool.retry_now(now);
+        if request.records.len() > 1 {
+            self.split(request, now);
+        } else {
+            self.abandon(request, false, |error| flow.eviction.complete(error));
+        }
+    }
+
+    fn abandon(
+        &mut self,
+        request: KeyedRequest,
+        is_outage: bool,
+        reason: impl FnOnce(&str) -> String,
+    ) {
+        let mut error = request.error.expect("only a failed request is abandoned");
+        error.report = reason(&error.report);
+        self.abandoned.push(AbandonedRecords {
+            records: request.records,
+            error,
+            is_outage,
+        });
+    }
+
+    /// Halves a batch by its keys. If it has only one, the later half returns to its queue (I4).
+    fn split(&mut self, mut request: KeyedRequest, now: Instant) {
+        let mut records = mem::take(&mut request.records);
+        let keys: BTreeSet<u64> = records.iter().map(|record| record.ticket.key).collect();
+
+        let mut others: Vec<QueuedRecord> = Vec::new();
+        match keys.iter().nth(keys.len().div_ceil(2)) {
+            Some(middle) => {
+                others.extend(records.extract_if(.., |record| record.ticket.key >= *middle));
+            }
+            None => self.queues.put_back(records.split_off(records.len() / 2)),
+        }
+
+        for records in [records, others] {
+            let mut half = self.request_for(records, now);
+            half.successes_before = request.successes_before;
+            half.refusals = request.refusals;
+            self.schedule(half, now);
+        }
+    }
+}

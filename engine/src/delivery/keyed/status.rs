@@ -1,0 +1,162 @@
+//! Says what holds back a sink that is written per key (I14).
+
+use std::{ops::RangeInclusive, time::Duration};
+
+use tokio::time::Instant;
+
+use super::{KeyedDelivery, queues::KEYLESS, request::KeyedRequest};
+use crate::{delivery::flow::KeyedFlow, observe::flow::BreakerState, plan::LaneKey};
+
+/// While other requests are in flight, one is reported once it has failed this often before.
+const FAILURES_BEFORE_REPORT: u32 = 2;
+
+/// Order is the bottleneck once messages have waited for their turn this long.
+const ORDER_WAIT: Duration = Duration::from_secs(1);
+
+const LOG_INTERVAL: Duration = Duration::from_hours(1);
+
+const KEY_CHARS_MAX: usize = 100;
+
+/// A request whose error is in the sink's status until its first record is settled.
+pub(super) struct FailingRequest {
+    /// `None` for a table event, which cannot be evicted.
+    seqs: Option<RangeInclusive<u64>>,
+    key: Option<String>,
+    is_batch: bool,
+}
+
+impl KeyedDelivery {
+    /// Reports an attempt's error, unless it may be one of a few scattered ones.
+    pub(super) fn report_failure(&mut self, request: &KeyedRequest) {
+        let (Some(error), Some(first), Some(last)) = (
+            &request.error,
+            request.records.first(),
+            request.records.last(),
+        ) else {
+            return;
+        };
+        let pool = &self.scheduler.pool;
+        if request.failures + first.rejections < FAILURES_BEFORE_REPORT
+            && pool.in_flight() > 1
+            && !pool.is_down()
+        {
+            return;
+        }
+
+        let reporter = &self.delivery.reporter;
+        if first.rejections == 0 {
+            reporter.log_failure("write", error.kind_name, &error.report);
+            if pool.is_down() || pool.successes() == request.successes_before {
+                reporter.mark_unreachable();
+            }
+        }
+        reporter.status.set_sink_failure(
+            self.delivery.index,
+            Some(error.report.clone()),
+            Some(error.kind_name),
+        );
+
+        let key = self.key.value_of(&first.record.message);
+        let failing = FailingRequest {
+            seqs: (!first.is_table_event()).then_some(first.ticket.id.seq..=last.ticket.id.seq),
+            key: key.map(|key| {
+                String::from_utf8_lossy(&key)
+                    .escape_debug()
+                    .take(KEY_CHARS_MAX)
+                    .collect()
+            }),
+            is_batch: request.records.len() > 1,
+        };
+        self.failing.insert(first.ticket.id, failing);
+    }
+
+    pub(super) fn publish_status(&mut self, now: Instant) {
+        let delivery = &self.delivery;
+        let pool = &self.scheduler.pool;
+        let oldest = self.failing.values().next();
+        delivery
+            .reporter
+            .status
+            .set_oldest_in_flight(delivery.index, self.window.oldest_ms());
+        delivery
+            .flow
+            .eviction
+            .offer(oldest.and_then(|failing| failing.seqs.clone()));
+
+        let breaker = match (pool.is_down(), oldest) {
+            (false, _) => BreakerState::Closed,
+            (true, Some(_)) if pool.in_flight() == 0 => BreakerState::Open,
+            (true, _) => BreakerState::HalfOpen,
+        };
+        let bottleneck = match oldest {
+            _ if pool.is_down() || delivery.flow.is_paused() => None,
+            Some(FailingRequest {
+                key: Some(key),
+                is_batch,
+                ..
+            }) => Some(self.describe_failing_key(key, *is_batch)),
+            _ => self
+                .describe_order(oldest.is_some(), now)
+                .map(str::to_owned),
+        };
+
+        // A key is part of a payload, so only the advice about order is logged.
+        if let Some(advice) = bottleneck.as_ref().filter(|_| oldest.is_none())
+            && self
+                .bottleneck_logged_at
+                .is_none_or(|time| now - time >= LOG_INTERVAL)
+        {
+            self.bottleneck_logged_at = Some(now);
+            tracing::info!(workflow = %delivery.workflow, sink = %delivery.id, "{advice}");
+        }
+        *delivery.flow.keyed() = KeyedFlow {
+            breaker: Some(breaker),
+            requests_max: Some(pool.limit()),
+            bottleneck,
+        };
+    }
+
+    fn describe_failing_key(&self, key: &str, is_batch: bool) -> String {
+        let queues = &self.scheduler.queues;
+        let subject = if is_batch {
+            "a batch that starts with"
+        } else {
+            "a message with"
+        };
+        let is_stalled = queues.is_holding() && queues.keys() <= self.failing.len();
+        let effect = if is_stalled {
+            "reading is paused until it succeeds or becomes a dead letter"
+        } else {
+            "later messages with that key wait for it"
+        };
+        format!("{subject} key `{key}` is failing; {effect}")
+    }
+
+    fn describe_order(&self, is_failing: bool, now: Instant) -> Option<&'static str> {
+        let queues = &self.scheduler.queues;
+        let waiting = queues
+            .waiting(KEYLESS)?
+            .get(self.scheduler.request_messages() - 1)?;
+        let is_paced = self
+            .paced_at
+            .is_some_and(|time| now - time <= 2 * ORDER_WAIT);
+        if !is_failing && (is_paced || now - waiting.ticket.arrived < ORDER_WAIT) {
+            return None;
+        }
+
+        Some(match self.key {
+            LaneKey::Total => {
+                "all messages are sent in order, one request at a time; to send them concurrently, \
+                 allow several `lanes` and set `shard_key`, or `ordered: false` in edition 2"
+            }
+            _ if self.is_adaptive() => {
+                "messages without a key are sent in order, one request at a time; to send them \
+                 concurrently, set `shard_key` to a field that they have, or `ordered: false` in edition 2"
+            }
+            _ => {
+                "messages without a key are written in order, one batch at a time; to write them \
+                 concurrently, set `shard_key` to a field that they have"
+            }
+        })
+    }
+}

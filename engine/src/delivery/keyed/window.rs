@@ -1,0 +1,228 @@
+//! Tracks which of the messages that a sink has read are settled, and moves its cursor (I3).
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use hermod_sdk::{Position, SinkRecord, fingerprint};
+
+use crate::{
+    buffer::progress::{DeliveryProgress, ProgressMark},
+    storage::source_position,
+};
+
+/// Identifies a record. The steps may make several records of one message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RecordId {
+    pub(super) seq: u64,
+    pub(super) part: usize,
+}
+
+/// I9: its size depends only on the number of unsettled messages, however far apart they are.
+pub(super) struct DeliveryWindow {
+    sink: usize,
+    progress: Arc<DeliveryProgress>,
+    unsettled: BTreeMap<u64, UnsettledMessage>,
+    /// All lower sequence numbers have been read.
+    end: u64,
+    /// The source positions from the last unsettled message on.
+    position_at_end: Option<Position>,
+}
+
+struct UnsettledMessage {
+    records: usize,
+    digest: u64,
+    ingest_time_ms: i64,
+    /// The source positions from the previous unsettled message up to this one.
+    position_before: Option<Position>,
+}
+
+impl DeliveryWindow {
+    pub(super) fn new(sink: usize, progress: Arc<DeliveryProgress>) -> Self {
+        Self {
+            sink,
+            end: progress.mark_of(sink).next,
+            progress,
+            unsettled: BTreeMap::new(),
+            position_at_end: None,
+        }
+    }
+
+    pub(super) fn cursor(&self) -> u64 {
+        self.unsettled
+            .first_key_value()
+            .map_or(self.end, |(seq, _)| *seq)
+    }
+
+    pub(super) fn oldest_ms(&self) -> Option<i64> {
+        self.unsettled
+            .first_key_value()
+            .map(|(_, message)| message.ingest_time_ms)
+    }
+
+    /// Adds the records of the messages up to a mark. Returns those that no earlier run has settled.
+    pub(super) fn extend(
+        &mut self,
+        mut records: Vec<SinkRecord>,
+        until: &ProgressMark,
+    ) -> Vec<(RecordId, SinkRecord)> {
+        let mut ids = Vec::with_capacity(records.len());
+        for parts in records.chunk_by_mut(|a, b| a.seq == b.seq) {
+            self.add_message(parts, &mut ids);
+        }
+
+        self.progress
+            .with_settled(self.sink, |settled| settled.insert(self.end..until.next));
+        self.end = self.end.max(until.next);
+        if let Some(position) = &until.position {
+            source_position::merge(&mut self.position_at_end, position);
+        }
+        self.advance();
+
+        ids.into_iter()
+            .zip(records)
+            .filter_map(|(id, record)| Some((id?, record)))
+            .collect()
+    }
+
+    fn add_message(&mut self, parts: &mut [SinkRecord], ids: &mut Vec<Option<RecordId>>) {
+        for record in &mut *parts {
+            record.message.payload.freeze();
+        }
+        let seq = parts[0].seq;
+        let digest = digest_of(parts);
+
+        let first = ids.len();
+        self.progress.with_settled(self.sink, |settled| {
+            // The messages in between were not routed to this sink.
+            settled.insert(self.end..seq);
+            settled.verify_parts(seq, digest);
+            ids.extend((0..parts.len()).map(|part| {
+                let is_settled = settled.contains(seq) || settled.contains_part(seq, part);
+                (!is_settled).then_some(RecordId { seq, part })
+            }));
+        });
+        self.end = seq + 1;
+
+        let records = ids[first..].iter().flatten().count();
+        if records > 0 {
+            let message = UnsettledMessage {
+                records,
+                digest,
+                ingest_time_ms: parts[0].message.ingest_time_ms,
+                position_before: self.position_at_end.take(),
+            };
+            self.unsettled.insert(seq, message);
+        }
+        for position in parts
+            .iter_mut()
+            .filter_map(|record| record.message.position.take())
+        {
+            source_position::merge(&mut self.position_at_end, &position);
+        }
+    }
+
+    /// Marks records as confirmed, durably dead-lettered or deliberately skipped.
+    pub(super) fn settle(&mut self, ids: &[RecordId]) {
+        for &RecordId { seq, part } in ids {
+            let message = self
+                .unsettled
+                .get_mut(&seq)
+                .expect("a record is settled only once");
+            message.records -= 1;
+            if message.records > 0 {
+                self.progress.with_settled(self.sink, |settled| {
+                    settled.insert_part(seq, message.digest, part);
+                });
+                continue;
+            }
+
+            let mut position = message.position_before.take();
+            self.unsettled.remove(&seq);
+            self.progress
+                .with_settled(self.sink, |settled| settled.insert(seq..seq + 1));
+
+            let following = self.position_from(seq);
+            if let Some(later) = following.take() {
+                source_position::merge(&mut position, &later);
+            }
+            *following = position;
+        }
+        if !ids.is_empty() {
+            self.advance();
+        }
+    }
+
+    /// Returns the positions that precede the first unsettled message from `seq` on.
+    fn position_from(&mut self, seq: u64) -> &mut Option<Position> {
+        match self.unsettled.range_mut(seq..).next() {
+            Some((_, message)) => &mut message.position_before,
+            None => &mut self.position_at_end,
+        }
+    }
+
+    /// I3: the cursor stops at the oldest unsettled message. This also prompts a checkpoint.
+    fn advance(&mut self) {
+        let next = self.cursor();
+        let position = self.position_from(next).take();
+        self.progress
+            .advance(self.sink, ProgressMark { next, position });
+    }
+}
+
+/// Identifies the records of a message, which may differ when it is evaluated again.
+fn digest_of(parts: &[SinkRecord]) -> u64 {
+    if parts.len() == 1 {
+        return 0;
+    }
+    parts
+        .iter()
+        .fold(1, |digest: u64, SinkRecord { message, .. }| {
+            let hashes = [
+                digest,
+                fingerprint(message.id.as_bytes()),
+                fingerprint(message.key.as_deref().unwrap_or_default()),
+                fingerprint(&message.payload.bytes()),
+            ];
+            fingerprint(hashes.map(u64::to_le_bytes).as_flattened())
+        })
+}
+
+#[cfg(test)]
+mod tests {
+    use hermod_sdk::Message;
+
+    use super::*;
+
+    /// Starts a run that reads two records of message 0, and one of message 2.
+    fn read(
+        progress: &Arc<DeliveryProgress>,
+        payload: &'static str,
+    ) -> (DeliveryWindow, Vec<RecordId>) {
+        let records = [0, 0, 2].map(|seq| SinkRecord {
+            seq,
+            message: Message::new("m", payload),
+        });
+        let mut window = DeliveryWindow::new(0, progress.clone());
+        let unsettled = window.extend(
+            records.into(),
+            &ProgressMark {
+                next: 4,
+                position: None,
+            },
+        );
+        (window, unsettled.into_iter().map(|(id, _)| id).collect())
+    }
+
+    #[test]
+    fn i4_partly_settled_message_resumes_only_with_the_same_records() {
+        let progress = Arc::new(DeliveryProgress::new(&[0], None));
+        let (mut window, ids) = read(&progress, "a");
+        window.settle(&[ids[0], ids[2]]);
+        assert_eq!(progress.low().next, 0);
+        assert_eq!(read(&progress, "a").1, [ids[1]]);
+
+        let (mut window, repeated) = read(&progress, "b");
+        assert_eq!(repeated, ids);
+        window.settle(&ids);
+        assert_eq!(progress.low().next, 4);
+    }
+}

@@ -1,0 +1,226 @@
+//! The messages that a sink has settled ahead of its cursor, and their stored form.
+//!
+//! The register is a list of LEB128 numbers: the format, a hash of the buffer's name, the cursor,
+//! and then for each entry its distance from the previous one and its length. A length of 0 marks a
+//! message of which only some records are settled. Its digest, a number of words and those words of
+//! a bit set follow.
+//!
+//! Forgetting all entries from some point on is always safe: each key then repeats a suffix of its
+//! messages, in order (I4).
+
+use std::{collections::BTreeMap, ops::Range};
+
+use hermod_sdk::fingerprint;
+
+const FORMAT: u64 = 1;
+
+/// A register holds 64 KiB (I9). The entries that do not fit are left out.
+const BYTES_MAX: usize = 63 << 10;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct SettledRanges(BTreeMap<u64, SettledEntry>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum SettledEntry {
+    /// All messages up to this sequence number, exclusively.
+    Until(u64),
+    /// Some of the records that the steps made of one message.
+    Parts { digest: u64, bits: Vec<u64> },
+}
+
+impl SettledRanges {
+    pub(crate) fn contains(&self, seq: u64) -> bool {
+        matches!(self.0.range(..=seq).next_back(), Some((_, SettledEntry::Until(end))) if seq < *end)
+    }
+
+    pub(crate) fn contains_part(&self, seq: u64, part: usize) -> bool {
+        let Some(SettledEntry::Parts { bits, .. }) = self.0.get(&seq) else {
+            return false;
+        };
+        bits.get(part / 64)
+            .is_some_and(|word| word & (1 << (part % 64)) != 0)
+    }
+
+    pub(crate) fn insert(&mut self, mut range: Range<u64>) {
+        if range.is_empty() {
+            return;
+        }
+        if let Some(SettledEntry::Until(end)) = self.0.get(&range.end).cloned() {
+            range.end = end;
+        }
+
+        while let Some((&start, entry)) = self.0.range(..range.end).next_back() {
+            match *entry {
+                SettledEntry::Until(end) if end >= range.start => {
+                    range = start.min(range.start)..end.max(range.end);
+                }
+                SettledEntry::Parts { .. } if start >= range.start => {}
+                _ => break,
+            }
+            self.0.remove(&start);
+        }
+        self.0.insert(range.start, SettledEntry::Until(range.end));
+    }
+
+    /// Adds one record of a message. The digest identifies all of the message's records.
+    pub(crate) fn insert_part(&mut self, seq: u64, digest: u64, part: usize) {
+        let entry = self.0.entry(seq).or_insert(SettledEntry::Parts {
+            digest,
+            bits: Vec::new(),
+        });
+        if let SettledEntry::Parts { bits, .. } = entry {
+            bits.resize(bits.len().max(part / 64 + 1), 0);
+            bits[part / 64] |= 1 << (part % 64);
+        }
+    }
+
+    /// Forgets everything from a partly settled message on, if the steps have made other records of
+    /// it this time. All of those are written, so the later messages of their keys must follow again.
+    pub(crate) fn verify_parts(&mut self, seq: u64, actual: u64) {
+        if matches!(self.0.get(&seq), Some(SettledEntry::Parts { digest, .. }) if *digest != actual)
+        {
+            self.0.retain(|start, _| *start < seq);
+        }
+    }
+
+    /// Forgets what the cursor has passed.
+    pub(crate) fn trim(&mut self, cursor: u64) {
+        while let Some(first) = self.0.first_entry().filter(|first| *first.key() < cursor) {
+            if let SettledEntry::Until(end) = first.remove()
+                && end > cursor
+            {
+                self.0.insert(cursor, SettledEntry::Until(end));
+            }
+        }
+    }
+
+    /// Returns the register that belongs to a cursor, or `None` if nothing is settled ahead of it.
+    pub(crate) fn encode(&self, stream: &str, cursor: u64) -> Option<Vec<u8>> {
+        if self.0.is_empty() {
+            return None;
+        }
+
+        let mut bytes = header(stream, cursor);
+        let mut previous = cursor;
+        for (start, entry) in self.0.range(cursor..) {
+            let complete = bytes.len();
+            put_numbers(&mut bytes, &[start - previous]);
+            previous = match entry {
+                SettledEntry::Until(end) => {
+                    put_numbers(&mut bytes, &[end - start]);
+                    *end
+                }
+                SettledEntry::Parts { digest, bits } => {
+                    put_numbers(&mut bytes, &[0, *digest, bits.len() as u64]);
+                    put_numbers(&mut bytes, bits);
+                    start + 1
+                }
+            };
+            if bytes.len() > BYTES_MAX {
+                bytes.truncate(complete);
+                break;
+            }
+        }
+        Some(bytes)
+    }
+
+    /// Returns `None` unless the register was written together with the cursor at which `backlog`
+    /// starts. An earlier release moves the cursor and leaves this register behind.
+    pub(crate) fn decode(bytes: &[u8], stream: &str, backlog: &Range<u64>) -> Option<Self> {
+        let mut rest = bytes.strip_prefix(header(stream, backlog.start).as_slice())?;
+        let mut entries = BTreeMap::new();
+        let mut previous = backlog.start;
+        while !rest.is_empty() {
+            let start = previous.checked_add(take_number(&mut rest)?)?;
+            let length = take_number(&mut rest)?;
+            previous = start.checked_add(length.max(1))?;
+
+            let entry = if length == 0 {
+                let digest = take_number(&mut rest)?;
+                let words = take_number(&mut rest)?;
+                let bits = (0..words)
+                    .map(|_| take_number(&mut rest))
+                    .collect::<Option<_>>()?;
+                SettledEntry::Parts { digest, bits }
+            } else {
+                SettledEntry::Until(previous)
+            };
+            entries.insert(start, entry);
+        }
+        (previous <= backlog.end).then_some(Self(entries))
+    }
+}
+
+fn header(stream: &str, cursor: u64) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    put_numbers(
+        &mut bytes,
+        &[FORMAT, fingerprint(stream.as_bytes()), cursor],
+    );
+    bytes
+}
+
+fn put_numbers(bytes: &mut Vec<u8>, numbers: &[u64]) {
+    for mut number in numbers.iter().copied() {
+        while number >= 0x80 {
+            bytes.push(number as u8 | 0x80);
+            number >>= 7;
+        }
+        bytes.push(number as u8);
+    }
+}
+
+fn take_number(bytes: &mut &[u8]) -> Option<u64> {
+    let mut number = 0;
+    for shift in (0..64).step_by(7) {
+        let byte = *bytes.split_off_first()?;
+        number |= u64::from(byte & 0x7f) << shift;
+        if byte < 0x80 {
+            return Some(number);
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::{collection::vec, prelude::*};
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn i3_register_holds_exactly_what_was_settled(ranges in vec((0..200_u64, 0..9_u64), 0..40), cursor in 0..100_u64) {
+            let mut settled = SettledRanges::default();
+            settled.insert_part(150, 1, 0);
+            settled.insert_part(300, u64::MAX, 70);
+            for (start, length) in &ranges {
+                settled.insert(*start..start + length);
+            }
+            settled.trim(cursor);
+
+            for seq in cursor..=300 {
+                let expected = ranges.iter().any(|(start, length)| (*start..start + length).contains(&seq));
+                prop_assert_eq!(settled.contains(seq), expected);
+            }
+            let bytes = settled.encode("a", cursor).unwrap();
+            prop_assert_eq!(SettledRanges::decode(&bytes, "a", &(cursor..400)), Some(settled));
+            prop_assert_eq!(SettledRanges::decode(&bytes, "b", &(cursor..400)), None);
+            prop_assert_eq!(SettledRanges::decode(&bytes, "a", &(cursor + 1..400)), None);
+            prop_assert_eq!(SettledRanges::decode(&bytes, "a", &(cursor..300)), None);
+        }
+    }
+
+    #[test]
+    fn i9_register_keeps_the_oldest_ranges_that_fit() {
+        let mut settled = SettledRanges::default();
+        for gap in 0..30_000 {
+            settled.insert(gap * 1000 + 1..gap * 1000 + 1000);
+        }
+
+        let bytes = settled.encode("a", 0).unwrap();
+        let stored = SettledRanges::decode(&bytes, "a", &(0..u64::MAX)).unwrap();
+        assert!(bytes.len() <= BYTES_MAX);
+        assert!(stored.contains(16_384_001) && !stored.contains(29_999_001));
+    }
+}

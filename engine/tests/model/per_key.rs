@@ -1,0 +1,259 @@
+//! Delivery to a service that is slow and fails per key, on a simulated clock and with kills.
+
+use std::{
+    collections::BTreeSet,
+    mem,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use hermod_engine::{OnOutage, Workflow, WorkflowPlan};
+use hermod_sdk::{
+    RequestFailure::{Answered, Interrupted, NotSent},
+    RequestUnit,
+};
+use hermod_testkit::{WAIT_TIMEOUT, is_long_run};
+use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
+use tempfile::TempDir;
+use tokio::time::sleep;
+
+use super::{
+    run::{runtime, with_ticking_clock},
+    service::KeyedService,
+};
+use crate::kit::{
+    MemorySink, MemorySource, engine, numbered_messages, open_log, plan, pull_source, sink_plan,
+};
+
+const UNITS: [RequestUnit; 2] = [RequestUnit::Message, RequestUnit::Batch];
+
+struct KeyedScenario {
+    dir: TempDir,
+    source: MemorySource,
+    service: KeyedService,
+    plan: WorkflowPlan,
+}
+
+impl KeyedScenario {
+    fn new(service: &KeyedService, messages: usize, lanes: usize) -> Self {
+        let keyed = numbered_messages(messages)
+            .into_iter()
+            .enumerate()
+            .map(|(n, message)| message.with_key((n % service.keys).to_string()));
+        let source = MemorySource::new(keyed);
+        let mut sink = sink_plan("out", &MemorySink::new());
+        sink.factory = Arc::new(service.clone());
+        sink.delivery.retry.interval_ms_max = 100;
+
+        let mut plan = plan("w", pull_source(&source), vec![sink]);
+        let config = &mut plan.graph.nodes[1].config;
+        config.insert("lanes".to_owned(), lanes.into());
+        config.insert("shard_key".to_owned(), "key".into());
+        Self {
+            dir: tempfile::tempdir().unwrap(),
+            source,
+            service: service.clone(),
+            plan,
+        }
+    }
+
+    /// Runs the workflow during `script`, then kills it. Returns what the service accepted.
+    fn run(&self, script: impl AsyncFnOnce(&Workflow)) -> Vec<usize> {
+        let log = open_log(self.dir.path());
+        runtime().block_on(with_ticking_clock(async {
+            let engine = engine(Some(&log));
+            script(&engine.start(self.plan.clone()).await.unwrap()).await;
+        }));
+        log.close().unwrap();
+
+        let mut state = self.service.state();
+        state.in_flight.clear();
+        mem::take(&mut state.accepted)
+    }
+
+    async fn completion(&self, workflow: &Workflow) {
+        until(workflow, || {
+            self.source.acknowledged() as usize == self.source.count()
+        })
+        .await;
+    }
+}
+
+async fn until(workflow: &Workflow, condition: impl Fn() -> bool) {
+    let started = Instant::now();
+    while !condition() {
+        assert!(
+            started.elapsed() < WAIT_TIMEOUT,
+            "{:?} {:?}",
+            workflow.status(),
+            workflow.flows()
+        );
+        sleep(Duration::from_millis(10)).await;
+    }
+}
+
+/// I4: checks that a run has continued each key without a gap, after repeating at most a suffix.
+/// `next` holds the message that follows the one that the service got last for each key.
+fn check_order(next: &mut [usize], accepted: &[usize], seed: u64) {
+    let mut resumed = BTreeSet::new();
+    for &n in accepted {
+        let key = n % next.len();
+        let may_repeat = resumed.insert(key);
+        assert!(
+            n == next[key] || (may_repeat && n < next[key]),
+            "seed {seed}: {n} is out of order"
+        );
+        next[key] = n + next.len();
+    }
+}
+
+#[test]
+fn i14_failing_key_holds_up_only_itself_across_kills() {
+    const MESSAGES: usize = 600;
+
+    for seed in 0..if is_long_run() { 200 } else { 12 } {
+        let mut rng = StdRng::seed_from_u64(seed);
+        let keys: usize = rng.random_range(8..80);
+        let lanes: usize = rng.random_range(2..40);
+        let bad = rng.random_range(0..MESSAGES / 2);
+        let service = KeyedService::new(UNITS[seed as usize % 2], keys);
+        let scenario = KeyedScenario::new(&service, MESSAGES, lanes);
+        let mut faults = StdRng::seed_from_u64(seed);
+        service.fail(move |numbers| {
+            (numbers.contains(&bad) || faults.random_bool(0.05)).then_some(Answered)
+        });
+
+        let mut next: Vec<usize> = (0..keys).collect();
+        for _ in 0..3 {
+            let count: usize = rng.random_range(1..25);
+            let requests = service.state().requests.len() + count;
+            let accepted = scenario.run(async |workflow| {
+                until(workflow, || service.state().requests.len() >= requests).await;
+            });
+            check_order(&mut next, &accepted, seed);
+            let undelivered = *next.iter().min().unwrap();
+            assert!(
+                scenario.source.acknowledged() as usize <= undelivered,
+                "I3, seed {seed}"
+            );
+        }
+
+        let accepted = scenario.run(async |workflow| {
+            until(workflow, || {
+                workflow.status().next == MESSAGES as u64
+                    && workflow.flows()[0].blocking_seq.is_some()
+            })
+            .await;
+            until(workflow, || {
+                let state = service.state();
+                let is_idle = state
+                    .requests
+                    .iter()
+                    .rev()
+                    .take(30)
+                    .all(|numbers| numbers.contains(&bad));
+                is_idle
+                    && (MESSAGES - keys..MESSAGES).all(|n| {
+                        n % keys == bad % keys || n < next[n % keys] || state.accepted.contains(&n)
+                    })
+            })
+            .await;
+            sleep(Duration::from_secs(10)).await;
+            workflow.abort();
+            workflow.ended().await;
+        });
+        check_order(&mut next, &accepted, seed);
+
+        // After that checkpoint, only the failing key has anything left.
+        service.fail(|_| None);
+        let accepted = scenario.run(async |workflow| scenario.completion(workflow).await);
+        assert!(
+            accepted.iter().all(|n| n % keys == bad % keys),
+            "seed {seed}: {accepted:?}"
+        );
+        check_order(&mut next, &accepted, seed);
+        assert!(next.iter().all(|n| *n >= MESSAGES), "I3, seed {seed}");
+        assert!(service.state().most_in_flight <= lanes, "I9, seed {seed}");
+    }
+}
+
+#[test]
+fn i14_message_expires_among_successes_but_not_in_an_outage() {
+    for unit in UNITS {
+        let service = KeyedService::new(unit, 20);
+        let mut scenario = KeyedScenario::new(&service, 2000, 4);
+        scenario.plan.sinks[0].delivery.batch.messages = 4;
+        scenario.plan.graph.nodes[1]
+            .config
+            .insert("dead_letter_after".to_owned(), 200.into());
+        service.fail(|_| Some(Answered));
+
+        let accepted = scenario.run(async |workflow| {
+            until(workflow, || {
+                service.state().requests.len() > 100 && workflow.status().next == 2000
+            })
+            .await;
+            assert_eq!(workflow.status().dead_letters, Some(0));
+
+            service.fail(|numbers| numbers.contains(&7).then_some(Answered));
+            scenario.completion(workflow).await;
+            assert_eq!(workflow.status().dead_letters, Some(1));
+        });
+        assert_eq!(accepted.len(), 1999);
+    }
+}
+
+#[test]
+fn i13_giving_up_takes_unsent_messages_along_only_in_an_outage() {
+    for lanes in [1, 8] {
+        for (bad, failure) in [(7..10, Answered), (0..1000, Answered), (0..1000, NotSent)] {
+            let service = KeyedService::new(RequestUnit::Message, 50);
+            let mut scenario = KeyedScenario::new(&service, 1000, lanes);
+            scenario.plan.sinks[0].delivery.on_outage = OnOutage::DeadLetter;
+            let expected = bad.len() as u64;
+            service.fail(move |numbers| bad.contains(&numbers[0]).then_some(failure));
+
+            scenario.run(async |workflow| {
+                scenario.completion(workflow).await;
+                assert_eq!(workflow.status().dead_letters, Some(expected));
+            });
+            assert!(service.state().requests.len() <= 1006);
+        }
+    }
+}
+
+#[test]
+fn i14_batch_that_may_have_arrived_is_repeated_unchanged() {
+    for lanes in [1, 4] {
+        let service = KeyedService::new(RequestUnit::Batch, 50);
+        let scenario = KeyedScenario::new(&service, 1000, lanes);
+        let mut failures = [Interrupted].into_iter().chain([Answered; 40]);
+        service.fail(move |_| failures.next());
+
+        scenario.run(async |workflow| scenario.completion(workflow).await);
+        let distinct: BTreeSet<_> = service.state().requests.iter().cloned().collect();
+        assert_eq!(distinct.iter().map(Vec::len).sum::<usize>(), 1000);
+    }
+}
+
+#[test]
+fn i13_operator_dead_letters_only_the_blocking_message() {
+    for unit in UNITS {
+        for lanes in [1, 4] {
+            let service = KeyedService::new(unit, 1);
+            let scenario = KeyedScenario::new(&service, 200, lanes);
+            service.fail(|numbers| numbers.contains(&37).then_some(Interrupted));
+
+            let accepted = scenario.run(async |workflow| {
+                until(workflow, || workflow.flows()[0].blocking_seq.is_some()).await;
+                assert!(!workflow.dead_letter_blocking("out", Some(199)));
+                assert!(workflow.dead_letter_blocking("out", workflow.flows()[0].blocking_seq));
+
+                scenario.completion(workflow).await;
+                assert_eq!(workflow.status().dead_letters, Some(1));
+                assert!(!workflow.dead_letter_blocking("out", None));
+            });
+            assert!(accepted.into_iter().eq((0..200).filter(|n| *n != 37)));
+        }
+    }
+}
