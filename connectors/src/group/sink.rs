@@ -6,9 +6,9 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind,
-    ErrorPolicy, FindingSeverity, PreflightFinding, RecordOutcome, Sink, SinkCapabilities,
-    SinkContext, SinkDurability, SinkFactory, SinkGroupMember, SinkHost, SinkOrdering,
-    SinkWriteResult, TableNotice,
+    ErrorPolicy, FindingSeverity, PreflightFinding, RecordOutcome, RequestFailure, Sink,
+    SinkCapabilities, SinkContext, SinkDurability, SinkFactory, SinkGroupMember, SinkHost,
+    SinkOrdering, SinkWriteResult, TableNotice,
     internal::{FeedbackGuard, OutputRole},
 };
 
@@ -244,6 +244,7 @@ impl Sink for GroupSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let mut pending = GroupBatchProgress::new(batch);
         let mut failures = Vec::new();
+        let mut arrival = None;
         for index in self.attempt_order() {
             let member = &mut self.members[index];
             match member.write(&pending.batch).await {
@@ -260,6 +261,9 @@ impl Sink for GroupSink {
                 Err(error) if error.kind().policy() == ErrorPolicy::Pause => {
                     member.mark_failed(&error.report());
                     failures.push(describe_failure(member.id(), &error));
+                    arrival = arrival.or(error
+                        .request_failure()
+                        .filter(|failure| *failure != RequestFailure::NotSent));
                 }
                 // No part of the batch was written, so pass the error on to the engine unchanged.
                 Err(error) if pending.has_no_outcomes() => return Err(error),
@@ -270,7 +274,9 @@ impl Sink for GroupSink {
             }
         }
         if pending.has_no_outcomes() {
-            return Err(all_failed_error(&failures));
+            // A batch that may have reached a member must be retried unchanged.
+            return Err(all_failed_error(&failures)
+                .with_request_failure(arrival.unwrap_or(RequestFailure::NotSent)));
         }
         Ok(pending.into_write_result())
     }

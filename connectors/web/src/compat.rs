@@ -19,9 +19,8 @@ impl SinkConnector for HttpSink {
     const SPEC: ConnectorSpec = HttpSinkConnector::SPEC;
     type Config = HttpSinkConfig;
 
-    async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let connector = HttpSinkConnector::open(config.into(), cx).await?;
-        Ok(connector.0)
+    async fn open(config: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
+        Self::connect(config.into())
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -1,4 +1,4 @@
-//! Classifies error responses for connectors that read from a service.
+//! Classifies failed requests, and the error responses of connectors that read from a service.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -6,7 +6,7 @@ use hermod_connectors_kit::{
     connection::web::{LimitedBody, SecretRedactor},
     http_status::retry_after,
 };
-use hermod_sdk::{ConnectorError, ErrorKind};
+use hermod_sdk::{ConnectorError, ErrorKind, RequestFailure};
 use reqwest::{
     StatusCode,
     header::{HeaderMap, LOCATION},
@@ -53,10 +53,32 @@ pub(crate) fn response_error(
         kind => kind,
     };
     let redacted = ConnectorError::new(kind, credentials.redact(error.to_string()))
-        .denied_if(error.is_denied());
+        .denied_if(error.is_denied())
+        .with_request_failure(failure_of_status(status));
     match error.retry_after() {
         Some(wait) => redacted.with_retry_after(wait),
         None => redacted,
+    }
+}
+
+/// Returns how far a request got that has no complete response.
+pub(super) fn failure_of_transport(error: &reqwest::Error) -> RequestFailure {
+    if error.is_connect() || error.is_builder() {
+        RequestFailure::NotSent
+    } else if error.is_timeout() {
+        RequestFailure::TimedOut
+    } else {
+        RequestFailure::Interrupted
+    }
+}
+
+/// Returns how far a request got that was answered with a failure.
+pub(super) fn failure_of_status(status: StatusCode) -> RequestFailure {
+    match status.as_u16() {
+        // The service may have processed the request: its answer is unreadable, it is still working
+        // on an earlier attempt, or a gateway has lost contact with it.
+        200..=299 | 409 | 502..=504 | 520..=599 => RequestFailure::Interrupted,
+        _ => RequestFailure::Answered,
     }
 }
 

@@ -15,8 +15,12 @@
 mod body;
 pub(crate) mod config;
 pub(crate) mod connector;
+mod history;
 
-use std::time::{Duration, Instant, SystemTime};
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -38,9 +42,13 @@ use reqwest::{
 };
 use url::Url;
 
-use super::response::{HttpResponseSummary, RequestProperties};
+use super::{
+    error::{failure_of_status, failure_of_transport},
+    response::{HttpResponseSummary, RequestProperties},
+};
 use body::{BatchBody, content_type, idempotency_key};
 use config::HttpMode;
+use history::RequestHistory;
 
 /// Maximum number of response bytes to read.
 const RESPONSE_BYTES_MAX: usize = 64 << 10;
@@ -68,11 +76,7 @@ pub struct HttpSink {
     content_type: Option<HeaderValue>,
     items: Option<String>,
     timeout: Duration,
-    /// The key of a request that got no response, and the time until which the server may still be
-    /// processing it.
-    unanswered: Option<(String, Instant)>,
-    /// The key of the last rejected message, and the number of rejections since the last success.
-    rejections: (String, u32),
+    history: Arc<RequestHistory>,
     credentials: SecretRedactor,
 }
 
@@ -90,20 +94,24 @@ fn trace_headers(message: &Message) -> HeaderMap {
 }
 
 impl HttpSink {
+    async fn deliver(&self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        match self.mode {
+            HttpMode::Single => self.write_single(batch).await,
+            HttpMode::Ndjson | HttpMode::JsonArray => self.write_batch(batch).await,
+        }
+    }
+
     /// Sends one request per message and stops at the first failure, so that later messages cannot
     /// overtake it (I4).
-    async fn write_single(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+    async fn write_single(&self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let mut outcomes = Vec::with_capacity(batch.records.len());
         for record in &batch.records {
             let message = &record.message;
             let body = self.format.body(message);
             let key = idempotency_key(&message.id);
             let (content_type, is_message_specific) = self.content_type_for(message);
-            let traits = RequestProperties {
-                content_type: is_message_specific && self.rejections.1 < CONSECUTIVE_REJECTIONS_MAX,
-                long_header: content_type.len() + key.len() > MESSAGE_HEADER_BYTES_TYPICAL,
-                in_flight: self.in_flight(&key),
-            };
+            let long_header = content_type.len() + key.len() > MESSAGE_HEADER_BYTES_TYPICAL;
+            let in_flight = self.history.may_be_processing(&key);
             let result = self
                 .send(
                     body,
@@ -113,10 +121,18 @@ impl HttpSink {
                     RESPONSE_BYTES_MAX,
                 )
                 .await
-                .and_then(|response| self.parse_outcomes(&response, traits, &[message]));
+                .and_then(|response| {
+                    let traits = RequestProperties {
+                        content_type: is_message_specific
+                            && self.history.rejections() < CONSECUTIVE_REJECTIONS_MAX,
+                        long_header,
+                        in_flight,
+                    };
+                    self.parse_outcomes(&response, traits, &[message])
+                });
             let error = match result {
                 Ok(SinkWriteResult::All) => {
-                    self.rejections.1 = 0;
+                    self.history.record_success();
                     outcomes.push(RecordOutcome::Written);
                     continue;
                 }
@@ -127,10 +143,7 @@ impl HttpSink {
                 Err(error) => error,
             };
             if error.kind() == ErrorKind::Rejected {
-                // The message is retried before it becomes a dead letter, so count it only once.
-                if self.rejections.0 != key {
-                    self.rejections = (key, self.rejections.1 + 1);
-                }
+                self.history.record_rejection(&key);
                 let reason = error.report();
                 outcomes.push(RecordOutcome::Rejected { reason });
             } else if outcomes.is_empty() {
@@ -157,7 +170,7 @@ impl HttpSink {
         Ok(SinkWriteResult::Each(outcomes))
     }
 
-    async fn write_batch(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+    async fn write_batch(&self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let mut body = BatchBody::encode(self.mode, self.format, batch);
         if body.count == 0 {
             return Ok(body.merge(SinkWriteResult::Each(Vec::new())));
@@ -170,7 +183,7 @@ impl HttpSink {
         });
         let response_bytes_max = RESPONSE_BYTES_MAX + body.count * ITEM_BYTES_MAX;
         let traits = RequestProperties {
-            in_flight: self.in_flight(&body.key),
+            in_flight: self.history.may_be_processing(&body.key),
             ..RequestProperties::default()
         };
         let bytes = std::mem::take(&mut body.bytes);
@@ -194,8 +207,9 @@ impl HttpSink {
         traits: RequestProperties,
         sent: &[&Message],
     ) -> Result<SinkWriteResult, ConnectorError> {
+        let failure = failure_of_status(response.status);
         if let Some(error) = response.error(&self.describe_request(), traits) {
-            return Err(self.redact(&error));
+            return Err(self.redact(&error).with_request_failure(failure));
         }
         let result = match &self.items {
             Some(items) => response.outcomes_at_pointer(items, sent),
@@ -203,18 +217,12 @@ impl HttpSink {
         };
         result
             .map(|result| self.redact_outcomes(result))
-            .map_err(|error| self.redact(&error))
-    }
-
-    /// Returns whether the server may still be processing an earlier request with this key.
-    fn in_flight(&self, key: &str) -> bool {
-        let unanswered = self.unanswered.as_ref();
-        unanswered.is_some_and(|(existing, until)| existing == key && Instant::now() < *until)
+            .map_err(|error| self.redact(&error).with_request_failure(failure))
     }
 
     /// Sends one request and reads the response up to a size limit.
     async fn send(
-        &mut self,
+        &self,
         body: Bytes,
         headers: HeaderMap,
         key: &str,
@@ -224,9 +232,9 @@ impl HttpSink {
         let response = self
             .exchange(body, headers, key, content_type, response_bytes_max)
             .await;
-        if response.is_err() && !self.in_flight(key) {
+        if response.is_err() {
             // The server abandons a request some time after the client does, if at all.
-            self.unanswered = Some((key.to_owned(), Instant::now() + 2 * self.timeout));
+            self.history.record_unanswered(key, 2 * self.timeout);
         }
         response
     }
@@ -251,6 +259,7 @@ impl HttpSink {
                 message,
             )
             .denied()
+            .with_request_failure(failure_of_transport(&error))
             .with_source(describe_request_error(error))
         };
         let mut request = self
@@ -332,10 +341,7 @@ impl HttpSink {
 #[async_trait]
 impl Sink for HttpSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        match self.mode {
-            HttpMode::Single => self.write_single(batch).await,
-            HttpMode::Ndjson | HttpMode::JsonArray => self.write_batch(batch).await,
-        }
+        self.deliver(batch).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

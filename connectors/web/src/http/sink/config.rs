@@ -27,7 +27,7 @@ const RESERVED_HEADERS: [&str; 4] = [
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum HttpMode {
-    /// One request per message, sent sequentially.
+    /// One request per message.
     #[default]
     Single,
     /// One request per batch, with one line per message.

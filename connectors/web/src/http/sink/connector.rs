@@ -1,25 +1,79 @@
 //! The `http` sink connector, which builds the client with its TLS, authentication and proxy
 //! settings.
 
-use std::time::Duration;
+use std::{
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use hermod_connectors_kit::connection::web::SensitiveHeaders;
 use hermod_sdk::{
     Batch, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
-    ErrorKind, Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
+    ErrorKind, RequestUnit, Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability,
+    SinkHost, SinkWriteResult,
 };
 use reqwest::{Method, header::HeaderValue};
 use url::Url;
 
-use crate::http::{HttpMethod, HttpOptions, HttpSink};
+use crate::http::{HttpMethod, HttpMode, HttpOptions, HttpSink};
 
 /// Sends messages to an HTTP service, with support for authentication, TLS and proxies.
 ///
 /// # Durability
 /// Confirms `accepted`: the service responded with 2xx. Durability beyond that is up to the
 /// service.
-pub struct HttpSinkConnector(pub(crate) HttpSink);
+pub struct HttpSinkConnector(Arc<Mutex<SharedEndpoint>>);
+
+/// The client, with its connections and tokens, that all writers of a sink use.
+#[derive(Default)]
+struct SharedEndpoint {
+    sink: Option<Arc<HttpSink>>,
+    /// Whether its credentials have failed, so that the next writer to open reads them again.
+    is_stale: bool,
+}
+
+fn lock(endpoint: &Mutex<SharedEndpoint>) -> MutexGuard<'_, SharedEndpoint> {
+    endpoint.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl HttpSink {
+    /// Resolves the secrets and builds the client.
+    pub(crate) fn connect(options: HttpOptions) -> Result<Self, ConnectorError> {
+        let url = parse_url(&options)?;
+        let access = options.access();
+        let mut headers = access.headers()?;
+        let authenticator = access.authenticator(&url, &mut headers);
+        let SensitiveHeaders {
+            all: headers,
+            credentials,
+        } = headers;
+        let config = options.requests;
+        let client = access.client(
+            &url,
+            headers,
+            Some(Duration::from_millis(config.timeout_ms)),
+        )?;
+        let content_type = config.content_type.as_deref();
+        Ok(Self {
+            client,
+            authenticator,
+            compression: options.compression,
+            method: match config.method {
+                HttpMethod::Post => Method::POST,
+                HttpMethod::Put => Method::PUT,
+            },
+            url,
+            mode: config.mode,
+            format: config.format,
+            content_type: content_type.and_then(|text| HeaderValue::from_str(text).ok()),
+            items: config.items,
+            timeout: Duration::from_millis(config.timeout_ms),
+            history: Arc::default(),
+            credentials,
+        })
+    }
+}
 
 fn parse_url(options: &HttpOptions) -> Result<Url, ConnectorError> {
     Url::parse(&options.requests.url).map_err(|error| {
@@ -30,15 +84,26 @@ fn parse_url(options: &HttpOptions) -> Result<Url, ConnectorError> {
 #[async_trait]
 impl Sink for HttpSinkConnector {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        self.0.write(batch).await
+        let sink = lock(&self.0)
+            .sink
+            .clone()
+            .expect("opening a writer has created the client");
+        sink.deliver(batch).await.inspect_err(|error| {
+            let mut endpoint = lock(&self.0);
+            let is_current = endpoint
+                .sink
+                .as_ref()
+                .is_some_and(|current| Arc::ptr_eq(current, &sink));
+            endpoint.is_stale |= is_current && error.kind() == ErrorKind::ACTION_REQUIRED;
+        })
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        self.0.flush().await
+        Ok(())
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.0.close().await
+        Ok(())
     }
 }
 
@@ -57,40 +122,28 @@ impl SinkConnector for HttpSinkConnector {
     };
     type Config = HttpOptions;
 
-    async fn open(options: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
-        let url = parse_url(&options)?;
-        let access = options.access();
-        let mut headers = access.headers()?;
-        let authenticator = access.authenticator(&url, &mut headers);
-        let SensitiveHeaders {
-            all: headers,
-            credentials,
-        } = headers;
-        let config = options.requests;
-        let client = access.client(
-            &url,
-            headers,
-            Some(Duration::from_millis(config.timeout_ms)),
-        )?;
-        let content_type = config.content_type.as_deref();
-        Ok(Self(HttpSink {
-            client,
-            authenticator,
-            compression: options.compression,
-            method: match config.method {
-                HttpMethod::Post => Method::POST,
-                HttpMethod::Put => Method::PUT,
-            },
-            url,
-            mode: config.mode,
-            format: config.format,
-            content_type: content_type.and_then(|text| HeaderValue::from_str(text).ok()),
-            items: config.items,
-            timeout: Duration::from_millis(config.timeout_ms),
-            unanswered: None,
-            rejections: (String::new(), 0),
-            credentials,
-        }))
+    async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
+        Self::open_in(options, cx, &SinkHost::default()).await
+    }
+
+    async fn open_in(
+        options: Self::Config,
+        _cx: SinkContext,
+        host: &SinkHost,
+    ) -> Result<Self, ConnectorError> {
+        let shared = host.shared_by_writers::<Mutex<SharedEndpoint>>();
+        let mut endpoint = lock(&shared);
+        if endpoint.sink.is_none() || endpoint.is_stale {
+            let mut sink = HttpSink::connect(options)?;
+            if let Some(previous) = &endpoint.sink {
+                sink.history = previous.history.clone();
+            }
+            endpoint.sink = Some(Arc::new(sink));
+            endpoint.is_stale = false;
+        }
+
+        drop(endpoint);
+        Ok(Self(shared))
     }
 
     /// Connects, using TLS if the URL requires it, and disconnects. No request is sent, because
@@ -105,8 +158,12 @@ impl SinkConnector for HttpSinkConnector {
             .await
     }
 
-    fn terms(_options: &Self::Config) -> SinkCapabilities {
-        SinkCapabilities::new().appending().with_parallel_lanes()
+    fn terms(options: &Self::Config) -> SinkCapabilities {
+        let unit = match options.requests.mode {
+            HttpMode::Single => RequestUnit::Message,
+            HttpMode::Ndjson | HttpMode::JsonArray => RequestUnit::Batch,
+        };
+        SinkCapabilities::new().appending().with_requests(unit)
     }
 
     fn partial(options: &Self::Config) -> bool {

@@ -21,7 +21,8 @@ use super::{
     request::{PageClient, PageRequest, PageRequestError},
 };
 
-/// Maximum number of concurrent requests.
+/// Maximum number of concurrent requests in a call with several keys. A workflow passes one key per
+/// call, and has its own pool.
 const CONCURRENT_REQUESTS_MAX: usize = 8;
 
 /// Characters to percent-encode: all but the unreserved ones.
@@ -254,6 +255,10 @@ impl Lookup for HttpLookup {
                 .unwrap_or_else(PoisonError::into_inner) = None;
         }
         results
+    }
+
+    fn requests_each_key(&self) -> bool {
+        true
     }
 }
 

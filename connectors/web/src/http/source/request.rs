@@ -26,7 +26,7 @@ use super::{
     config::{HttpFormat, HttpSourceConfig, HttpSourceMethod},
     position::CacheValidators,
 };
-use crate::http::response_error;
+use crate::http::{error::failure_of_transport, response_error};
 
 /// A request for one page.
 #[derive(Clone, Debug, PartialEq)]
@@ -190,6 +190,7 @@ impl PageClient {
                 message,
             )
             .denied()
+            .with_request_failure(failure_of_transport(&error))
             .with_source(describe_request_error(error))
         };
         let mut response = self.authenticator.send(request).await?.map_err(to_error)?;
