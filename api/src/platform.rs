@@ -66,7 +66,9 @@ pub use service::{
     ClusterService, ConnectorService, DeadLetterService, EndpointClaim, PlatformServices,
     SecretService, WorkflowService,
 };
-pub use sink_control::{PAUSED_SINKS_KEY_PREFIX, SinkControlCommand, SkipBacklogRequest};
+pub use sink_control::{
+    DeadLetterBlockingRequest, PAUSED_SINKS_KEY_PREFIX, SinkControlCommand, SkipBacklogRequest,
+};
 pub use status::{
     ConnectorOutageStatus, EdgeMessageCount, SinkState, SourceState, StepLastError,
     StepMessageCounts, WorkflowState, WorkflowStatus,

@@ -168,6 +168,16 @@ pub struct SinkStateExtension {
     /// Current maximum batch size, in messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub batch_messages: Option<u64>,
+    /// How many requests may be in flight at present. Absent unless the sink is written per key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requests_max: Option<u64>,
+    /// Sequence number of the oldest failing message, or of the first in a failing batch. Absent if
+    /// there is none that could be sent to the dead-letter queue.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blocking_seq: Option<u64>,
+    /// The key or the ordering rule that holds the sink back, and what to do about it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bottleneck: Option<String>,
     /// Whether a user has paused the sink. A paused sink receives nothing, and its backlog is
     /// retained.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

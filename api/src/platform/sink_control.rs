@@ -15,6 +15,9 @@ pub enum SinkControlCommand {
     Try,
     /// Skips all messages with a lower sequence number.
     Skip(u64),
+    /// Sends the blocking message to the dead-letter queue, if it has this sequence number or none
+    /// is given.
+    DeadLetter(Option<u64>),
 }
 
 /// A request to skip a sink's backlog.
@@ -25,4 +28,15 @@ pub struct SkipBacklogRequest {
     /// The first sequence number to deliver. Use the `next` value that the workflow's status showed
     /// when you decided to skip.
     pub until: u64,
+}
+
+/// A request to send the message that blocks a sink to the dead-letter queue.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct DeadLetterBlockingRequest {
+    /// The sink's `blocking_seq` in the status that you saw. If another message blocks the sink by
+    /// now, the request fails.
+    #[serde(default)]
+    pub seq: Option<u64>,
 }

@@ -60,10 +60,10 @@ use crate::{
     platform::{
         BufferGroupStatus, BufferedMessagePage, BufferedMessageView, ClusterStatus,
         ConnectorDescriptor, ConnectorDirection, DatabaseChange, DeadLetterActionResult,
-        DeadLetterReplayRequest, DeadLetterSelection, DiscoveryResponse, EventHistoryResponse,
-        MetricsHistoryResponse, NodeInfo, ResendMessagesRequest, ResendMessagesResponse,
-        SkipBacklogRequest, StoreConnectionSettings, TablePage, TapCount, TapEnd, TappedMessage,
-        WaitProgress, WorkflowTraceView,
+        DeadLetterBlockingRequest, DeadLetterReplayRequest, DeadLetterSelection, DiscoveryResponse,
+        EventHistoryResponse, MetricsHistoryResponse, NodeInfo, ResendMessagesRequest,
+        ResendMessagesResponse, SkipBacklogRequest, StoreConnectionSettings, TablePage, TapCount,
+        TapEnd, TappedMessage, WaitProgress, WorkflowTraceView,
         extended::{
             ExtendedConnectionTestResult, ExtendedDeadLetter, ExtendedDeadLetterGroups,
             ExtendedDeadLetterJob, ExtendedDeadLetterPage, ExtendedWorkflowStatus,
@@ -454,6 +454,8 @@ fn runtime() -> Vec<ApiRoute> {
         route(post("/api/workflows/{id}/sinks/{sink}/try"), "trySink", EDITOR, "Retries an unreachable sink immediately", NO_CONTENT, by!(sink_control::retry_now)).errors(&[409, 422]),
         route(post("/api/workflows/{id}/sinks/{sink}/skip"), "skipSink", EDITOR, "Skips a sink's backlog; the skipped messages are never delivered to it", NO_CONTENT, by!(sink_control::skip))
             .body::<SkipBacklogRequest>().errors(&[409]),
+        route(post("/api/workflows/{id}/sinks/{sink}/dead-letter"), "deadLetterBlocking", EDITOR, "Sends the message that blocks a sink to the dead-letter queue, so that the later ones are delivered", NO_CONTENT, by!(sink_control::dead_letter))
+            .body::<DeadLetterBlockingRequest>().errors(&[409]),
         route(get("/api/workflows/{id}/messages"), "listMessages", EDITOR, "Lists the messages in a workflow's buffer, newest first, with credentials masked; \
          includes delivered messages if `keep` is set", json::<BufferedMessagePage>(), by!(messages::list))
             .query(&[CONTAINS, text("node", "Only messages on this node"), number("before", 0, u64::MAX, "Only lower sequence numbers. Use with `node` to fetch the next page"), FROM_MS_NO_DEFAULT, UNTIL_MS,

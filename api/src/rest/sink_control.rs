@@ -1,4 +1,5 @@
-//! Handlers for sink controls: pause, resume, retry now and skip the backlog.
+//! Handlers for sink controls: pause, resume, retry now, skip the backlog, and dead-letter the
+//! blocking message.
 
 use std::sync::Arc;
 
@@ -15,7 +16,9 @@ use super::{
 };
 use crate::{
     http::problem::HttpProblem,
-    platform::{PAUSED_SINKS_KEY_PREFIX, SinkControlCommand, SkipBacklogRequest},
+    platform::{
+        DeadLetterBlockingRequest, PAUSED_SINKS_KEY_PREFIX, SinkControlCommand, SkipBacklogRequest,
+    },
 };
 
 /// Maximum number of attempts when concurrent updates conflict.
@@ -131,7 +134,8 @@ async fn send_command(
     let audit = request.audit(action).with("sink", sink);
     let audit = match command {
         SinkControlCommand::Skip(until) => audit.with("until", *until),
-        SinkControlCommand::Try => audit,
+        SinkControlCommand::DeadLetter(Some(seq)) => audit.with("seq", *seq),
+        SinkControlCommand::Try | SinkControlCommand::DeadLetter(None) => audit,
     };
     let entry = audit.draft_of("workflow", request.id());
     context.registry.record(entry).await?;
@@ -160,6 +164,20 @@ pub(crate) async fn skip(
         &request,
         "sink.skip",
         &SinkControlCommand::Skip(until),
+    )
+    .await
+}
+
+pub(crate) async fn dead_letter(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let DeadLetterBlockingRequest { seq } = request.body()?;
+    send_command(
+        &context,
+        &request,
+        "sink.dead_letter",
+        &SinkControlCommand::DeadLetter(seq),
     )
     .await
 }

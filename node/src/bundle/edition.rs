@@ -32,6 +32,14 @@ pub(crate) fn describe_changes(bundle: &Value) -> Option<Vec<String>> {
                 };
                 lines.push(format!("{role} `{id}`: {change}{condition}"));
             }
+            if role == "sink" {
+                let changes = edition.delivery_changes(&bundle["workflow"], connector);
+                lines.extend(
+                    changes
+                        .iter()
+                        .map(|change| format!("sink `{id}`: {change}")),
+                );
+            }
         }
     }
     Some(lines)

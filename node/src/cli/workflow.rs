@@ -4,6 +4,7 @@ mod change;
 mod migrate;
 mod status;
 mod tables;
+mod unblock;
 mod wait;
 
 pub(super) use change::{base_etag, validate_bundle as validate};
@@ -27,6 +28,7 @@ const AFTER_HELP: &str = "FILE is a workflow, or a bundle with its sources and s
  hermod workflow list\n  \
  hermod workflow create -f orders.yaml --start\n  \
  hermod workflow status orders --watch\n  \
+ hermod workflow unblock orders crm\n  \
  hermod workflow tables orders --diverged\n  \
  hermod workflow snapshot orders public.customers\n  \
  hermod workflow wait orders --timeout 10m\n  \
@@ -87,6 +89,9 @@ enum WorkflowCommand {
         #[arg(long)]
         watch: bool,
     },
+    /// Send the message that blocks a sink to the dead-letter queue, so that the later ones are
+    /// delivered
+    Unblock(unblock::WorkflowUnblockArgs),
     /// Show each table's phase, rows, lag, last schema change, last verification and divergence
     Tables(tables::WorkflowTablesArgs),
     /// Empty tables at the sinks and snapshot them again, while their changes keep streaming
@@ -178,6 +183,7 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
         WorkflowCommand::Status { id, watch: true } => {
             status::watch(client_args, &client, id.as_deref())?;
         }
+        WorkflowCommand::Unblock(unblock) => unblock.run(client_args, &client)?,
         WorkflowCommand::Tables(tables) => tables.run(client_args, &client)?,
         WorkflowCommand::Snapshot(snapshot) => snapshot.run(client_args, &client)?,
         WorkflowCommand::Wait(wait) => wait.run(client_args, &client)?,

@@ -19,3 +19,7 @@ export async function controlSink(control: SinkControl, id: string, sink: string
 /** Makes a sink skip all messages below a sequence number. */
 export const skipBacklog = (id: string, sink: string, until: number) =>
   data(api.POST("/api/workflows/{id}/sinks/{sink}/skip", { ...path(id, sink), body: { until } }));
+
+/** Sends the message that blocks a sink to the dead-letter queue. */
+export const deadLetterBlocking = (id: string, sink: string, seq: number) =>
+  data(api.POST("/api/workflows/{id}/sinks/{sink}/dead-letter", { ...path(id, sink), body: { seq } }));

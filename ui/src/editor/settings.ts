@@ -244,7 +244,7 @@ const WORKFLOW: Schema = {
       },
     },
     shard_key: { type: "string", description: text.shardKey, "x-advanced": true },
-    lanes: { type: "integer", minimum: 1, maximum: 32, description: text.lanes, "x-advanced": true },
+    lanes: { type: "integer", minimum: 1, maximum: 256, description: text.lanes, "x-advanced": true },
     buffer: {
       description: text.buffer,
       "x-advanced": true,

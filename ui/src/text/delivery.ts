@@ -23,8 +23,7 @@ export const deliveryText = {
   tableStop: "Stop the workflow and report how to proceed.",
   tableIgnore: "Continue, and keep the rows in the target.",
   table: "How to handle a source TRUNCATE that the sink cannot apply.",
-  lanes:
-    "Number of parallel writers in workflows with a `shard_key`. Defaults to the workflow's setting. Not all connectors support parallel writes.",
-  ordered:
-    "Whether to preserve order when the sink could accept a later message in a batch while rejecting an earlier one.",
+  lanes: "The most requests in flight. Defaults to the workflow's setting. Not all connectors support it.",
+  deadLetterAfter: "How long a message may fail while others succeed, or `never`. Edition 2 has `1h`.",
+  ordered: "Whether messages must stay in order. If not, an HTTP sink in edition 2 sends them concurrently.",
 } as const;

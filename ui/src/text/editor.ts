@@ -114,7 +114,7 @@ export const optionText = {
   keepBytes: "Maximum retained size in bytes.",
   shardKey:
     "Enables parallel writes to each sink. Messages with the same shard key stay in order. Use a payload path such as `customer.id`, or `key` for the message key.",
-  lanes: "Number of parallel writers per sink. Defaults to 4 with a `shard_key`. Sinks can override it.",
+  lanes: "The most requests in flight per sink: 4 with a `shard_key`, and 256 for HTTP in edition 2.",
   buffer:
     "Where messages are buffered until delivery. `file` survives a crash, and `ring` does not. `cluster` keeps a copy on three nodes and, like `nats` and `kafka`, survives the loss of a node and its disk. If not set, an existing workflow keeps its buffer, and a new one uses `file`, or `cluster` if it has a push source and runs in a cluster.",
   bufferSink: "A sink that connects to the buffer's server. It must not be used in the graph.",

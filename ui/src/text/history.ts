@@ -44,6 +44,7 @@ const AUDIT_VERBS: Readonly<Record<string, string>> = {
   "dead_letter.discard": "discarded dead letters in",
   "sink.pause": "paused sink",
   "sink.resume": "resumed sink",
+  "sink.dead_letter": "dead-lettered the blocking message of sink",
   "sink.skip": "skipped the backlog of sink",
   "sink.delete": "deleted sink",
   "source.delete": "deleted source",

@@ -17,5 +17,11 @@ export const sinkControlsText = {
     `${sink} will never receive its current backlog. Skipped messages do not become dead letters, and can be resent only if the workflow retains them. Other sinks are not affected.`,
   skipDone: (sink: string) => `${sink} skipped to the latest message.`,
   submit: "Skip messages",
+  deadLetter: "Dead-letter the blocking message…",
+  deadLetterTitle: (sink: string) => `Dead-letter the message that blocks ${sink}?`,
+  deadLetterText:
+    "Only the failing message goes to the dead-letter queue, and the later ones are delivered. If you replay it, it arrives out of order.",
+  deadLetterSubmit: "Dead-letter message",
+  deadLetterDone: (sink: string) => `Sending the message that blocks ${sink} to the dead-letter queue.`,
   paused: "paused by a user; messages are buffered",
 } as const;

@@ -52,6 +52,14 @@ pub(super) fn describe_changes(context: &ApiContext, bundle: &Value) -> Option<V
             for change in edition.changes_to_latest(&connector["config"], schema) {
                 lines.push(format!("{role} `{id}`: {change}"));
             }
+            if role == "sink" {
+                let changes = edition.delivery_changes(&bundle["workflow"], connector);
+                lines.extend(
+                    changes
+                        .iter()
+                        .map(|change| format!("sink `{id}`: {change}")),
+                );
+            }
         }
     }
     Some(lines)

@@ -54,6 +54,7 @@ pub(super) fn show(
         print_all(&Value::Array(vec![status.clone()]), heading);
         print_source(&status["source"]);
         print_sinks(&status["sinks"]);
+        print_bottlenecks(id, &status["sinks"]);
         if let Some(page) = &first_tables {
             output::line("");
             tables::print(id, page);
@@ -289,6 +290,23 @@ fn print_sinks(sinks: &Value) {
         &rows,
     );
     print_operators(sinks);
+}
+
+/// Says what holds each sink back, and how to get past a failing message.
+fn print_bottlenecks(workflow: &str, sinks: &Value) {
+    for sink in sinks.as_array().into_iter().flatten() {
+        let id = full_cell(&sink["id"]);
+        if let Some(bottleneck) = sink.get("bottleneck") {
+            output::line(format!("\nsink `{id}`: {}", full_cell(bottleneck)));
+        }
+        if let Some(seq) = sink["blocking_seq"].as_u64()
+            && sink["operator"].is_null()
+        {
+            output::line(format!(
+                "\nif one message is the cause, send it to the dead-letter queue: hermod workflow unblock {workflow} {id} --seq {seq}"
+            ));
+        }
+    }
 }
 
 fn print_operators(sinks: &[Value]) {

@@ -53,6 +53,9 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
         sink.more.breaker = Some(flow.breaker.as_str().to_owned());
         sink.more.batch_messages = Some(flow.batch_messages as u64);
         sink.more.paused = flow.is_paused;
+        sink.more.requests_max = flow.requests_max.map(|requests| requests as u64);
+        sink.more.blocking_seq = flow.blocking_seq;
+        sink.more.bottleneck = flow.bottleneck;
         sink.more.error_kind = error_kind.map(str::to_owned);
         sink
     });
@@ -129,7 +132,11 @@ pub(crate) fn differs(a: &ExtendedWorkflowStatus, b: &ExtendedWorkflowStatus) ->
         let sinks = status.sinks.iter();
         sinks
             .map(|sink| {
-                let flags = (sink.lagging, sink.more.paused);
+                let flags = (
+                    sink.lagging,
+                    sink.more.paused,
+                    sink.more.bottleneck.is_some(),
+                );
                 (sink.id.clone(), blocked_reason(&sink.trouble), flags)
             })
             .collect::<Vec<_>>()

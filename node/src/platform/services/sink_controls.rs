@@ -88,6 +88,16 @@ pub(crate) fn apply_command(
     let exists = match command {
         SinkControlCommand::Try => running.retry_sink(sink),
         SinkControlCommand::Skip(until) => running.skip_sink(sink, *until),
+        SinkControlCommand::DeadLetter(seq) if running.dead_letter_blocking(sink, *seq) => true,
+        SinkControlCommand::DeadLetter(seq) => {
+            let message = match seq {
+                Some(seq) => format!("message {seq} is not blocking sink `{sink}`"),
+                None => {
+                    format!("sink `{sink}` has no failing message that can become a dead letter")
+                }
+            };
+            return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
+        }
         _ => {
             return Err(PlatformError::new(
                 PlatformErrorKind::Invalid,

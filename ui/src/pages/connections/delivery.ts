@@ -79,6 +79,7 @@ function sinkSchema(connector: Connector | undefined): Schema {
         default: "wait",
         description: text.outage,
       },
+      dead_letter_after: { type: "string", description: text.deadLetterAfter },
       on_slow_sink: {
         oneOf: [
           { const: "lag", description: text.slowLag },
@@ -97,7 +98,7 @@ function sinkSchema(connector: Connector | undefined): Schema {
       lanes: {
         type: "integer",
         minimum: 1,
-        maximum: 32,
+        maximum: 256,
         description: text.lanes,
       },
       ordered: {

@@ -115,6 +115,11 @@ function State({ status, sink }: { status: Status; sink: SinkState }) {
           <ServerMessage>{statusText}</ServerMessage>
         </Text>
       )}
+      {sink.bottleneck != null && (
+        <Text size="sm" c="dimmed" style={{ overflowWrap: "anywhere" }}>
+          <ServerMessage>{sink.bottleneck}</ServerMessage>
+        </Text>
+      )}
     </div>
   );
 }

@@ -20,12 +20,9 @@ use connectors::{
     unsupported_at_level_1, unsupported_format_keys,
 };
 use workflow::{
-    check_conditions, steps_unsupported_at_level_7, unsupported_at_level_3,
+    check_conditions, steps_unsupported_at_level_7, unsupported_at_level_3, unsupported_at_level_8,
     workflow_unsupported_at_level_6,
 };
-
-/// JSON pointer to the edition in a bundle that is about to be stored.
-const EDITION: &str = "/workflow/edition";
 
 /// JSON pointer to a bundle's buffer type.
 const BUFFER_TYPE: &str = "/workflow/buffer/type";
@@ -53,6 +50,11 @@ impl ClusterCompatibility {
             let used =
                 used.filter(|name| document.get(**name).is_some_and(|value| !value.is_null()));
             problems.extend(used.map(|name| problem(&member, &format!("/{name}"), name)));
+        }
+        if let Some(member) = self.member_below(EDITIONS)
+            && document.get("dead_letter_after").is_some()
+        {
+            problems.push(problem(&member, "/dead_letter_after", "dead_letter_after"));
         }
         if let Some(member) = self.member_below(NAMED_CONNECTIONS)
             && document.get("connection").is_some()
@@ -85,10 +87,8 @@ impl ClusterCompatibility {
     /// Returns the parts of a bundle that an older member would reject.
     pub(crate) fn check_bundle(&self, bundle: &Value) -> Vec<DocumentDiagnostic> {
         let mut found = Vec::new();
-        if let Some(member) = self.member_below(EDITIONS)
-            && bundle.pointer(EDITION).is_some()
-        {
-            found.push(problem(&member, EDITION, "edition"));
+        if let Some(member) = self.member_below(EDITIONS) {
+            found.extend(unsupported_at_level_8(&member, &bundle["workflow"]));
         }
         if let Some(member) = self.member_below(SCHEMAS) {
             let workflow = bundle.get("workflow");

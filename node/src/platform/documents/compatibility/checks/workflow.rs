@@ -168,6 +168,26 @@ pub(super) fn steps_unsupported_at_level_7(
     problems
 }
 
+/// Returns the parts of a workflow that level 8 does not support.
+pub(super) fn unsupported_at_level_8(
+    member: &OutdatedMember,
+    workflow: &Value,
+) -> Vec<DocumentDiagnostic> {
+    let mut problems = Vec::new();
+    if workflow.get("edition").is_some() {
+        problems.push(problem(member, "/workflow/edition", "edition"));
+    }
+
+    let steps = workflow["nodes"].as_array().into_iter().flatten();
+    for (index, step) in steps.enumerate() {
+        if step["type"] == "lookup" && !step["config"]["rate_limit"].is_null() {
+            let pointer = format!("/workflow/nodes/{index}/config/rate_limit");
+            problems.push(problem(member, &pointer, "rate_limit"));
+        }
+    }
+    problems
+}
+
 /// Finds unsupported condition keys anywhere in the steps.
 pub(super) fn check_conditions(
     member: &OutdatedMember,

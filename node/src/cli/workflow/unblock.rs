@@ -1,0 +1,43 @@
+//! `hermod workflow unblock`: sends the message that blocks a sink to the dead-letter queue.
+
+use clap::Args;
+use reqwest::Method;
+use serde_json::json;
+
+use super::{ClientArgs, WorkflowIdArg};
+use crate::{client::ApiClient, console::output, error::CommandError};
+
+#[derive(Args)]
+pub(super) struct WorkflowUnblockArgs {
+    #[command(flatten)]
+    named: WorkflowIdArg,
+    /// Sink ID
+    #[arg(value_name = "SINK")]
+    sink: String,
+    /// Fail unless the blocking message has this sequence number, which `status` shows
+    #[arg(long, value_name = "N")]
+    seq: Option<u64>,
+}
+
+impl WorkflowUnblockArgs {
+    pub(super) fn run(
+        &self,
+        client_args: &ClientArgs,
+        client: &ApiClient,
+    ) -> Result<(), CommandError> {
+        let id = self.named.id.as_str();
+        let sink = self.sink.as_str();
+        client
+            .request(
+                Method::POST,
+                &["workflows", id, "sinks", sink, "dead-letter"],
+            )
+            .body(&json!({"seq": self.seq}))
+            .send()?;
+
+        client_args.print(&json!({"id": id, "sink": sink, "requested": true}), |_| {
+            output::line(format!("the message that blocks sink `{sink}` goes to the dead-letter queue; see `hermod dlq list {id}`"));
+        });
+        Ok(())
+    }
+}
