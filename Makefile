@@ -1,6 +1,6 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model sql-equivalence lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
+.PHONY: help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model sql-equivalence lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
 
 CARGO ?= cargo
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
@@ -142,7 +142,7 @@ licenses: ## Checks dependencies for licenses, banned crates and advisories
 	$(CARGO) deny check --hide-inclusion-graph licenses bans sources
 	@scripts/advisories
 
-bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-cluster ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
+bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
 
 # The reference logs are a separate workspace, which keeps their dependencies out of the product.
 bench-wal: ## WAL against the raw device and other logs; writes target/bench/wal.json
@@ -207,6 +207,9 @@ bench-mongodb: ## MongoDB snapshot against the official driver; writes target/be
 bench-brokers: ## Kafka, NATS, Redis and RabbitMQ connectors against the brokers' own tools; writes target/bench/brokers.json
 	@scripts/servers bench
 	HERMOD_NATS="$$(benches/brokers/nats)" HERMOD_PERF_TEST="$$(benches/brokers/rabbitmq)" $(CARGO) run --release -p hermod-benches -- brokers
+
+bench-distance: ## HTTP sinks and lookups against a service that takes 100 ms; writes target/bench/distance.json
+	$(CARGO) run --release -p hermod-benches -- distance
 
 bench-cluster: ## Cluster buffer against one node and NATS, failover and catch-up; writes target/bench/cluster.json
 	@scripts/servers bench

@@ -1,6 +1,6 @@
 //! Benchmarks with machine-readable results.
 //!
-//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|replication|script|verify|metadata|history|search|clickhouse|mongodb|brokers|cluster|all`
+//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|replication|script|verify|metadata|history|search|clickhouse|mongodb|brokers|distance|cluster|all`
 //! measures Hermod against a reference, interleaving both in the same run. It prints a table and
 //! writes `target/bench/NAME.json`. On a shared machine only the ratio is meaningful.
 //!
@@ -16,6 +16,7 @@ mod clickhouse;
 mod cluster;
 mod connector;
 mod deployment;
+mod distance;
 mod drive;
 mod engine;
 mod files;
@@ -55,7 +56,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 type BenchFn = fn(&BenchOptions, &mut BenchReport) -> anyhow::Result<()>;
 
 /// All benchmarks, in the order in which `all` runs them.
-const BENCHES: [(&str, BenchFn); 17] = [
+const BENCHES: [(&str, BenchFn); 18] = [
     ("wal", wal::run),
     ("engine", engine::run),
     ("nodes", steps::run),
@@ -72,6 +73,7 @@ const BENCHES: [(&str, BenchFn); 17] = [
     ("clickhouse", clickhouse::run),
     ("mongodb", mongodb::run),
     ("brokers", brokers::run),
+    ("distance", distance::run),
     ("cluster", cluster::run),
 ];
 
