@@ -50,7 +50,7 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     }
 }
 
-/// Decodes a field that was added to the end of an RPC. Versions before 0.3.0 do not send it, and
+/// Decodes a field that was added to the end of an RPC. Earlier versions do not send it, and
 /// ignore it when they receive it.
 #[expect(clippy::unnecessary_wraps, reason = "serde requires this signature")]
 pub(crate) fn trailing<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(

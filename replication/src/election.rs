@@ -17,7 +17,6 @@ const FIRST_FOUNDER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Runs until the Raft core stops.
 pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
     let options = ElectionOptions {
-        heartbeat: HEARTBEAT_INTERVAL,
         timeout: ELECTION_TIMEOUT,
         tie_breaker: replica.client.group.0,
         is_first_leader: replica.is_first_founder,
@@ -36,6 +35,10 @@ impl Elector for Replica {
 
     fn sync_times(&self) -> &SyncTimes {
         &self.log.sync_times
+    }
+
+    fn heartbeat_interval(&self) -> Duration {
+        HEARTBEAT_INTERVAL + self.liveness.extension() / 8
     }
 
     fn is_yielding(&self) -> bool {
@@ -85,7 +88,11 @@ impl Elector for Replica {
             .client
             .call(follower, Keepalive(vote), OWNER_LEASE)
             .await;
-        let confirmed_at = (response == Ok(true)).then_some(sent_at);
-        self.liveness.record_keepalive(replica, vote, confirmed_at);
+        let extension = response
+            .ok()
+            .filter(|response| response.is_confirmed)
+            .map(|response| response.extension);
+        self.liveness
+            .record_keepalive(replica, vote, sent_at, extension);
     }
 }

@@ -21,7 +21,8 @@ use crate::{
     replica::Replica,
     rpc::{
         AppendResponse, Elect, GroupMessage, GroupRequest, GroupRpc, Install, Keepalive,
-        LatestCheckpoint, MissingSegments, Probe, ProbeResponse, Recipient, SegmentRange, Survey,
+        KeepaliveResponse, LatestCheckpoint, MissingSegments, Probe, ProbeResponse, Recipient,
+        SegmentRange, Survey,
     },
     survey,
     sync::{blocking, lock},
@@ -114,8 +115,11 @@ async fn respond(replica: &Replica, message: GroupMessage) -> io::Result<Vec<u8>
         }
         GroupMessage::Vote(request) => reply::<VoteRequest<_>>(&vote(replica, request).await?),
         GroupMessage::Keepalive(Keepalive(vote)) => {
-            let is_confirmed = replica.metrics().vote == vote && replica.liveness.try_confirm(vote);
-            reply::<Keepalive>(&is_confirmed)
+            let extension = replica.confirm(vote);
+            reply::<Keepalive>(&KeepaliveResponse {
+                is_confirmed: extension.is_some(),
+                extension: extension.unwrap_or_default(),
+            })
         }
         GroupMessage::Probe(Probe) => reply::<Probe>(&replica.probe().await?),
         GroupMessage::Elect(Elect) => reply::<Elect>(&elect(replica).await?),
@@ -141,15 +145,17 @@ async fn append(
     replica: &Replica,
     request: AppendEntriesRequest<GroupTypes>,
 ) -> io::Result<AppendResponse> {
+    let leader = request.vote;
     let result = replica.append_entries(request).await?;
     if !matches!(result, AppendEntriesResponse::HigherVote(_)) {
-        replica.liveness.record_leader();
+        replica.liveness.record_leader(Duration::ZERO);
     }
 
     Ok(AppendResponse {
         result,
         available_bytes: replica.available_bytes(),
         sync_time: replica.log.sync_times.typical(),
+        extension: replica.confirm(leader).unwrap_or_default(),
     })
 }
 

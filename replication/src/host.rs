@@ -14,7 +14,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use hermod_storage::channel::RpcChannel;
+use hermod_storage::{channel::RpcChannel, internal::Strain};
 use hermod_wal::{
     Batch, LogOptions,
     disk::{Disk, NativeDisk},
@@ -23,6 +23,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     error::ReplicationError,
+    extension::LeaseExtensions,
     group::BufferGroup,
     replica::ReplicaSetup,
     rpc::{GroupClient, NodeDirectory},
@@ -65,6 +66,9 @@ pub struct ReplicaHostOptions {
     pub clock: fn() -> Duration,
     /// How often each sealed segment is verified. Defaults to an hour.
     pub scrub_interval: Duration,
+    /// Shared with the metadata store.
+    #[doc(hidden)]
+    pub strain: Arc<Strain>,
 }
 
 impl ReplicaHostOptions {
@@ -84,6 +88,7 @@ impl ReplicaHostOptions {
             disk: Arc::new(NativeDisk),
             clock: boot_time,
             scrub_interval: Duration::from_hours(1),
+            strain: Arc::default(),
         }
     }
 
@@ -97,6 +102,7 @@ impl ReplicaHostOptions {
             channel: Arc::clone(&self.channel),
             directory: Arc::clone(&self.directory),
             history: Arc::default(),
+            strain: Arc::clone(&self.strain),
         }
     }
 }
@@ -112,6 +118,7 @@ pub struct ReplicaHost {
     wal: Arc<SharedWal>,
     groups: Mutex<BTreeMap<GroupId, BufferGroup>>,
     pacer: Arc<TransferPacer>,
+    extensions: Arc<LeaseExtensions>,
     /// Whether it replaced a host whose Raft log was corrupt.
     is_rebuilt: bool,
     tasks: TaskTracker,
@@ -147,7 +154,9 @@ impl ReplicaHost {
                 error,
             },
         })?;
-        Ok(Self {
+
+        let host = Self {
+            extensions: Arc::new(LeaseExtensions::new(Arc::clone(&options.strain))),
             member: GroupMember {
                 replica,
                 node: options.node,
@@ -159,7 +168,17 @@ impl ReplicaHost {
             is_rebuilt,
             tasks: TaskTracker::new(),
             stop: CancellationToken::new(),
-        })
+        };
+        host.grant_extensions();
+        Ok(host)
+    }
+
+    fn grant_extensions(&self) {
+        let extensions = Arc::clone(&self.extensions);
+        let wal = Arc::clone(&self.wal);
+        let stop = self.stop.clone();
+        self.tasks
+            .spawn(async move { stop.run_until_cancelled(extensions.run(&wal)).await });
     }
 
     pub(crate) fn is_cluster_member(&self, node: u64) -> bool {
@@ -186,6 +205,7 @@ impl ReplicaHost {
                 clock: self.options.clock,
                 scrub_interval: self.options.scrub_interval,
                 pacer: Arc::clone(&self.pacer),
+                extensions: Arc::clone(&self.extensions),
                 repairs: Arc::new(Mutex::new(RepairStats {
                     rebuilds: self.is_rebuilt.into(),
                     ..RepairStats::default()

@@ -14,7 +14,7 @@
 //!   the Raft log is purged only up to a checkpoint.
 //! - The Raft logs of all groups on a node share one write-ahead log, and so one fsync.
 //! - A leader writes within a [`GroupSession`]. The session ends when a quorum has not confirmed the
-//!   leader for a fixed time, and a successor waits for that time to pass (I5).
+//!   leader for an agreed time, and a successor waits for that time to pass (I5).
 //! - Replicas have byte-identical segments, so each repairs its damaged ones from the others (I6).
 //! - A replica whose disk was set back is rebuilt. One that holds committed entries which the group
 //!   has replaced keeps them, and takes no part in the group until they are discarded (I6).
@@ -25,6 +25,7 @@ mod codec;
 mod conflict;
 mod election;
 mod error;
+mod extension;
 mod files;
 mod group;
 mod handler;

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 use crate::{
     sync::lock,
-    timing::{HEARTBEAT_INTERVAL, OWNER_LEASE, VOTER_LEASE},
+    timing::{HEARTBEAT_INTERVAL, OWNER_LEASE, SESSION_EXPIRY, VOTER_LEASE},
     type_config::{GroupMetrics, GroupVote, quorum_value},
 };
 
@@ -12,6 +12,7 @@ use crate::{
 pub(crate) struct PeerLiveness {
     clock: fn() -> Duration,
     started_at: Duration,
+    /// Moved forward by the extension that was granted, so it may be in the future.
     leader_heard_at: Mutex<Option<Duration>>,
     /// The latest vote for another replica.
     granted: Mutex<Option<GroupVote>>,
@@ -22,9 +23,11 @@ pub(crate) struct PeerLiveness {
 #[derive(Clone, Copy)]
 pub(crate) struct FollowerAck {
     pub(crate) vote: GroupVote,
-    /// When the confirmed request was sent, according to [`PeerLiveness::now`].
-    pub(crate) sent_at: Duration,
-    /// Until when a keepalive may advance `sent_at`.
+    /// When the confirmed request was sent, according to [`PeerLiveness::now`], plus the extension.
+    pub(crate) lease_start: Duration,
+    /// The latest extension that the follower has granted.
+    pub(crate) extension: Duration,
+    /// Until when a keepalive may advance `lease_start`.
     pub(crate) renewable_until: Duration,
     /// The follower's free space, less its headroom.
     pub(crate) available_bytes: u64,
@@ -34,11 +37,11 @@ pub(crate) struct FollowerAck {
 
 impl PeerLiveness {
     /// A replica that is not new may have confirmed a leader just before it restarted (I5).
-    pub(crate) fn new(clock: fn() -> Duration, is_new: bool) -> Self {
+    pub(crate) fn new(clock: fn() -> Duration, is_new: bool, extension: Duration) -> Self {
         Self {
             clock,
             started_at: clock(),
-            leader_heard_at: Mutex::new((!is_new).then(clock)),
+            leader_heard_at: Mutex::new((!is_new).then(|| clock() + extension)),
             granted: Mutex::default(),
             acks: Mutex::default(),
         }
@@ -56,8 +59,16 @@ impl PeerLiveness {
         self.since(self.started_at)
     }
 
-    pub(crate) fn record_leader(&self) {
-        *lock(&self.leader_heard_at) = Some(self.now());
+    pub(crate) fn record_leader(&self, extension: Duration) {
+        let mut heard_at = lock(&self.leader_heard_at);
+        *heard_at = heard_at.max(Some(self.now() + extension));
+    }
+
+    /// Returns for how much longer the session of the last leader that it confirmed can last.
+    pub(crate) fn until_session_expiry(&self) -> Duration {
+        lock(&self.leader_heard_at).map_or(Duration::ZERO, |heard_at| {
+            (heard_at + SESSION_EXPIRY).saturating_sub(self.now())
+        })
     }
 
     /// Returns the time since this replica last heard from a leader, or `None` if it never has.
@@ -82,11 +93,11 @@ impl PeerLiveness {
     }
 
     /// Confirms a leader, unless this replica has voted for a successor (I5).
-    pub(crate) fn try_confirm(&self, leader: GroupVote) -> bool {
+    pub(crate) fn try_confirm(&self, leader: GroupVote, extension: Duration) -> bool {
         let granted = lock(&self.granted);
         let is_current = granted.is_none_or(|vote| vote <= leader);
         if is_current {
-            self.record_leader();
+            self.record_leader(extension);
         }
         is_current
     }
@@ -98,7 +109,7 @@ impl PeerLiveness {
             .filter(|earlier| earlier.vote == ack.vote)
         {
             // A keepalive may have overtaken this request.
-            ack.sent_at = ack.sent_at.max(earlier.sent_at);
+            ack.lease_start = ack.lease_start.max(earlier.lease_start);
         }
         acks.insert(replica, ack);
     }
@@ -108,28 +119,41 @@ impl PeerLiveness {
         let ack = lock(&self.acks).get(&replica).copied();
         ack.is_some_and(|ack| {
             ack.vote == vote
-                && self.since(ack.sent_at) >= 2 * HEARTBEAT_INTERVAL
+                && self.now() + ack.extension / 3 >= ack.lease_start + 2 * HEARTBEAT_INTERVAL
                 && self.now() < ack.renewable_until
         })
     }
 
-    /// Records when a keepalive was sent, or `None` if the follower did not confirm it.
+    /// Records the answer to a keepalive: an extension, or `None` if it was not confirmed.
     pub(crate) fn record_keepalive(
         &self,
         replica: u64,
         vote: GroupVote,
-        sent_at: Option<Duration>,
+        sent_at: Duration,
+        extension: Option<Duration>,
     ) {
         let mut acks = lock(&self.acks);
-        match (
-            acks.get_mut(&replica).filter(|ack| ack.vote == vote),
-            sent_at,
-        ) {
-            (Some(ack), Some(sent_at)) => ack.sent_at = ack.sent_at.max(sent_at),
+        let Some(ack) = acks.get_mut(&replica).filter(|ack| ack.vote == vote) else {
+            return;
+        };
+
+        if let Some(extension) = extension {
+            ack.lease_start = ack.lease_start.max(sent_at + extension);
+            ack.extension = extension;
+        } else {
             // A leader that can send but not receive must not delay the election.
-            (Some(ack), None) => ack.renewable_until = Duration::ZERO,
-            (None, _) => {}
+            ack.renewable_until = Duration::ZERO;
         }
+    }
+
+    /// Returns the extension that all current followers have granted.
+    pub(crate) fn extension(&self) -> Duration {
+        lock(&self.acks)
+            .values()
+            .filter(|ack| self.since(ack.lease_start) < OWNER_LEASE)
+            .map(|ack| ack.extension)
+            .min()
+            .unwrap_or_default()
     }
 
     /// Returns a follower's free space, or 0 if it has not confirmed this replica within the lease.
@@ -141,7 +165,7 @@ impl PeerLiveness {
     /// Returns a follower's confirmation, if it is within the lease.
     pub(crate) fn current_ack(&self, replica: u64, vote: GroupVote) -> Option<FollowerAck> {
         let ack = lock(&self.acks).get(&replica).copied();
-        ack.filter(|ack| ack.vote == vote && self.since(ack.sent_at) < OWNER_LEASE)
+        ack.filter(|ack| ack.vote == vote && self.since(ack.lease_start) < OWNER_LEASE)
     }
 
     /// Returns whether a follower has confirmed this replica within the lease.

@@ -33,7 +33,7 @@ pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
     let (mut checkpointed_at, mut measured_at) = (Instant::now(), Instant::now());
     let mut marked = None;
     loop {
-        sleep(INTERVAL).await;
+        sleep(replica.client.strain.pace(INTERVAL)).await;
         let metrics = replica.metrics();
         let is_new_checkpoint = metrics.snapshot != checkpoint;
         if is_new_checkpoint {

@@ -140,7 +140,7 @@ pub(crate) async fn abdicate(replica: &Replica, end_session: impl FnOnce()) {
 
     let mut roles = replica.raft.server_metrics();
     let deposed = roles.wait_for(|role| !role.state.is_leader());
-    drop(timeout(ABDICATION_TIMEOUT, deposed).await);
+    drop(timeout(ABDICATION_TIMEOUT + replica.liveness.extension(), deposed).await);
 }
 
 /// Has a follower start an election once it has the whole log. This leader votes for it, so among
@@ -156,9 +156,10 @@ pub(crate) async fn transfer(replica: &Replica, to: GroupMember) -> Result<(), R
     }
 
     let sync_time = replica.log.sync_times.typical();
+    let allowance = replica.client.strain.allowance();
     let mut updates = replica.raft.metrics();
     let caught_up = updates.wait_for(|metrics| lag(replica, metrics, to.replica) == Some(0));
-    if timeout(VOTER_LEASE + 2 * sync_time, caught_up)
+    if timeout(VOTER_LEASE + 2 * sync_time + allowance, caught_up)
         .await
         .is_err()
     {
@@ -174,7 +175,7 @@ pub(crate) async fn transfer(replica: &Replica, to: GroupMember) -> Result<(), R
     } else {
         // With four voters, as while a leader is being replaced, a third must be free to vote.
         let pause = replica.heartbeat_pause.lock().await;
-        sleep(VOTER_LEASE + HEARTBEAT_INTERVAL).await;
+        sleep(VOTER_LEASE + HEARTBEAT_INTERVAL + replica.liveness.extension()).await;
         Some(pause)
     };
     let elect = replica.client.call(to, Elect, PROBE_TIMEOUT);
@@ -182,7 +183,7 @@ pub(crate) async fn transfer(replica: &Replica, to: GroupMember) -> Result<(), R
 
     let deposed =
         updates.wait_for(|metrics| metrics.current_leader.is_some_and(|leader| leader != local));
-    match timeout(2 * VOTER_LEASE + 6 * sync_time, deposed).await {
+    match timeout(2 * VOTER_LEASE + 6 * sync_time + allowance, deposed).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(_)) | Err(_) => Err(ReplicationError::unavailable(
             "the successor was not elected",

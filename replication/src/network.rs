@@ -160,7 +160,8 @@ impl ReplicaClient {
     fn is_redundant(&self, request: &AppendEntriesRequest<GroupTypes>) -> bool {
         let is_recent = |(last, sent_at)| {
             last == request.prev_log_id
-                && self.network.liveness.now() < sent_at + HEARTBEAT_INTERVAL / 2
+                && self.network.liveness.now()
+                    < sent_at + HEARTBEAT_INTERVAL / 2 + self.network.liveness.extension() / 4
         };
         request.entries.is_empty() && self.accepted.is_some_and(is_recent)
     }
@@ -236,7 +237,8 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
         if !matches!(response.result, AppendEntriesResponse::HigherVote(_)) {
             let ack = FollowerAck {
                 vote,
-                sent_at,
+                lease_start: sent_at + response.extension,
+                extension: response.extension,
                 renewable_until: liveness.now() + MAX_STALL + follower_time * SYNCS_PER_STALL,
                 available_bytes: response.available_bytes,
                 sync_time: response.sync_time,

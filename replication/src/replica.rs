@@ -25,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     conflict::ConflictSuspects,
+    extension::LeaseExtensions,
     files::ReplicaFiles,
     liveness::PeerLiveness,
     network::GroupNetwork,
@@ -60,6 +61,7 @@ pub(crate) struct ReplicaSetup {
     pub(crate) segment_bytes: u32,
     pub(crate) clock: fn() -> Duration,
     pub(crate) scrub_interval: Duration,
+    pub(crate) extensions: Arc<LeaseExtensions>,
     pub(crate) pacer: Arc<TransferPacer>,
     pub(crate) repairs: Arc<Mutex<RepairStats>>,
 }
@@ -92,6 +94,7 @@ pub(crate) struct Replica {
     pub(crate) repair_lock: tokio::sync::Mutex<()>,
     pub(crate) repairs: Arc<Mutex<RepairStats>>,
     pub(crate) suspects: Arc<ConflictSuspects>,
+    extensions: Arc<LeaseExtensions>,
     has_unanswered_append: AtomicBool,
     /// Free space on the local disk, less the headroom, as of the last maintenance.
     available_bytes: AtomicU64,
@@ -107,6 +110,7 @@ impl Replica {
     pub(crate) async fn start(setup: &ReplicaSetup, as_sole_voter: bool) -> io::Result<Self> {
         let owned_setup = setup.clone();
         let (wal, space, files) = blocking(move || owned_setup.open_files()).await?;
+        let extension = LeaseExtensions::outstanding(&wal);
         let mut client = setup.client.clone();
         let failed = CancellationToken::new();
         let checkpoints = files.checkpoints();
@@ -115,15 +119,7 @@ impl Replica {
         log.load_history().await?;
         client.history = Arc::clone(&log.history);
         align_with_checkpoint(&mut log, checkpointed).await?;
-        let is_empty = log.last_log_id().await?.is_none();
-        if is_empty && log.vote_floor()?.is_some() {
-            // Any files are left over from an interrupted removal or transfer.
-            let files = Arc::clone(&files);
-            blocking(move || files.delete_all()).await?;
-        } else if is_empty && setup.founders.contains(&client.local) {
-            // Every founder starts with the same entry, so any majority of them can elect a leader.
-            append_membership(&log, GroupLogId::default(), &setup.founders).await?;
-        }
+        initialize_if_empty(setup, &log, &files).await?;
 
         let marker_files = Arc::clone(&files);
         let marked = blocking(move || Ok(marker_files.open_commit_marker())).await?;
@@ -134,7 +130,7 @@ impl Replica {
             force_sole_voter(log.clone(), client.local).await?;
         }
         let is_new = log.read_vote().await.map_err(io::Error::other)?.is_none();
-        let liveness = Arc::new(PeerLiveness::new(setup.clock, is_new));
+        let liveness = Arc::new(PeerLiveness::new(setup.clock, is_new, extension));
         let network = GroupNetwork {
             client: client.clone(),
             liveness: Arc::clone(&liveness),
@@ -166,6 +162,7 @@ impl Replica {
             repair_lock: tokio::sync::Mutex::default(),
             repairs: Arc::clone(&setup.repairs),
             suspects: network.suspects,
+            extensions: Arc::clone(&setup.extensions),
             has_unanswered_append: AtomicBool::new(false),
             available_bytes: space.available_bytes.into(),
             failed,
@@ -174,6 +171,17 @@ impl Replica {
 
     pub(crate) fn metrics(&self) -> GroupMetrics {
         self.raft.metrics().borrow().clone()
+    }
+
+    /// Confirms a leader, unless this replica has turned to another (I5). Returns by how much that
+    /// extends its lease.
+    pub(crate) fn confirm(&self, leader: GroupVote) -> Option<Duration> {
+        let extension = self.extensions.offer();
+        // The core cannot announce a new vote while this is borrowed.
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow();
+        (metrics.vote == leader && self.liveness.try_confirm(leader, extension))
+            .then_some(extension)
     }
 
     pub(crate) fn are_heartbeats_paused(&self) -> bool {
@@ -303,6 +311,23 @@ fn openraft_config() -> openraft::Config {
         max_in_snapshot_log_to_keep: u64::MAX / 2,
         ..openraft::Config::default()
     }
+}
+
+async fn initialize_if_empty(
+    setup: &ReplicaSetup,
+    log: &GroupRaftLog,
+    files: &Arc<ReplicaFiles>,
+) -> io::Result<()> {
+    let is_empty = log.last_log_id().await?.is_none();
+    if is_empty && log.vote_floor()?.is_some() {
+        // Any files are left over from an interrupted removal or transfer.
+        let files = Arc::clone(files);
+        blocking(move || files.delete_all()).await?;
+    } else if is_empty && setup.founders.contains(&setup.client.local) {
+        // Every founder starts with the same entry, so any majority of them can elect a leader.
+        append_membership(log, GroupLogId::default(), &setup.founders).await?;
+    }
+    Ok(())
 }
 
 /// Checks that the log continues where the checkpoint ends.

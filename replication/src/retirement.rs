@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use crate::{replica::Replica, survey, type_config::GroupVote};
 
-/// How long a replica goes without a leader before it asks. It far exceeds a leader's lease, so the
+/// How long a replica goes without a leader before it asks. It exceeds an extended lease, so the
 /// answer cannot come from the predecessor of a leader that has added this replica again.
 const SILENCE: Duration = Duration::from_secs(5);
 

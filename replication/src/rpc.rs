@@ -8,7 +8,7 @@ use std::{
 };
 
 use hermod_storage::channel::{RpcChannel, RpcError, RpcRequest, RpcTopic};
-use hermod_storage::internal::{HistoryClaim, ReplicaHistory};
+use hermod_storage::internal::{HistoryClaim, ReplicaHistory, Strain};
 
 use crate::{
     codec,
@@ -18,8 +18,8 @@ use crate::{
 };
 pub(crate) use message::{
     AppendResponse, Elect, GroupMessage, GroupRequest, GroupRpc, Install, Keepalive,
-    LatestCheckpoint, MissingSegments, Probe, ProbeResponse, Recipient, ReplicaReport,
-    SegmentRange, Survey,
+    KeepaliveResponse, LatestCheckpoint, MissingSegments, Probe, ProbeResponse, Recipient,
+    ReplicaReport, SegmentRange, Survey,
 };
 
 /// Where a node can be reached.
@@ -52,6 +52,7 @@ pub(crate) struct GroupClient {
     pub(crate) directory: Arc<dyn NodeDirectory>,
     /// Empty unless the local replica is running.
     pub(crate) history: Arc<Mutex<ReplicaHistory>>,
+    pub(crate) strain: Arc<Strain>,
 }
 
 impl GroupClient {
@@ -125,6 +126,8 @@ impl GroupClient {
             topic,
             body: body.map_err(|error| unknown(error.to_string()))?.into(),
         };
+
+        let timeout = timeout + self.strain.allowance();
         let response = tokio::time::timeout(timeout, self.channel.call(&address, request, timeout));
         let response = response
             .await

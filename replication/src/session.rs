@@ -17,7 +17,7 @@ use crate::{
     replica::Replica,
     shared_wal::log_options,
     sync::blocking,
-    timing::{HEARTBEAT_INTERVAL, SESSION_EXPIRY, TAKEOVER_DELAY},
+    timing::{HEARTBEAT_INTERVAL, TAKEOVER_DELAY},
     type_config::{CommandOutcome, GroupCommand, GroupVote},
 };
 
@@ -142,11 +142,9 @@ impl SessionDriver<'_> {
             .raft
             .client_write(GroupCommand::OpenSession { replica: owner });
         let opened = opened.await.map_err(io::Error::other)?;
-        if let Some(silence) = replica.liveness.leader_silence() {
-            // I5: its own vote was not delayed by a lease, as in a handover that arrives too late.
-            let expiry = Instant::now() + SESSION_EXPIRY.saturating_sub(silence);
-            self.not_before = self.not_before.max(expiry);
-        }
+        // I5: its own vote was not delayed by a lease, as in a handover that arrives too late.
+        let expiry = Instant::now() + replica.liveness.until_session_expiry();
+        self.not_before = self.not_before.max(expiry);
         if let CommandOutcome::Opened { previous_owner } = opened.data
             && previous_owner.is_none_or(|previous| previous == owner)
         {
@@ -222,7 +220,7 @@ impl SessionDriver<'_> {
 /// Waits until this leader cannot write, or another would do much better.
 async fn unable_to_write(replica: &Replica, log: &Log) -> io::Error {
     loop {
-        sleep(HEALTH_INTERVAL).await;
+        sleep(replica.client.strain.pace(HEALTH_INTERVAL)).await;
         if let LogWriteState::Poisoned { .. } = log.state() {
             return io::Error::other("the log has failed");
         }

@@ -34,7 +34,7 @@ fn i14_groups_that_are_slow_everywhere_keep_their_leaders_and_can_elect_others()
         cluster.stop(0, Shutdown::Kill);
         cluster.run_for(millis(10));
         let failover = cluster.wait_for_writes(1);
-        assert!(failover <= 3 * longest_pause, "{failover:?}");
+        assert!(failover <= secs(3) + 3 * longest_pause, "{failover:?}");
 
         cluster.heal();
         cluster.assert_keeps_running(secs(3), secs(2));
@@ -95,5 +95,45 @@ fn i14_a_slow_leader_abdicates_whether_busy_or_quiet() {
         cluster.write_interval = Some(millis(500));
         cluster.run_for(secs(10));
         assert_eq!(cluster.models[0].sessions, 2);
+    }
+}
+
+/// Starts a cluster whose followers have extended their leader's lease.
+fn starved_cluster() -> Cluster {
+    let mut cluster = distant_cluster();
+    for node in cluster.all() {
+        cluster.slow_down(node, Slowness::TENTH_OF_A_CORE);
+    }
+    cluster.run_for(secs(3));
+    cluster
+}
+
+#[test]
+fn i14_starved_nodes_wait_for_each_other_until_they_have_recovered() {
+    let mut cluster = starved_cluster();
+    cluster
+        .network
+        .set_quality(LinkQuality::with_delay(millis(600)));
+    cluster.assert_keeps_running(secs(20), secs(10));
+
+    cluster.network.set_quality(LinkQuality::default());
+    cluster.heal();
+    cluster.assert_keeps_running(secs(10), secs(5));
+    cluster.stop(0, Shutdown::Kill);
+    let failover = cluster.run_until("another node leads", |cluster| cluster.leader().is_some());
+    assert!(failover <= secs(2), "{failover:?}");
+}
+
+#[test]
+fn i5_an_extended_lease_is_honored_by_followers_that_restart() {
+    for how in [Shutdown::Kill, Shutdown::PowerLoss] {
+        let mut cluster = starved_cluster();
+        cluster.isolate(0);
+        cluster.restart(1, how);
+        cluster.restart(2, how);
+
+        cluster.run_for(millis(2500));
+        assert_eq!(cluster.leader(), Some(0));
+        cluster.run_until("another node leads", |cluster| cluster.leader() > Some(0));
     }
 }

@@ -8,18 +8,21 @@
 //!   partitioned or starved of CPU cannot depose a healthy leader.
 //! - A leader whose heartbeats are late sends *keepalives*, which bypass the Raft core and the disk.
 //! - An election gets as much time as the disks need for it.
+//! - Nodes that are short of CPU [allow each other more time](Strain).
 
 mod runtime;
+mod strain;
 mod sync_times;
 
 use std::{collections::BTreeSet, convert::Infallible, io, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use openraft::{LogId, Membership, Node, Raft, RaftMetrics, RaftTypeConfig};
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::rollback::skip_terms;
 pub use runtime::{PatientRuntime, VOTE_TIMEOUT};
+pub use strain::Strain;
 pub use sync_times::SyncTimes;
 
 /// How long a follower leaves the election to a better candidate before it campaigns itself.
@@ -46,6 +49,9 @@ pub trait Elector: Sync {
 
     /// Returns how long this member's syncs take.
     fn sync_times(&self) -> &SyncTimes;
+
+    /// Returns the time until the next heartbeat, or the next check of whether an election is due.
+    fn heartbeat_interval(&self) -> Duration;
 
     /// Returns whether this leader keeps silent, so that its followers may vote for a successor.
     fn is_yielding(&self) -> bool;
@@ -75,8 +81,6 @@ pub enum Stance {
 /// The settings of one member's elections.
 #[derive(Clone, Copy, Debug)]
 pub struct ElectionOptions {
-    /// Interval between heartbeats, and between checks of whether an election is due.
-    pub heartbeat: Duration,
     /// How long an election may take on fast disks before another is started.
     pub timeout: Duration,
     /// Mixed into the members' IDs, so that ties are won by different nodes in different groups.
@@ -101,28 +105,27 @@ pub async fn hold_elections(
     };
     tokio::select! {
         stopped = campaign.run() => stopped,
-        never = send_keepalives(member, options.heartbeat) => match never {},
+        never = send_keepalives(member) => match never {},
     }
 }
 
 /// Keeps one keepalive in flight per follower, so that a silent follower delays no other's.
-async fn send_keepalives(member: &impl Elector, heartbeat: Duration) -> Infallible {
+async fn send_keepalives(member: &impl Elector) -> Infallible {
     let mut roles = member.raft().server_metrics();
-    let mut ticks = interval(heartbeat);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut due = Instant::now();
     let mut sends = FuturesUnordered::new();
     let mut in_flight = BTreeSet::new();
     loop {
         let next_round = async {
             drop(roles.wait_for(|role| role.state.is_leader()).await);
-            ticks.tick().await;
+            sleep_until(due).await;
         };
         tokio::select! {
             Some(follower) = sends.next() => {
                 in_flight.remove(&follower);
                 continue;
             }
-            () = next_round => {}
+            () = next_round => due = Instant::now() + member.heartbeat_interval(),
         }
 
         let role = roles.borrow().clone();
@@ -163,7 +166,7 @@ impl<E: Elector> Campaign<'_, E> {
     async fn run(mut self) -> io::Result<Infallible> {
         let raft = self.member.raft();
         loop {
-            sleep(self.options.heartbeat).await;
+            sleep(self.member.heartbeat_interval()).await;
             let metrics = raft.metrics().borrow().clone();
             if metrics.vote.committed {
                 self.may_reuse_term = false;
@@ -200,11 +203,7 @@ impl<E: Elector> Campaign<'_, E> {
             PreVote::Deferred | PreVote::Granted => {}
         }
 
-        // If the answers were slow, the leader's heartbeat may be only late too.
-        let slowness = asked_at.elapsed().saturating_sub(self.options.heartbeat);
-        if !slowness.is_zero() {
-            sleep(slowness * 2).await;
-        }
+        // A leader or another candidate may have turned up during the pre-vote.
         if !self.is_due(metrics).await? {
             return Ok(());
         }

@@ -77,12 +77,12 @@ pub use store::{ObjectRange, ReadConsistency, Store, StoreHealth, StoreRole};
 pub mod internal {
     pub use crate::{
         election::{
-            ElectionOptions, Elector, PatientRuntime, Stance, SyncTimes, VOTE_TIMEOUT,
+            ElectionOptions, Elector, PatientRuntime, Stance, Strain, SyncTimes, VOTE_TIMEOUT,
             hold_elections, quorum_value,
         },
         raft::{
             clock_skews, conflicting_members, dismiss_kept_copy, kept_copies, rebuilding_members,
-            renew_leases,
+            renew_leases, strain,
         },
         registry::audit::UNCHANGED,
         registry::named_connection::{

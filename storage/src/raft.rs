@@ -80,6 +80,7 @@ pub use clock::clock_skews;
 pub use error::RaftError;
 pub use integrity::{conflicting_members, rebuilding_members};
 pub use kept_copy::{dismiss_kept_copy, kept_copies};
+pub use liveness::strain;
 pub use options::{RaftOptions, RaftTimings};
 pub use repair::{RaftRepairError, RaftRepairReport};
 pub use status::{RaftMemberStatus, RaftStatus};
@@ -163,6 +164,7 @@ impl RaftStore {
             log: log.clone(),
             comparisons: HistoryComparisons::default(),
             metrics: Arc::default(),
+            strain: Arc::default(),
             ping_after: options.timings.election_min,
         };
         let config = Arc::new(openraft_config(&options.timings));
@@ -185,6 +187,7 @@ impl RaftStore {
             log,
             last_seen: network.last_seen,
             last_replicated: network.last_replicated,
+            strain: network.strain,
             comparisons: network.comparisons,
             established_vote: watch::Sender::new(None),
             queue,

@@ -40,7 +40,7 @@ fn replication_modules_depend_one_way() {
     assert_layered(
         "replication/src",
         "sync codec error timing type_config status state files shared_wal raft_log \
-         state_machine liveness rpc conflict transfer network replica survey election \
+         extension state_machine liveness rpc conflict transfer network replica survey election \
          membership maintenance repair scrub restore retirement proposal leader_disk session group \
          host handler",
     );

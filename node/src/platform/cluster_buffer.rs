@@ -32,6 +32,7 @@ use hermod_replication::{
 use hermod_storage::{
     RaftStore,
     channel::{RpcChannel, RpcRouter},
+    internal::Strain,
     registry::MetadataRegistry,
 };
 use tokio::sync::{Notify, OnceCell, watch};
@@ -66,6 +67,7 @@ pub(crate) struct ClusterBuffer {
     links: Arc<LinkTable>,
     fitness: Arc<FitnessTable>,
     runtime: ClusterRuntime,
+    strain: Arc<Strain>,
     engine: Engine,
     dir: PathBuf,
     /// Whether the node may host replicas, which it does only if it also runs workflows.
@@ -132,6 +134,7 @@ impl ClusterBuffer {
             links: metadata.links.clone(),
             fitness: metadata.fitness.clone(),
             runtime: metadata.runtime.clone(),
+            strain: metadata.strain(),
             engine,
             dir: data_dir.join(DIRECTORY),
             has_worker,
@@ -163,7 +166,9 @@ impl ClusterBuffer {
                 directory,
             );
             options.disk = self.disk.clone();
-            let host = Arc::new(ReplicaHost::open(options).await?);
+            options.strain = self.strain.clone();
+
+            let host = Arc::new(self.runtime.adopt(ReplicaHost::open(options)).await?);
             let handler = ReplicationRpcHandler::new(&host, raft.clone());
             self.router
                 .route(ReplicationRpcHandler::TOPICS, Arc::new(handler));

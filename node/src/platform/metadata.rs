@@ -30,6 +30,7 @@ use hermod_storage::{
     IDENTITY, ObjectKey, ObjectKind, RaftError, RaftOptions, RaftStore, ReadConsistency,
     SqliteStore, Store, StoreError, StoreKey,
     channel::{RpcChannel, RpcConnectionPool, RpcError, RpcRequest, RpcRouter},
+    internal::{Strain, strain},
     registry::{MetadataRegistry, RegistryEntity},
 };
 use tokio_util::sync::CancellationToken;
@@ -288,6 +289,11 @@ impl NodeMetadata {
     /// Returns this node's ID in the Raft store, if that is in use.
     pub(super) fn raft_id(&self) -> Option<u64> {
         self.raft.as_ref().map(|raft| raft.id())
+    }
+
+    /// Returns how starved of CPU the voters are. It is not measured with other stores.
+    pub(super) fn strain(&self) -> Arc<Strain> {
+        self.raft.as_deref().map(strain).unwrap_or_default()
     }
 
     pub(super) fn lease_store(&self) -> leases::LeaseStore {

@@ -53,7 +53,7 @@ group_rpcs! {
     Chunk(SegmentChunk) -> (),
     Install(Install) -> SnapshotResponse<u64>,
     Read(SegmentRange) -> PaddedBytes,
-    Keepalive(Keepalive) -> bool,
+    Keepalive(Keepalive) -> KeepaliveResponse,
     Survey(Survey) -> Vec<ReplicaReport>,
     Checkpoint(LatestCheckpoint) -> (GroupState, GroupVote),
 }
@@ -144,6 +144,17 @@ pub(crate) struct AppendResponse {
     pub(crate) available_bytes: u64,
     /// How long the follower's recent syncs took.
     pub(crate) sync_time: Duration,
+    /// For how much longer than usual the follower refuses to vote.
+    #[serde(deserialize_with = "codec::trailing")]
+    pub(crate) extension: Duration,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct KeepaliveResponse {
+    pub(crate) is_confirmed: bool,
+    /// For how much longer than usual the follower refuses to vote.
+    #[serde(deserialize_with = "codec::trailing")]
+    pub(crate) extension: Duration,
 }
 
 /// A replica's view of its group.

@@ -170,7 +170,7 @@ async fn maintain(node: &RaftNode, vote: RaftVote) {
         } else {
             node.options.timings.heartbeat
         };
-        sleep_until(started + interval).await;
+        sleep_until(started + node.strain.pace(interval)).await;
     }
 }
 

@@ -46,7 +46,8 @@ pub fn conflicting_members(store: &RaftStore) -> Vec<u64> {
 impl RaftNode {
     pub(super) fn leads_with_quorum(&self) -> bool {
         self.leader() == KnownLeader::Local
-            && self.quorum_age(&self.metrics()) < self.options.timings.election_max
+            && self.quorum_age(&self.metrics())
+                < self.options.timings.election_max + self.strain.allowance()
     }
 }
 

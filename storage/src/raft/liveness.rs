@@ -6,7 +6,7 @@ use std::{io, sync::Arc, time::Duration};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    APPEND_TIMEOUT,
+    APPEND_TIMEOUT, RaftStore,
     node::RaftNode,
     probe::{self, PROBE_TIMEOUT, ProbeRequest},
     rpc::RaftPingResult,
@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     channel::RpcTopic,
-    election::{ElectionOptions, Elector, Stance, SyncTimes, VOTE_TIMEOUT, hold_elections},
+    election::{ElectionOptions, Elector, Stance, Strain, SyncTimes, hold_elections},
 };
 
 /// A sync that takes this much longer than usual counts as hung. That leaves time to elect another
@@ -33,27 +33,32 @@ pub(super) enum LivenessRequest {
     Keepalive(RaftVote),
 }
 
+/// Returns how starved of CPU a member and its peers are.
+pub fn strain(store: &RaftStore) -> Arc<Strain> {
+    Arc::clone(&store.node.strain)
+}
+
 /// Holds elections until the member stops.
 pub(super) async fn run(node: Arc<RaftNode>, has_restarted: bool) {
     let options = ElectionOptions {
-        heartbeat: node.options.timings.heartbeat,
         timeout: node.options.timings.election_min,
         tie_breaker: 0,
         is_first_leader: false,
         has_restarted,
     };
-    // An error means that the core has stopped, which is reported elsewhere.
-    drop(
-        node.cancel
-            .run_until_cancelled(hold_elections(&*node, options))
-            .await,
-    );
+    tokio::select! {
+        // An error means that the core has stopped, which is reported elsewhere.
+        _ = hold_elections(&*node, options) => {}
+        never = node.strain.measure(), if node.options.address.is_some() => match never {},
+        () = node.cancel.cancelled() => {}
+    }
 }
 
 impl RaftNode {
     pub(super) fn answer_pre_vote(&self) -> Stance {
         let is_leading = self.leads_with_quorum() && !self.is_yielding();
-        let is_following = self.leader_silence() <= self.options.timings.election_min;
+        let is_following = self.leader_silence()
+            <= self.options.timings.election_min + self.strain.allowance() / 2;
         if is_leading || is_following || self.is_disk_hung() {
             Stance::Opposed
         } else {
@@ -94,12 +99,16 @@ impl Elector for RaftNode {
         self.log.sync_times()
     }
 
+    fn heartbeat_interval(&self) -> Duration {
+        self.strain.pace(self.options.timings.heartbeat)
+    }
+
     fn is_yielding(&self) -> bool {
         *self.paused.borrow() || self.is_disk_hung()
     }
 
     fn is_leader_overdue(&self) -> bool {
-        self.leader_silence() >= self.options.timings.election_min * 2
+        self.leader_silence() >= self.options.timings.election_min * 2 + self.strain.allowance()
     }
 
     async fn own_stance(&self) -> io::Result<Stance> {
@@ -117,7 +126,7 @@ impl Elector for RaftNode {
                 &peer.address,
                 RpcTopic::Ping,
                 &request,
-                PROBE_TIMEOUT,
+                PROBE_TIMEOUT + self.strain.allowance(),
             )
             .await
         {
@@ -138,7 +147,8 @@ impl Elector for RaftNode {
     async fn keep_alive(&self, follower: u64, peer: RaftPeer) {
         let timings = &self.options.timings;
         let silence = self.last_seen.age(follower).unwrap_or(Duration::MAX);
-        if !(timings.heartbeat * 2..VOTE_TIMEOUT).contains(&silence) {
+        let allowance = self.strain.allowance();
+        if silence < timings.heartbeat * 2 + allowance / 2 {
             return;
         }
 
@@ -152,13 +162,13 @@ impl Elector for RaftNode {
         }
 
         // A leader that can send but not receive must not keep the others from electing a new one.
-        if silence > timings.election_min {
+        if silence > timings.election_min + allowance {
             let ping = self.request::<_, RaftPingResult>(
                 follower,
                 &peer.address,
                 RpcTopic::Ping,
                 &(),
-                PROBE_TIMEOUT,
+                PROBE_TIMEOUT + self.strain.allowance(),
             );
             if ping.await.is_err() {
                 return;
@@ -176,7 +186,7 @@ impl Elector for RaftNode {
                 &peer.address,
                 RpcTopic::Ping,
                 &request,
-                PROBE_TIMEOUT,
+                PROBE_TIMEOUT + self.strain.allowance(),
             )
             .await
             == Ok(true)

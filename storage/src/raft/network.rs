@@ -30,7 +30,7 @@ use super::{
 };
 use crate::{
     channel::{RpcChannel, RpcError, RpcTopic},
-    election::VOTE_TIMEOUT,
+    election::{Strain, VOTE_TIMEOUT},
     rollback,
 };
 
@@ -93,6 +93,7 @@ pub(crate) struct RaftNetworkClientFactory {
     pub(crate) last_replicated: PeerLastSeen,
     /// A member that has been silent for this long is pinged before it is sent heartbeats.
     pub(crate) ping_after: Duration,
+    pub(crate) strain: Arc<Strain>,
     pub(crate) log: RaftLogStore,
     pub(crate) comparisons: HistoryComparisons,
     /// Set once the core has started.
@@ -213,10 +214,13 @@ impl RaftNetwork<Group> for RaftPeerClient {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, RPCError<u64, RaftPeer, RaftError<u64>>> {
         let age = self.network.last_seen.age(self.target);
-        if age.is_some_and(|age| age > self.network.ping_after) {
+        let allowance = self.network.strain.allowance();
+        if age.is_some_and(|age| age > self.network.ping_after + allowance) {
             // A leader that can send but not receive would prevent the others from electing a new
             // one.
-            let () = self.call(RpcTopic::Ping, &(), PROBE_TIMEOUT).await?;
+            let () = self
+                .call(RpcTopic::Ping, &(), PROBE_TIMEOUT + allowance)
+                .await?;
         }
         self.compare_histories(rpc.vote).await?;
 

@@ -32,6 +32,7 @@ use super::{
 use crate::{
     StoreHealth, StoreRole,
     channel::{RpcError, RpcTopic},
+    election::Strain,
 };
 
 /// Reason for failing fast during a network partition.
@@ -53,6 +54,7 @@ pub(crate) struct RaftNode {
     pub(crate) last_seen: PeerLastSeen,
     /// When each follower last responded to one of Raft's own messages.
     pub(crate) last_replicated: PeerLastSeen,
+    pub(crate) strain: Arc<Strain>,
     pub(crate) comparisons: HistoryComparisons,
     /// The vote under which this node, as leader, has committed an entry of its own.
     pub(crate) established_vote: watch::Sender<Option<RaftVote>>,
@@ -178,10 +180,15 @@ impl RaftNode {
             .await
     }
 
+    /// Returns for how long a leader and its quorum may not hear from each other.
+    fn silence_max(&self) -> Duration {
+        self.options.timings.election_max * 2 + self.strain.allowance()
+    }
+
     /// Returns how long to wait for the leader before sending a request again. The first may have
     /// been lost with its link, but a slow leader must get time for the syncs that precede it.
     pub(crate) fn forward_timeout(&self) -> Duration {
-        self.options.timings.election_max * 4 + self.log.sync_times().typical() * 4
+        self.silence_max() * 2 + self.log.sync_times().typical() * 4
     }
 
     /// Waits until all entries before an index are applied locally. Returns `false` on timeout.
@@ -207,9 +214,7 @@ impl RaftNode {
         }
         match self.quorum_age(&self.metrics()) {
             Duration::MAX => Some("the leader has not heard from a quorum yet".into()),
-            age if age > self.options.timings.election_max * 2 => {
-                Some("the leader has lost its quorum".into())
-            }
+            age if age > self.silence_max() => Some("the leader has lost its quorum".into()),
             _ => None,
         }
     }
@@ -218,15 +223,16 @@ impl RaftNode {
     /// leader without this node. That is the case for a leader without a quorum, or another member
     /// that hears from no one, for longer than an election takes.
     pub(crate) fn is_partitioned(&self) -> bool {
-        let (metrics, election_max) = (self.metrics(), self.options.timings.election_max);
+        let metrics = self.metrics();
         if matches!(self.leader(), KnownLeader::Local) {
             let age = self.quorum_age(&metrics);
-            return age > election_max * 2 && age < Duration::MAX;
+            return age > self.silence_max() && age < Duration::MAX;
         }
         let members = metrics.membership_config.membership();
         let others = members.nodes().filter(|(id, _)| **id != self.id);
         let ages = others.filter_map(|(id, _)| self.last_seen.age(*id));
-        ages.min().is_some_and(|age| age > election_max * 3)
+        ages.min()
+            .is_some_and(|age| age > self.silence_max() + self.options.timings.election_max)
     }
 
     /// Waits until `leader` is no longer the leader. A caller waiting for its response should then
@@ -243,7 +249,7 @@ impl RaftNode {
     /// Waits until this node [is partitioned](Self::is_partitioned).
     pub(crate) async fn partitioned(&self) {
         while !self.is_partitioned() {
-            tokio::time::sleep(self.options.timings.heartbeat).await;
+            tokio::time::sleep(self.strain.pace(self.options.timings.heartbeat)).await;
         }
     }
 
@@ -259,7 +265,7 @@ impl RaftNode {
             KnownLeader::Local => (self.quorum_age(&metrics), self.write_rejection_reason()),
             KnownLeader::Remote { id, .. } => {
                 let age = self.last_seen.age(id).unwrap_or(Duration::MAX);
-                let is_silent = age > self.options.timings.election_max * 2;
+                let is_silent = age > self.silence_max();
                 (
                     age,
                     is_silent.then(|| "the leader is not responding".into()),

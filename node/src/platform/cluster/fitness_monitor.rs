@@ -119,7 +119,7 @@ impl FitnessMonitor {
             self.sync_seconds.set(typical.as_secs_f64());
             self.straggler.set(fitness.is_straggler.into());
 
-            sleep(CHECK_INTERVAL).await;
+            sleep(self.context.metadata.strain().pace(CHECK_INTERVAL)).await;
         }
     }
 

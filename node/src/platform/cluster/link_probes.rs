@@ -5,7 +5,10 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use hermod_storage::channel::{RpcError, RpcHandler, RpcRequest};
+use hermod_storage::{
+    channel::{RpcError, RpcHandler, RpcRequest},
+    internal::Strain,
+};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::peers;
@@ -13,7 +16,7 @@ use crate::platform::{
     base::{fitness::FitnessTable, node_id::hex, worker_record},
     context::PlatformContext,
     metadata::{
-        links::{LinkTable, LinkedPeer, ProbeOutcome},
+        links::{LinkReport, LinkTable, LinkedPeer, ProbeOutcome},
         mesh::PROBE_TOPIC,
     },
 };
@@ -42,6 +45,7 @@ pub(crate) fn spawn(context: &Arc<PlatformContext>) {
         node: context.owner.node,
         links: metadata.links.clone(),
         fitness: metadata.fitness.clone(),
+        strain: metadata.strain(),
     };
     metadata.router.route(&[PROBE_TOPIC], Arc::new(handler));
 
@@ -80,7 +84,7 @@ async fn follow_peers(context: &PlatformContext) {
             .links
             .set_peers(linked.collect(), Instant::now());
 
-        sleep(REFRESH_INTERVAL).await;
+        sleep(context.metadata.strain().pace(REFRESH_INTERVAL)).await;
     }
 }
 
@@ -88,24 +92,20 @@ async fn follow_peers(context: &PlatformContext) {
 async fn probe_peers(context: &PlatformContext) {
     let mut probes = FuturesUnordered::new();
     let mut in_flight = HashSet::new();
-    // How long the last probe that got an answer took.
-    let mut round_trip = Duration::ZERO;
     let mut next_round = Instant::now();
     loop {
         tokio::select! {
-            Some((id, answered_in)) = probes.next() => {
-                if let Some(time) = answered_in {
-                    round_trip = time;
-                }
+            Some(id) = probes.next() => {
                 in_flight.remove(&id);
             }
             () = sleep_until(next_round) => {
                 let peers = context.metadata.links.peers();
                 let intervals = peers.len().div_ceil(PROBES_PER_INTERVAL).max(1);
-                next_round = Instant::now() + PROBE_INTERVAL * intervals as u32;
+                let interval = context.metadata.strain().pace(PROBE_INTERVAL);
+                next_round = Instant::now() + interval * intervals as u32;
                 for peer in peers {
                     if in_flight.insert(peer.id) {
-                        probes.push(probe(context, peer, round_trip));
+                        probes.push(probe(context, peer));
                     }
                 }
             }
@@ -113,12 +113,8 @@ async fn probe_peers(context: &PlatformContext) {
     }
 }
 
-/// Probes a peer, records the outcome, and returns the peer's ID and how long it took to answer.
-async fn probe(
-    context: &PlatformContext,
-    peer: LinkedPeer,
-    round_trip: Duration,
-) -> (u64, Option<Duration>) {
+/// Probes a peer, records the outcome, and returns the peer's ID.
+async fn probe(context: &PlatformContext, peer: LinkedPeer) -> u64 {
     let metadata = &context.metadata;
     let call = RpcRequest {
         cluster: metadata.cluster(),
@@ -127,12 +123,12 @@ async fn probe(
         topic: PROBE_TOPIC,
         body: Bytes::new(),
     };
-    let timeout = if metadata.links.is_down(peer.id) {
+    let usual_timeout = if metadata.links.is_down(peer.id) {
         RECOVERY_TIMEOUT
     } else {
-        // I14: busy nodes must not take each other for cut off.
-        (PROBE_TIMEOUT + round_trip * 4).min(RECOVERY_TIMEOUT)
+        PROBE_TIMEOUT
     };
+    let timeout = usual_timeout + metadata.strain().allowance();
 
     let probed_at = Instant::now();
     let outcome = match metadata.channel.call(&peer.address, call, timeout).await {
@@ -142,23 +138,42 @@ async fn probe(
         Err(RpcError::Refused { .. }) => ProbeOutcome::Refused,
         Err(RpcError::Unreachable { .. } | RpcError::Unknown { .. }) => ProbeOutcome::Failed,
     };
-    let answered_in = (!matches!(outcome, ProbeOutcome::Failed)).then(|| probed_at.elapsed());
 
-    if let ProbeOutcome::Report(report) = &outcome
-        && let Some(fitness) = report.fitness
-    {
-        metadata.fitness.set_peer(peer.id, fitness);
+    if let ProbeOutcome::Report(report) = &outcome {
+        record_health(context, peer.id, report);
     }
     metadata
         .links
         .record(peer.id, outcome, probed_at, Instant::now());
-    (peer.id, answered_in)
+    peer.id
+}
+
+fn record_health(context: &PlatformContext, peer: u64, report: &LinkReport) {
+    let metadata = &context.metadata;
+    if let Some(fitness) = report.fitness {
+        metadata.fitness.set_peer(peer, fitness);
+    }
+
+    // A starved node that does not vote must not delay the voters' failovers.
+    if report.allowance_ms > 0
+        && let Some(raft) = &metadata.raft
+        && raft
+            .status()
+            .members
+            .iter()
+            .any(|member| member.id == peer && member.voter)
+    {
+        metadata
+            .strain()
+            .record_peer(Duration::from_millis(report.allowance_ms));
+    }
 }
 
 struct LinkProbeHandler {
     node: u64,
     links: Arc<LinkTable>,
     fitness: Arc<FitnessTable>,
+    strain: Arc<Strain>,
 }
 
 #[async_trait]
@@ -170,6 +185,7 @@ impl RpcHandler for LinkProbeHandler {
 
         let mut report = self.links.report(Instant::now());
         report.fitness = Some(self.fitness.own());
+        report.allowance_ms = worker_record::millis(self.strain.own_allowance());
         serde_json::to_vec(&report)
             .map(Bytes::from)
             .map_err(|error| error.to_string())

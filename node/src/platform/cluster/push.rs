@@ -182,6 +182,7 @@ impl PushForwarder {
         let workflow = workflow.to_owned();
         let probe = NodeRuntimeRequest::Status { workflow };
         let probe = call_peer::<IgnoredAny>(&self.context, peer, probe);
+        let limit = limit + self.context.metadata.strain().allowance();
         matches!(timeout(limit, probe).await, Ok(Ok(_)))
     }
 
@@ -189,7 +190,7 @@ impl PushForwarder {
     /// unreachable. After a planned handover, its response is still on its way.
     async fn wait_until_replaced(&self, workflow: &str, owner: &PeerNode) {
         loop {
-            sleep(LEASE_CHECK_INTERVAL).await;
+            sleep(LEASE_CHECK_INTERVAL + self.context.metadata.strain().allowance()).await;
             self.suspects().insert(owner.id);
             let lease = self.context.lease(workflow).await;
             if lease.is_some_and(|lease| lease.node != owner.id)

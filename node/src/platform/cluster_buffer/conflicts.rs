@@ -118,7 +118,7 @@ impl ClusterBuffer {
             if has_conflict == is_expected {
                 return;
             }
-            sleep(CHECK_INTERVAL).await;
+            sleep(self.strain.pace(CHECK_INTERVAL)).await;
         }
     }
 
@@ -142,7 +142,7 @@ impl ClusterBuffer {
                     tracing::error!("a node's disk was set back: {conflict}");
                 }
             }
-            sleep(CHECK_INTERVAL).await;
+            sleep(self.strain.pace(CHECK_INTERVAL)).await;
         }
     }
 

@@ -62,7 +62,7 @@ impl ClusterBuffer {
                 tokio::select! {
                     () = self.wake.notified() => {}
                     () = setting_changed(&mut watch) => {}
-                    () = sleep(RECONCILE_INTERVAL) => {}
+                    () = sleep(self.strain.pace(RECONCILE_INTERVAL)) => {}
                 }
             }
         };

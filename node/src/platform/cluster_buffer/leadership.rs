@@ -27,6 +27,9 @@ const IDLE_LEADER_TIME: Duration = Duration::from_secs(3);
 /// How long a straggler's workflows get to stop by themselves, which takes several of its syncs.
 const STRAGGLER_STOP_TIME: Duration = Duration::from_secs(1);
 
+/// While nodes need this much more time for everything, groups are not moved just for balance.
+const STARVED_ALLOWANCE: Duration = Duration::from_secs(2);
+
 /// How this node stops leading a group.
 enum Succession {
     HandOver(GroupMember),
@@ -149,7 +152,7 @@ async fn lead(
     let mut idle_since = None;
     let mut preferred_ready_since = None;
     loop {
-        sleep(CHECK_INTERVAL).await;
+        sleep(buffer.strain.pace(CHECK_INTERVAL)).await;
         let topology = buffer.topology().await;
         let desired = topology.desired_replicas(number);
         if desired.is_empty() {
@@ -176,7 +179,8 @@ async fn lead(
         let is_idle = !fitness.runs_workflows && theirs.runs_workflows;
         let is_preferred = desired.first() == Some(&successor)
             && !theirs.is_straggler
-            && theirs.slow_sync_ms().is_none();
+            && theirs.slow_sync_ms().is_none()
+            && buffer.strain.allowance() < STARVED_ALLOWANCE;
         if !topology.may_lead(number, local)
             || has_lasted(is_idle, &mut idle_since, IDLE_LEADER_TIME)
             || has_lasted(is_preferred, &mut preferred_ready_since, STABLE_TIME)

@@ -50,6 +50,8 @@ pub(crate) struct LinkReport {
     cut: Vec<String>,
     /// Absent before 0.4.0.
     pub(crate) fitness: Option<NodeFitness>,
+    /// The extra time that the node needs because it is starved of CPU.
+    pub(crate) allowance_ms: u64,
 }
 
 /// The result of a probe.

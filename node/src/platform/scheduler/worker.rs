@@ -184,11 +184,12 @@ impl WorkflowWorker {
             let started = Instant::now();
             self.reconcile(&mut claim).await;
             let resume_at = Instant::now() + (started.elapsed() * COOLDOWN.0).min(COOLDOWN.1);
+            let interval = self.context.metadata.strain().pace(RECONCILE_INTERVAL);
             tokio::select! {
                 () = stop.cancelled() => {}
                 () = changed(&mut watch) => tokio::time::sleep(DEBOUNCE).await,
                 Ok(()) = leadership.changed() => {}
-                () = tokio::time::sleep(RECONCILE_INTERVAL) => {}
+                () = tokio::time::sleep(interval) => {}
                 Some(outcome) = self.tasks.join_next_with_id() => self.on_task_done(outcome),
                 Some((id, epoch, exit)) = self.exits.1.recv() => self.on_end(id, epoch, exit),
                 () = any_lost(&self.running) => {}

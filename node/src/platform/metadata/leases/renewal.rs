@@ -8,7 +8,7 @@ use std::{sync::atomic::Ordering, time::Duration};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use hermod_storage::{
     OperationOutcome, OperationRejection, StoreError, StoreErrorKind, StoreOperation,
-    internal::renew_leases,
+    internal::{renew_leases, strain},
 };
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
@@ -56,25 +56,34 @@ impl LeaseKeeper {
 
     /// Returns the age at which a lease is renewed: half of the TTL, or less if the store is slow.
     fn renewal_age(&self, latency: Duration) -> Duration {
-        if latency > self.ttl / 20 || self.grantor.fitness.is_any_disk_slow() {
+        let is_strained = self
+            .grantor
+            .raft
+            .as_ref()
+            .is_some_and(|raft| !strain(raft).allowance().is_zero());
+        if is_strained || latency > self.ttl / 20 || self.grantor.fitness.is_any_disk_slow() {
             self.ttl / 5
         } else {
             self.ttl / 2
         }
     }
 
-    /// Returns the leases that need a renewal or another attempt, and notes that it is being sent.
+    /// Returns all leases if one needs a renewal or another attempt, so that they share a write.
+    /// Notes that it is being sent.
     fn take_due(&self, now: Duration, age: Duration) -> Vec<DueLease> {
-        let mut due = Vec::new();
-        for (name, held) in self.lock().iter_mut() {
+        let mut leases = self.lock();
+        let is_any_due = leases.values().any(|held| {
             let due_at = match held.renewing_since {
                 Some(sent_at) => sent_at + self.ttl / 6,
                 None => held.requested_at + age,
             };
-            if now + RENEW_TICK >= due_at {
-                held.renewing_since = Some(now);
-                due.push((name.clone(), held.epoch));
-            }
+            now + RENEW_TICK >= due_at
+        });
+
+        let mut due = Vec::new();
+        for (name, held) in leases.iter_mut().filter(|_| is_any_due) {
+            held.renewing_since = Some(now);
+            due.push((name.clone(), held.epoch));
         }
         due
     }

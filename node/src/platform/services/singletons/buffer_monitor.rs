@@ -116,7 +116,7 @@ impl BufferMonitor {
             }
             self.record_logs();
             self.disk_bytes.set(to_gauge(buffer.disk_bytes().await));
-            sleep(CHECK_INTERVAL).await;
+            sleep(self.context.metadata.strain().pace(CHECK_INTERVAL)).await;
         }
     }
 
