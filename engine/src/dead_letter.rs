@@ -160,6 +160,8 @@ pub struct DeadLetterQueue {
     stream: StreamId,
     // Serializes read-modify-write updates of the marks.
     update_lock: Arc<tokio::sync::Mutex<()>>,
+    /// Held while a compaction step has the update lock. Unlike a replay, it never waits for a sink.
+    compaction_lock: Arc<tokio::sync::RwLock<()>>,
     key_queues: Arc<KeyQueues>,
     /// Stream of closed sequence numbers, if a dead-letter sink must be notified of them.
     closed_stream: Arc<OnceLock<StreamId>>,
@@ -202,6 +204,7 @@ impl DeadLetterQueue {
             workflow,
             stream,
             update_lock: Arc::default(),
+            compaction_lock: Arc::default(),
             key_queues: Arc::default(),
             is_owned_elsewhere: false,
         }

@@ -6,13 +6,16 @@ pub(crate) mod shared_disk;
 use std::sync::Arc;
 
 use hermod_api::ErrorCode;
-use hermod_wal::{BatchCompression, Log, LogOpenError, LogOptions, SyncPolicy};
+use hermod_wal::{BatchCompression, Log, LogOpenError, LogOptions, SyncPolicy, disk::Disk as _};
 
 use crate::{
     config::{self, NodeConfig},
     data_dir::DataDir,
     error::CommandError,
 };
+
+/// On a smaller disk, several spare segments would take space that the replicas need.
+const SMALL_DISK_BYTES: u64 = 8 << 30;
 
 /// Returns the options for opening the log in `directory`.
 pub(crate) fn options(config: &NodeConfig, directory: &DataDir) -> LogOptions {
@@ -47,7 +50,15 @@ pub(crate) fn open_beside_replicas(
     directory: &DataDir,
 ) -> Result<Log, CommandError> {
     let disk = shared_disk::SharedDisk::for_node_log(directory.path());
-    report_opening(Log::open_on(options(config, directory), Arc::new(disk)))
+    let mut options = options(config, directory);
+    if disk
+        .space(directory.path())
+        .is_ok_and(|space| space.total_bytes < SMALL_DISK_BYTES)
+    {
+        options.spare_segments = 1;
+    }
+
+    report_opening(Log::open_on(options, Arc::new(disk)))
 }
 
 fn report_opening(opened: Result<Log, LogOpenError>) -> Result<Log, CommandError> {

@@ -5,10 +5,11 @@ pub(crate) mod record;
 mod segments;
 pub(crate) mod view;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, Weak};
 
 use crate::error::LogReadError;
 use crate::format::relocation::RecordLocation;
+use crate::lock::lock;
 use crate::read::locate::{RecordLocator, SegmentAccessError};
 use crate::segment::ActiveSegment;
 use crate::segment::index::IndexRun;
@@ -27,21 +28,46 @@ const RUNS_MAX: usize = 64;
 /// A sequential reader of a stream's durable records.
 ///
 /// It keeps its current segment open and pins it against deletion until it moves on or is dropped.
+/// In a log with quota groups, it does so only while the segment has live records.
 #[derive(Debug)]
 pub struct LogStreamReader {
     shared: Arc<SharedLogState>,
     stream: StreamId,
     position: Seq,
-    cursor: segments::SegmentReadCursor,
+    cursor: Arc<Mutex<segments::SegmentReadCursor>>,
+}
+
+/// The cursors of a log's readers.
+#[derive(Debug, Default)]
+pub(crate) struct ReaderCursors(Mutex<Vec<Weak<Mutex<segments::SegmentReadCursor>>>>);
+
+impl ReaderCursors {
+    fn create(&self) -> Arc<Mutex<segments::SegmentReadCursor>> {
+        let cursor = Arc::default();
+        let mut cursors = lock(&self.0);
+        cursors.retain(|cursor| cursor.strong_count() > 0);
+        cursors.push(Arc::downgrade(&cursor));
+        cursor
+    }
+
+    /// Makes the readers that are not reading right now let go of a segment. They look up their
+    /// records again at their next read.
+    pub(crate) fn unpin(&self, segment: u64) {
+        for cursor in lock(&self.0).iter().filter_map(Weak::upgrade) {
+            if let Ok(mut cursor) = cursor.try_lock() {
+                cursor.unpin(segment);
+            }
+        }
+    }
 }
 
 impl LogStreamReader {
     pub(crate) fn new(shared: Arc<SharedLogState>, stream: StreamId, from: Seq) -> Self {
         Self {
+            cursor: shared.readers.create(),
             shared,
             stream,
             position: from,
-            cursor: segments::SegmentReadCursor::default(),
         }
     }
 
@@ -54,7 +80,7 @@ impl LogStreamReader {
             limit,
             durable_only: true,
         };
-        let records = read(&self.shared, request, &mut self.cursor)?;
+        let records = read(&self.shared, request, &mut lock(&self.cursor))?;
         if let Some(last) = records.last() {
             self.position = last.seq.next();
         }

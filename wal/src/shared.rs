@@ -19,6 +19,7 @@ use crate::disk::Disk;
 use crate::format::file_name::LogFileName;
 use crate::lock::lock;
 use crate::options::SyncPolicy;
+use crate::read::ReaderCursors;
 use crate::recover::LogRecoveryReport;
 use crate::recover::listing::LogDirListing;
 use crate::segment::index::SegmentIndex;
@@ -49,6 +50,7 @@ pub(crate) struct SharedLogState {
     pub(crate) writer_wakeup: Condvar,
     pub(crate) pool: SpareFilePool,
     pub(crate) caches: LogReadCaches,
+    pub(crate) readers: ReaderCursors,
     pub(crate) indexes: IndexFileStore,
     /// All batches below this LSN are resolved: durable or failed.
     resolved: AtomicU64,
@@ -111,6 +113,7 @@ impl SharedLogState {
             writer_wakeup: Condvar::new(),
             pool,
             caches: LogReadCaches::default(),
+            readers: ReaderCursors::default(),
             indexes,
             resolved: AtomicU64::new(0),
             any_failed: AtomicBool::new(false),

@@ -9,7 +9,7 @@ use hermod_testkit::wait_for;
 use hermod_wal::disk::{
     Disk, DiskCapacity, DiskDirEntry, DiskFile, DiskLockGuard, FileAccessMode, NativeDisk,
 };
-use hermod_wal::{AppendError, Batch, Log, LogOptions, QuotaGroup, Seq, StreamId};
+use hermod_wal::{AppendError, Batch, Log, LogOptions, LogReadLimit, QuotaGroup, Seq, StreamId};
 
 use crate::basics::{open, small_options_in};
 
@@ -126,11 +126,21 @@ fn write_past_a_stuck_group(disk: Arc<dyn Disk>) {
     while !is_over_quota(write(&log, stuck, 100_000)) {}
     let used = log.quota_usage(stuck).unwrap().used_bytes;
     assert!((8 << 20..16 << 20).contains(&used), "{used}");
+
+    // A stalled sink has read a little, and its reader stays in the oldest segment.
+    let one_record = LogReadLimit {
+        records: 1,
+        bytes: 1,
+    };
+    let mut reader = log.reader(stuck, Seq(0));
+    reader.read(one_record).unwrap();
+
     // Write twice the log's capacity while the stuck records remain.
     for _ in 0..256 {
         wait_for("room in the log", || write(&log, healthy, 250_000));
         clear(&log, healthy);
     }
+    assert_eq!(reader.read(one_record).unwrap()[0].seq, Seq(1));
 }
 
 /// One of several logs in the subdirectories of `root`, which share [`SharedDisk::BYTES`].
@@ -250,4 +260,22 @@ fn small_files_do_not_lower_the_maximum_batch_size() {
     for bytes in [800_000, 10, 800_000, 200_000, 10, 800_000] {
         write(&log, stream, bytes).unwrap();
     }
+}
+
+#[test]
+fn i13_backlogs_of_others_do_not_block_a_group_with_some_old_records() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_shared_logs(dir.path(), 1).remove(0);
+    let healthy = stream_with_default_quota(&log, "healthy");
+    let old = log.stream("old").unwrap();
+    log.extend_quota_group(healthy, &[old]);
+    write(&log, old, 800_000).unwrap();
+
+    for number in 0..10 {
+        let stuck = stream_with_default_quota(&log, &number.to_string());
+        while write(&log, stuck, 100_000).is_ok() {}
+    }
+
+    write(&log, healthy, 1000).unwrap();
+    assert!(is_over_quota(write(&log, healthy, 1000)));
 }

@@ -54,7 +54,10 @@ impl CapacityShortage {
                     // A default quota follows the free disk space, which always fluctuates a
                     // little.
                     let is_raised = usage.limit_bytes.saturating_sub(limit) > limit / 16;
-                    usage.used_bytes < usage.limit_bytes && (usage.used_bytes < used || is_raised)
+                    // An empty buffer may accept a batch even above a default quota.
+                    let is_empty = file.log().stream_bytes(file.stream_id()) == Some(0);
+                    (is_empty || usage.used_bytes < usage.limit_bytes)
+                        && (usage.used_bytes < used || is_raised)
                 })
             }
             (Self::Ring, _) => {

@@ -25,7 +25,7 @@ const STEP_BYTES: usize = 1 << 20;
 /// A smaller stream is left alone, so that users can still see recently closed dead letters.
 const NEGLIGIBLE_BYTES: u64 = 4 << 20;
 
-/// A stream up to this size is copied in about a second, so any closed dead letter justifies it.
+/// A stream up to this size is copied in about a second, so a smaller gain justifies it.
 const CHEAP_BYTES: u64 = 64 << 20;
 
 /// The stream that a step takes dead letters from.
@@ -59,6 +59,9 @@ impl DeadLetterQueue {
     pub(crate) async fn compact_step(&self) -> Result<bool, DeadLetterError> {
         // A replay may hold the lock for as long as a sink is down.
         let Some(_guard) = self.lock_for_sink().await else {
+            return Ok(false);
+        };
+        let Ok(_compacting) = self.compaction_lock.try_write() else {
             return Ok(false);
         };
 
@@ -116,10 +119,14 @@ impl DeadLetterQueue {
 
         let log = self.log.log();
         let bytes = log.stream_bytes(stream).unwrap_or(0);
+        let one_in = if bytes <= CHEAP_BYTES { 8 } else { 2 };
+        let has_many_closed = (total - open) * one_in >= total;
+
         let is_near_quota = log.quota_usage(self.stream).is_some_and(|usage| {
-            usage.used_bytes >= usage.limit_bytes / 2 && bytes >= usage.limit_bytes / 16
+            let quarters = if has_many_closed { 2 } else { 3 };
+            usage.used_bytes >= usage.limit_bytes / 4 * quarters && bytes >= usage.limit_bytes / 16
         });
-        is_near_quota || (bytes >= NEGLIGIBLE_BYTES && (bytes <= CHEAP_BYTES || open <= total / 2))
+        is_near_quota || (has_many_closed && bytes >= NEGLIGIBLE_BYTES)
     }
 
     /// Reads the dead letters of the next step. Blocks on disk I/O.

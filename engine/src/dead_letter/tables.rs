@@ -53,6 +53,8 @@ impl DeadLetter {
 impl DeadLetterQueue {
     /// Takes the update lock unless that takes long. A replay holds it while it waits for the sink.
     pub(crate) async fn lock_for_sink(&self) -> Option<tokio::sync::OwnedMutexGuard<()>> {
+        // Time spent behind compaction must not count, or a slow disk would look like a replay.
+        let _no_compaction = self.compaction_lock.read().await;
         tokio::time::timeout(LOCK_TIMEOUT, self.lock_updates())
             .await
             .ok()

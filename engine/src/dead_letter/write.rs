@@ -32,7 +32,9 @@ impl DeadLetterQueue {
                 > margin;
         // A replay through a ring buffer frees nothing until the sinks advance, so blocking it
         // would deadlock.
-        (is_over && self.update_lock.try_lock().is_ok()).then_some(CapacityShortage::Quota {
+        let is_replaying =
+            self.update_lock.try_lock().is_err() && self.compaction_lock.try_read().is_ok();
+        (is_over && !is_replaying).then_some(CapacityShortage::Quota {
             used: usage.used_bytes,
             limit: usage.limit_bytes,
             is_mostly_backlog: false,

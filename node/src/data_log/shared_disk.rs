@@ -53,8 +53,8 @@ struct DiskUsage {
 struct LogUsage {
     dir: PathBuf,
     file_bytes: u64,
-    /// The size of all segments but the newest, which may still be empty.
-    sealed_bytes: u64,
+    /// The size of the segments. The newest is still being filled, and counts half.
+    stored_bytes: u64,
 }
 
 impl LogUsage {
@@ -71,11 +71,11 @@ impl LogUsage {
         }
 
         segments.sort_unstable();
-        segments.pop();
+        let newest_bytes = segments.pop().map_or(0, |(_, bytes)| bytes);
         Self {
             dir,
             file_bytes,
-            sealed_bytes: segments.iter().map(|(_, bytes)| bytes).sum(),
+            stored_bytes: segments.iter().map(|(_, bytes)| bytes).sum::<u64>() + newest_bytes / 2,
         }
     }
 }
@@ -158,7 +158,7 @@ impl Disk for SharedDisk {
     fn neighbor_bytes(&self, dir: &Path) -> u64 {
         let usage = self.usage();
         let other_groups = usage.groups.iter().filter(|group| group.dir != dir);
-        let group_bytes: u64 = other_groups.map(|group| group.sealed_bytes).sum();
+        let group_bytes: u64 = other_groups.map(|group| group.stored_bytes).sum();
 
         match (&usage.node_log, dir == self.log_dir) {
             (None, true) => 0,
@@ -168,7 +168,7 @@ impl Disk for SharedDisk {
                 let beyond_quota = self
                     .real_free_bytes()
                     .saturating_sub(self.remaining_quota(&usage));
-                group_bytes + node_log.sealed_bytes.saturating_sub(beyond_quota / 2)
+                group_bytes + node_log.stored_bytes.saturating_sub(beyond_quota / 2)
             }
         }
     }

@@ -24,7 +24,7 @@ impl SpaceUsage {
             live_bytes: streams.map(|stream| stream.durable.contents.bytes).sum(),
             is_short_of_space: state
                 .default_quota
-                .is_some_and(|quota| quota.is_short_of_space(sealed_bytes)),
+                .is_some_and(|quota| quota.budget.is_short_of_space(sealed_bytes)),
         }
     }
 

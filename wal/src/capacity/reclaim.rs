@@ -229,6 +229,11 @@ enum SegmentReleaseOutcome {
 
 /// Removes a dead segment from the log, unless a reader has pinned it.
 fn release(shared: &SharedLogState, number: u64) -> SegmentReleaseOutcome {
+    // I13: the reader of a stalled sink would hold on to this segment, and so to all later ones.
+    if shared.state().default_quota.is_some() {
+        shared.readers.unpin(number);
+    }
+
     shared.caches.evict(number);
     shared.indexes.remove(number);
     let pin = {

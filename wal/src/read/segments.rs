@@ -20,6 +20,13 @@ pub(super) struct SegmentReadCursor {
     chunk: ReadAheadChunk,
 }
 
+impl SegmentReadCursor {
+    pub(super) fn unpin(&mut self, segment: u64) {
+        self.sealed
+            .take_if(|current| current.sealed.header.number == segment);
+    }
+}
+
 /// The sealed segment that a reader is positioned in.
 #[derive(Debug)]
 struct SealedSegmentCursor {

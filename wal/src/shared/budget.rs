@@ -34,13 +34,23 @@ impl SpaceBudget {
         first_share.max(later_share).max(transit_share)
     }
 
-    /// Returns the least that a group gets if its owner evicts records to stay within the limit.
-    pub(crate) fn evicting_limit_min(self) -> u64 {
+    /// Returns how much a group may keep, as opposed to add, however much the others hold.
+    pub(crate) fn protected_bytes(self) -> u64 {
         self.usable_bytes / 20
     }
 
+    /// Returns whether sealed segments of this size leave so little space that compaction should
+    /// start early. Neighbors need more of it, because they may all compact at once.
+    pub(crate) fn is_short_of_space(self, sealed_bytes: u64) -> bool {
+        let wanted_bytes = match self.neighbor_bytes {
+            0 => self.total_bytes() / 4,
+            _ => self.total_bytes() / 5 * 2,
+        };
+        self.usable_bytes.saturating_sub(sealed_bytes) <= wanted_bytes
+    }
+
     /// Returns the space that this log and its neighbors can use together.
-    pub(crate) fn total_bytes(self) -> u64 {
+    fn total_bytes(self) -> u64 {
         self.usable_bytes.saturating_add(self.neighbor_bytes)
     }
 }

@@ -48,7 +48,7 @@ pub struct QuotaUsage {
 /// The quota for groups without an explicit limit.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DefaultGroupQuota {
-    budget: SpaceBudget,
+    pub(crate) budget: SpaceBudget,
     /// What every group may hold without an exact check.
     floor_bytes: u64,
     measured_at: Instant,
@@ -125,7 +125,7 @@ impl LogMemoryState {
         let streams = group.streams.iter().filter_map(|id| self.stream(*id));
         let drained_bytes = streams.map(|stream| stream.drained_bytes).sum();
         let limit_min = if group.evicts_records {
-            budget.evicting_limit_min()
+            budget.protected_bytes()
         } else {
             LIMIT_BYTES_MIN
         };
@@ -168,9 +168,13 @@ impl LogMemoryState {
             return Ok(());
         }
 
-        // A default limit can shrink below the size of a batch. One batch at a time still passes.
-        let is_drained = self.total_bytes(&[stream]) == 0;
-        if group.limit_bytes.is_none() && is_drained && usage.used_bytes < usage.limit_bytes {
+        // Others can shrink a default limit below the size of a batch, or below what the group's
+        // other streams already hold. One batch at a time still passes.
+        let protected_bytes = self
+            .default_quota
+            .map_or(0, |default| default.budget.protected_bytes());
+        let is_modest = usage.used_bytes < usage.limit_bytes.max(protected_bytes);
+        if group.limit_bytes.is_none() && is_modest && self.total_bytes(&[stream]) == 0 {
             return Ok(());
         }
 
@@ -224,14 +228,6 @@ pub(crate) fn refresh_if_stale(shared: &SharedLogState) {
     let default = shared.state().default_quota;
     if default.is_some_and(|default| default.measured_at.elapsed() >= MEASUREMENT_TTL) {
         refresh(shared);
-    }
-}
-
-impl DefaultGroupQuota {
-    /// Returns whether sealed segments of this size reach into the last quarter of the budget,
-    /// which is kept for compaction.
-    pub(crate) fn is_short_of_space(self, sealed_bytes: u64) -> bool {
-        self.budget.usable_bytes.saturating_sub(sealed_bytes) <= self.budget.total_bytes() / 4
     }
 }
 

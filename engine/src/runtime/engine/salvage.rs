@@ -200,7 +200,8 @@ async fn move_dead_letters(
     };
     let shared = shared_end(copy, surviving, &name).await?;
     // Kept dead letters precede the stream, so they are shared if its first record is.
-    let shares_kept = shared > stored_range(copy, &name).start;
+    let shares_kept = shared > stored_range(copy, &name).start
+        || shares_kept_streams(copy, surviving, workflow).await?;
     write(&DataLog::new(copy.clone()), |batch| {
         batch.trim(stream, Seq(shared));
         if shares_kept {
@@ -219,6 +220,21 @@ async fn move_dead_letters(
         .hand_over(0, |chunk| engine.adopt_dead_letters(workflow, false, chunk))
         .await?;
     Ok(count)
+}
+
+/// Returns whether both logs have the same copies from the compaction of a dead-letter queue.
+async fn shares_kept_streams(
+    copy: &Log,
+    surviving: &dyn SurvivingLog,
+    workflow: &str,
+) -> Result<bool, MigrationError> {
+    for side in 0..2 {
+        let name = keys::kept_dead_letters(workflow, side);
+        if shared_end(copy, surviving, &name).await? < stored_range(copy, &name).end {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 fn stored_range(log: &Log, stream: &str) -> Range<u64> {
