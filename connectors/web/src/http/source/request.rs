@@ -111,6 +111,17 @@ impl PageResponse {
     }
 }
 
+fn transport_error(url: &Url, error: reqwest::Error) -> ConnectorError {
+    let message = format!("cannot reach `{}`", display_url(url));
+    ConnectorError::new(
+        hermod_connectors_kit::connection::proxy::connect_error_kind(&error),
+        message,
+    )
+    .denied()
+    .with_request_failure(failure_of_transport(&error))
+    .with_source(describe_request_error(error))
+}
+
 /// Sends page requests.
 pub(crate) struct PageClient {
     client: Client,
@@ -183,16 +194,7 @@ impl PageClient {
             Value::String(text) => request.body(text.clone()),
             document => request.body(document.to_string()),
         };
-        let to_error = |error: reqwest::Error| {
-            let message = format!("cannot reach `{}`", display_url(&page_request.url));
-            ConnectorError::new(
-                hermod_connectors_kit::connection::proxy::connect_error_kind(&error),
-                message,
-            )
-            .denied()
-            .with_request_failure(failure_of_transport(&error))
-            .with_source(describe_request_error(error))
-        };
+        let to_error = |error| transport_error(&page_request.url, error);
         let mut response = self.authenticator.send(request).await?.map_err(to_error)?;
         let status = response.status();
         if status == StatusCode::NOT_MODIFIED {
