@@ -147,7 +147,6 @@ async fn run(
     let directory = DataDir::create(&config.data_dir)?;
     reserve::release_if_disk_full(directory.path());
     let log = data_log::open_beside_replicas(config, &directory)?;
-    let tasks = TaskGroup::new();
     let name = config.node_name();
     let sharding = sharding_strategy(config)?;
     let config = &Box::pin(metadata::apply_pending_move(config, &directory, &runtime)).await?;
@@ -181,7 +180,7 @@ async fn run(
         ttl,
         drain_timeout: node::delivery_time(config.drain_timeout),
         stopping_since: OnceLock::new(),
-        tasks: tasks.clone(),
+        tasks: TaskGroup::new(),
         name,
         guid,
         labels: labels(config),
@@ -193,16 +192,7 @@ async fn run(
         log,
         paths: Arc::default(),
     }));
-    let platform_node = PlatformNode {
-        backend: Arc::new(server_backend(&context, config)?),
-        stop_server: tasks.cancelled().child_token(),
-        context,
-        tasks,
-        worker_tasks: TaskGroup::new(),
-        stop_worker: CancellationToken::new(),
-        reloads,
-        directory,
-    };
+    let platform_node = PlatformNode::new(context, config, reloads, directory)?;
     let outcome = platform_node
         .serve(config, &worker_metrics, declared, frontend, &mut signals)
         .await;
@@ -252,6 +242,25 @@ fn server_backend(
 }
 
 impl PlatformNode {
+    fn new(
+        context: Arc<PlatformContext>,
+        config: &NodeConfig,
+        reloads: ReloadReceiver,
+        directory: DataDir,
+    ) -> Result<Self, CommandError> {
+        let tasks = context.tasks.clone();
+        Ok(Self {
+            backend: Arc::new(server_backend(&context, config)?),
+            stop_server: tasks.cancelled().child_token(),
+            context,
+            tasks,
+            worker_tasks: TaskGroup::new(),
+            stop_worker: CancellationToken::new(),
+            reloads,
+            directory,
+        })
+    }
+
     /// Runs until a signal arrives or a fatal error occurs.
     async fn serve(
         &self,
