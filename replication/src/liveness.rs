@@ -8,6 +8,15 @@ use crate::{
     type_config::{GroupMetrics, GroupVote, quorum_value},
 };
 
+/// The part of an extension that a leader does not use, because a starved node is late to notice
+/// that its lease has ended (I5).
+const EXTENSION_MARGIN: Duration = Duration::from_millis(300);
+
+/// Returns the time from which a confirmed request lets its sender count the lease.
+pub(crate) fn lease_start(sent_at: Duration, extension: Duration) -> Duration {
+    sent_at + extension.saturating_sub(EXTENSION_MARGIN)
+}
+
 /// What a replica knows about the other replicas' health.
 pub(crate) struct PeerLiveness {
     clock: fn() -> Duration,
@@ -138,12 +147,26 @@ impl PeerLiveness {
         };
 
         if let Some(extension) = extension {
-            ack.lease_start = ack.lease_start.max(sent_at + extension);
+            ack.lease_start = ack.lease_start.max(lease_start(sent_at, extension));
             ack.extension = extension;
         } else {
             // A leader that can send but not receive must not delay the election.
             ack.renewable_until = Duration::ZERO;
         }
+    }
+
+    /// Returns for how much longer any extension, granted by or to this replica, may keep a voter
+    /// from voting.
+    pub(crate) fn until_extensions_end(&self) -> Duration {
+        let granted = *lock(&self.leader_heard_at);
+        let received = lock(&self.acks)
+            .values()
+            .map(|ack| ack.lease_start + EXTENSION_MARGIN.min(ack.extension))
+            .max();
+        granted
+            .max(received)
+            .unwrap_or_default()
+            .saturating_sub(self.now())
     }
 
     /// Returns the extension that all current followers have granted.

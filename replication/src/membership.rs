@@ -140,7 +140,13 @@ pub(crate) async fn abdicate(replica: &Replica, end_session: impl FnOnce()) {
 
     let mut roles = replica.raft.server_metrics();
     let deposed = roles.wait_for(|role| !role.state.is_leader());
-    drop(timeout(ABDICATION_TIMEOUT + replica.liveness.extension(), deposed).await);
+    drop(
+        timeout(
+            ABDICATION_TIMEOUT + replica.liveness.until_extensions_end(),
+            deposed,
+        )
+        .await,
+    );
 }
 
 /// Has a follower start an election once it has the whole log. This leader votes for it, so among
@@ -153,6 +159,10 @@ pub(crate) async fn transfer(replica: &Replica, to: GroupMember) -> Result<(), R
         .await;
     if let Some(elected_at) = elected_at.map_err(ReplicationError::unavailable)? {
         sleep_until(elected_at + VOTER_LEASE + HEARTBEAT_INTERVAL / 10).await;
+    }
+    // So does this replica, while an extension that it granted to its predecessor lasts.
+    while replica.liveness.is_bound_to_leader() && replica.metrics().state.is_leader() {
+        sleep(HEARTBEAT_INTERVAL / 10).await;
     }
 
     let sync_time = replica.log.sync_times.typical();
@@ -175,7 +185,7 @@ pub(crate) async fn transfer(replica: &Replica, to: GroupMember) -> Result<(), R
     } else {
         // With four voters, as while a leader is being replaced, a third must be free to vote.
         let pause = replica.heartbeat_pause.lock().await;
-        sleep(VOTER_LEASE + HEARTBEAT_INTERVAL + replica.liveness.extension()).await;
+        sleep(VOTER_LEASE + HEARTBEAT_INTERVAL + replica.liveness.until_extensions_end()).await;
         Some(pause)
     };
     let elect = replica.client.call(to, Elect, PROBE_TIMEOUT);

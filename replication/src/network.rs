@@ -25,7 +25,7 @@ use crate::{
     codec,
     conflict::ConflictSuspects,
     files::ReplicaFiles,
-    liveness::{FollowerAck, PeerLiveness},
+    liveness::{FollowerAck, PeerLiveness, lease_start},
     raft_log::GroupRaftLog,
     rpc::{AppendResponse, GroupClient, Probe},
     sync::lock,
@@ -237,7 +237,7 @@ impl RaftNetwork<GroupTypes> for ReplicaClient {
         if !matches!(response.result, AppendEntriesResponse::HigherVote(_)) {
             let ack = FollowerAck {
                 vote,
-                lease_start: sent_at + response.extension,
+                lease_start: lease_start(sent_at, response.extension),
                 extension: response.extension,
                 renewable_until: liveness.now() + MAX_STALL + follower_time * SYNCS_PER_STALL,
                 available_bytes: response.available_bytes,

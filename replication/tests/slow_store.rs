@@ -150,3 +150,25 @@ fn i14_the_store_recovers_from_syncs_of_five_seconds() {
     let time: Duration = (0..3).map(|node| time_to_renew(&mut cluster, node)).sum();
     assert!(time < secs(6), "{time:?}");
 }
+
+#[test]
+fn i14_a_slow_store_leader_hands_over_for_good() {
+    for slow_millis in [4000, 4300, 4700] {
+        let mut cluster = busy_cluster();
+        let [leader, successor, third] = cluster.roles();
+        cluster.slow_down(leader, Slowness::syncs(1000));
+        cluster.run_for(millis(slow_millis));
+
+        let store = Arc::clone(&cluster.stores[leader]);
+        cluster.spawn(leader, async move {
+            store.transfer_leader(Some(&successor.to_string())).await
+        });
+        let time = time_to_renew(&mut cluster, third);
+        assert!(time < RENEWAL_WINDOW, "{time:?}");
+
+        let term = cluster.term();
+        cluster.run_for(secs(8));
+        assert_ne!(cluster.roles()[0], leader);
+        assert_eq!(cluster.term(), term);
+    }
+}

@@ -6,9 +6,7 @@ use hermod_storage::{
     MongodbStore, ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, SqlStore,
     SqlStoreDialect, Store, StoreOperation, StoreTransaction,
 };
-use hermod_testkit::{
-    DatabaseServer as _, MariaDbTestServer, MongodbTestServer, PostgresTestServer,
-};
+use hermod_testkit::{MariaDbTestServer, MongodbTestServer, PostgresTestServer};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},

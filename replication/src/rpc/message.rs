@@ -223,4 +223,16 @@ mod tests {
             );
         }
     }
+
+    #[test]
+    fn a_keepalive_is_answered_across_releases() {
+        let old: KeepaliveResponse = codec::decode(&codec::encode(&true).unwrap()).unwrap();
+        assert!(old.is_confirmed && old.extension.is_zero());
+
+        let new = KeepaliveResponse {
+            is_confirmed: true,
+            extension: Duration::from_secs(1),
+        };
+        assert!(codec::decode::<bool>(&codec::encode(&new).unwrap()).unwrap());
+    }
 }

@@ -25,7 +25,7 @@ pub(crate) use queue::{ProposalQueue, unknown_outcome_error};
 /// Maximum size of an entry, in bytes.
 const ENTRY_BYTES_MAX: usize = 2 << 20;
 /// Maximum number of entries in flight. More would make each entry smaller and reduce throughput.
-const IN_FLIGHT_MAX: usize = 2;
+const IN_FLIGHT_MAX: u32 = 2;
 /// A follower may forward this many batches for each of those entries. The leader merges them, and
 /// waiting here as well would double the time that a write takes on slow disks.
 const FORWARDS_PER_ENTRY: u32 = 4;
@@ -40,14 +40,13 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Batches and proposes jobs until the node is closed.
 pub(crate) async fn run(node: Arc<RaftNode>, mut jobs: QueuedJobs) {
-    let in_flight = Arc::new(Semaphore::new(IN_FLIGHT_MAX * FORWARDS_PER_ENTRY as usize));
+    let in_flight = Arc::new(Semaphore::new(
+        (IN_FLIGHT_MAX * FORWARDS_PER_ENTRY) as usize,
+    ));
     let mut paused = node.paused.subscribe();
     let mut carried_over = VecDeque::new();
     loop {
-        let weight = match node.leader() {
-            KnownLeader::Remote { .. } => 1,
-            KnownLeader::Local | KnownLeader::Unknown => FORWARDS_PER_ENTRY,
-        };
+        let weight = batch_weight(&node);
         let Ok(permit) = Arc::clone(&in_flight).acquire_many_owned(weight).await else {
             return;
         };
@@ -84,6 +83,19 @@ pub(crate) async fn run(node: Arc<RaftNode>, mut jobs: QueuedJobs) {
             commit_batch(&node, batch).await;
             drop(permit);
         });
+    }
+}
+
+/// Returns how much of the room for batches in flight the next one takes.
+fn batch_weight(node: &RaftNode) -> u32 {
+    if let KnownLeader::Remote { .. } = node.leader() {
+        1
+    } else if node.log.sync_times().latest() > node.options.timings.heartbeat {
+        // The core cannot commit one entry while it syncs the next, so on a slow disk a second
+        // entry only adds latency (I14).
+        IN_FLIGHT_MAX * FORWARDS_PER_ENTRY
+    } else {
+        FORWARDS_PER_ENTRY
     }
 }
 

@@ -23,6 +23,9 @@ const STRAGGLER_FACTOR: u64 = 4;
 /// How long that must last, so that a single stall moves nothing.
 const STRAGGLER_AFTER: Duration = Duration::from_secs(4);
 
+/// If a peer is slow too for no longer than this, that time does not start again.
+const HICCUP_TIME: Duration = Duration::from_millis(2500);
+
 /// How long a straggler must keep up before it counts as recovered.
 const RECOVERED_AFTER: Duration = Duration::from_secs(10);
 
@@ -112,6 +115,8 @@ pub(crate) struct StragglerDetector {
     is_straggler: bool,
     /// When the verdict changes, if the measurements keep contradicting it.
     changes_at: Option<Instant>,
+    /// When they last contradicted it.
+    contradicted_at: Option<Instant>,
 }
 
 impl StragglerDetector {
@@ -123,9 +128,17 @@ impl StragglerDetector {
             .count();
         let is_behind = own_ms >= STRAGGLER_SYNC_MS && faster * 2 > peers_ms.len();
         if is_behind == self.is_straggler {
-            self.changes_at = None;
+            let is_hiccup = !self.is_straggler
+                && own_ms >= STRAGGLER_SYNC_MS
+                && self
+                    .contradicted_at
+                    .is_some_and(|time| now - time <= HICCUP_TIME);
+            if !is_hiccup {
+                self.changes_at = None;
+            }
             return self.is_straggler;
         }
+        self.contradicted_at = Some(now);
 
         // When all disks recover together, this one shows it only once its current sync has ended.
         let patience = if is_behind {
@@ -170,6 +183,13 @@ mod tests {
             (3, 1, quick),
         ];
         assert_eq!(verdicts(phases), [true, true, true, true, false]);
+    }
+
+    #[test]
+    fn i14_one_slow_sync_of_a_peer_does_not_hide_a_straggler() {
+        let phases: [(_, _, &[u64]); _] =
+            [(2, 1000, &[2, 3]), (2, 1000, &[400, 3]), (1, 1000, &[2, 3])];
+        assert_eq!(verdicts(phases), [false, false, true]);
     }
 
     #[test]
