@@ -1127,6 +1127,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/workflows/{id}/sinks/{sink}/dead-letter": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Sends the message that blocks a sink to the dead-letter queue, so that the later ones are delivered */
+        post: operations["deadLetterBlocking"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/workflows/{id}/messages": {
         parameters: {
             query?: never;
@@ -2815,6 +2832,19 @@ export interface components {
              * @description Current maximum batch size, in messages.
              */
             batch_messages?: number | null;
+            /**
+             * Format: uint64
+             * @description How many requests may be in flight at present. Absent unless the sink is written per key.
+             */
+            requests_max?: number | null;
+            /**
+             * Format: uint64
+             * @description Sequence number of the oldest failing message, or of the first in a failing batch. Absent if
+             *     there is none that could be sent to the dead-letter queue.
+             */
+            blocking_seq?: number | null;
+            /** @description The key or the ordering rule that holds the sink back, and what to do about it. */
+            bottleneck?: string | null;
             /**
              * @description Whether a user has paused the sink. A paused sink receives nothing, and its backlog is
              *     retained.
@@ -5177,6 +5207,16 @@ export interface components {
              *     when you decided to skip.
              */
             until: number;
+        };
+        /** @description A request to send the message that blocks a sink to the dead-letter queue. */
+        DeadLetterBlockingRequest: {
+            /**
+             * Format: uint64
+             * @description The sink's `blocking_seq` in the status that you saw. If another message blocks the sink by
+             *     now, the request fails.
+             * @default null
+             */
+            seq?: number | null;
         };
         /** @description A request to resend buffered messages. */
         SendAgain: {
@@ -14903,6 +14943,151 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": components["schemas"]["Skip"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    deadLetterBlocking: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+                sink: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DeadLetterBlockingRequest"];
             };
         };
         responses: {
