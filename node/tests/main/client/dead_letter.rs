@@ -1,5 +1,6 @@
 //! Dead-letter commands, and whether they use the API or a local data directory.
 
+use hermod_testkit::{MockHttpAction, MockHttpServer};
 use serde_json::{Value, json};
 
 use super::{ClientFixture, bundle};
@@ -126,4 +127,43 @@ fn dlq_reads_local_data_directory_unless_server_is_given() {
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(2), "{}", text(&output.stderr));
+}
+
+#[test]
+fn i13_unblock_dead_letters_only_the_failing_message() {
+    let service = MockHttpServer::start_with(|request| {
+        MockHttpAction::status(if request.text() == "bad" { 500 } else { 200 })
+    });
+    let mut document = bundle();
+    document["sinks"][0]["type"] = json!("http");
+    document["sinks"][0]["config"] = json!({"url": service.url("/")});
+    let fixture = ClientFixture::signed_in();
+    fixture.write("orders.json", &document);
+    fixture.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
+
+    for body in ["bad", "good"] {
+        wait_for("the webhook to accept a message", || {
+            http::post(fixture.node.address, "in", body.as_bytes()).status == 200
+        });
+    }
+    wait_for("the status to name the command", || {
+        fixture
+            .ok(&["workflow", "status", "orders"])
+            .contains("unblock orders file --seq 0")
+    });
+    fixture.ok(&["workflow", "unblock", "orders", "file"]);
+
+    wait_for("the next message", || {
+        service
+            .seen()
+            .iter()
+            .any(|request| request.text() == "good")
+    });
+    wait_for_dead_letters(&fixture, 1);
+    assert!(
+        !fixture
+            .run(&["workflow", "unblock", "orders", "file"])
+            .status
+            .success()
+    );
 }
