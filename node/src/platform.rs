@@ -90,6 +90,9 @@ pub(crate) use {
 /// How long the metadata store may take to transfer leadership and close.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How long closing the log may take, so that a disk that hangs does not keep the node alive.
+const LOG_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// How long handing over the buffer groups may take, and closing their replicas.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -606,7 +609,10 @@ impl PlatformNode {
         {
             tracing::warn!("timed out closing the metadata store");
         }
-        data_log::close(self.context.log.clone()).await;
+        let closing = data_log::close(self.context.log.clone());
+        if tokio::time::timeout(LOG_TIMEOUT, closing).await.is_err() {
+            tracing::warn!("timed out closing the log; the next start recovers it");
+        }
         if has_left_rotation {
             marked_down.await;
         }

@@ -190,6 +190,21 @@ async fn elect(replica: &Replica) -> io::Result<()> {
 async fn install(replica: &Replica, request: Install) -> io::Result<SnapshotResponse<u64>> {
     let Install { vote, state } = request;
     let snapshot = state.to_snapshot()?;
+
+    // On a slow disk, earlier entries may still be queued. Applying them would spoil the received
+    // segments after this check, and that stops the replica.
+    let committed = replica
+        .raft
+        .with_raft_state(|state| state.committed)
+        .await
+        .map_err(io::Error::other)?;
+    let mut metrics = replica.raft.metrics();
+    drop(
+        metrics
+            .wait_for(|metrics| metrics.last_applied >= committed)
+            .await,
+    );
+
     let files = Arc::clone(&replica.files);
     if !blocking(move || Ok(files.missing_segments(&state).is_empty())).await? {
         return Err(io::Error::other("a segment of the snapshot is incomplete"));

@@ -62,6 +62,7 @@ struct HeldLease {
     requested_at: Duration,
     /// When the latest renewal was sent, while it is unanswered.
     renewing_since: Option<Duration>,
+    is_renewed: bool,
     lost: CancellationToken,
 }
 
@@ -206,6 +207,7 @@ impl LeaseKeeper {
             first_epoch: grant.since,
             requested_at,
             renewing_since: None,
+            is_renewed: true,
             lost: lost.clone(),
         };
         if let Some(previous) = self.lock().insert(name.to_owned(), lease) {
@@ -256,6 +258,13 @@ impl LeaseKeeper {
             count_workflow_leases(&held),
             !has_abandoned && !held.values().any(is_late),
         )
+    }
+
+    /// Stops renewing a lease, so that it ends even if it is never released.
+    pub(crate) fn let_expire(&self, name: &str) {
+        if let Some(held) = self.lock().get_mut(name) {
+            held.is_renewed = false;
+        }
     }
 
     pub(crate) fn holds(&self, name: &str) -> bool {

@@ -26,13 +26,14 @@ pub(crate) async fn workflows(context: &PlatformContext) -> BTreeMap<String, Str
         .collect();
 
     let mut statuses = cluster_status::reported(context, None).await;
-    let reported_ms: BTreeMap<_, _> = statuses
-        .iter()
-        .map(|(id, reported)| (id.clone(), reported.status.at_ms))
-        .collect();
     cluster_status::explain_unassigned(context, &mut statuses, None).await;
 
     let now_ms = context.store().now_ms();
+    let caveat = if context.store().health().writable {
+        ""
+    } else {
+        " (this node's metadata may be out of date; also ask another node)"
+    };
     let mut stalled = BTreeMap::new();
     for workflow in context
         .registry()
@@ -42,29 +43,30 @@ pub(crate) async fn workflows(context: &PlatformContext) -> BTreeMap<String, Str
     {
         let id: &str = &workflow.key.id;
         let status = statuses.remove(id).map(|reported| reported.status);
-        let epoch = leases.get(id).map(|lease| lease.epoch);
-        let changed_ms = workflow
-            .changed_ms
-            .max(reported_ms.get(id).copied().unwrap_or(0));
+        let lease = leases.get(id);
+        let epoch = lease.map(|lease| lease.epoch);
+        // An epoch is also the time at which its lease was granted, and a release sets the expiry.
+        let changed_hands_ms = lease.map_or(0, |lease| match lease.owner {
+            Some(_) => lease.epoch,
+            None => lease.until_ms,
+        });
+        let is_overdue = now_ms >= workflow.changed_ms.max(changed_hands_ms) + START_TIME_MS;
 
         let is_stalled = match status.as_ref().map(|status| (status.state, status.epoch)) {
             Some((WorkflowState::Failed, _)) => true,
             Some((WorkflowState::Completed, _)) => false,
-            // A report under an earlier epoch is the previous owner's. An epoch is also the time at
-            // which its lease was granted.
+            // A report under an earlier epoch is the previous owner's.
             Some((
                 WorkflowState::Running | WorkflowState::Probing | WorkflowState::Draining,
                 reported,
-            )) => {
-                epoch.is_some_and(|epoch| reported < Some(epoch) && now_ms >= epoch + START_TIME_MS)
-            }
-            _ => now_ms >= changed_ms + START_TIME_MS,
+            )) => is_overdue && reported < epoch,
+            _ => is_overdue,
         };
         if is_stalled && RegistryEntity::read(&workflow).is_ok_and(|entity| entity.is("active")) {
             let reason = status
                 .and_then(|status| status.reason)
-                .unwrap_or_else(|| "its owner has not started it".to_owned());
-            stalled.insert(id.to_owned(), reason);
+                .unwrap_or_else(|| "its owner is slow to start or to stop it".to_owned());
+            stalled.insert(id.to_owned(), reason + caveat);
         }
     }
     stalled

@@ -319,8 +319,18 @@ impl WorkflowWorker {
             .collect();
         for id in undesired {
             if let Some(running) = self.running.remove(&id) {
+                let is_fleeing = !desired.contains_key(&id)
+                    && self.desired.is_active(&id)
+                    && self.context.metadata.fitness.own().is_straggler;
+                if is_fleeing {
+                    // I14: an orderly stop takes several syncs. The next owner must not wait for
+                    // them longer than it would after a crash.
+                    self.context.leases.let_expire(&workflow_lease_name(&id));
+                }
+
                 let why = match desired.get(&id) {
                     Some(_) => "its definition changed, so it will restart",
+                    None if is_fleeing => "this node's disk is too slow",
                     None if self.desired.exists(&id) => {
                         "it is inactive or assigned to another worker"
                     }

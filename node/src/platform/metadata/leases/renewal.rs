@@ -77,11 +77,14 @@ impl LeaseKeeper {
                 Some(sent_at) => sent_at + self.ttl / 6,
                 None => held.requested_at + age,
             };
-            now + RENEW_TICK >= due_at
+            held.is_renewed && now + RENEW_TICK >= due_at
         });
 
         let mut due = Vec::new();
-        for (name, held) in leases.iter_mut().filter(|_| is_any_due) {
+        for (name, held) in leases
+            .iter_mut()
+            .filter(|(_, held)| is_any_due && held.is_renewed)
+        {
             held.renewing_since = Some(now);
             due.push((name.clone(), held.epoch));
         }

@@ -166,6 +166,18 @@ async fn i5_a_late_answer_does_not_revive_an_abandoned_lease() {
     assert!(!keeper.holds("l"));
 }
 
+#[tokio::test(start_paused = true)]
+async fn i14_a_lease_that_is_left_to_expire_ends_while_others_are_renewed() {
+    let keeper = leases(&slow_store([]), 1);
+    keeper.acquire("kept").await.unwrap();
+    keeper.acquire("left").await.unwrap();
+    keeper.let_expire("left");
+
+    let hold = async { tokio::join!(keeper.keep_renewing(), keeper.abandon_when_overdue()) };
+    tokio::time::timeout(keeper.ttl, hold).await.unwrap_err();
+    assert!(keeper.holds("kept") && !keeper.holds("left"));
+}
+
 #[tokio::test]
 async fn i5_ownership_excludes_epochs_before_another_owner() {
     let store = slow_store([]);
