@@ -153,9 +153,14 @@ impl SpareInventory {
         }
         self.ready.push(spare);
         while self.ready_bytes() > self.ready_bytes_max() {
-            let smallest = (0..self.ready.len()).min_by_key(|index| self.ready[*index].capacity);
-            let Some(smallest) = smallest else { break };
-            self.surplus.push(self.ready.swap_remove(smallest));
+            // Files of the usual size stay, even beside larger ones. Otherwise `take_surplus` would
+            // find them needed and add them again, without end.
+            let evicted = (0..self.ready.len()).min_by_key(|index| {
+                let capacity = self.ready[*index].capacity;
+                (capacity == self.sizes.segment_bytes, capacity)
+            });
+            let Some(evicted) = evicted else { break };
+            self.surplus.push(self.ready.swap_remove(evicted));
         }
     }
 
@@ -234,6 +239,18 @@ mod tests {
             "there is capacity for them again"
         );
         assert_eq!(spares.ready_bytes(), 31 * 4);
+    }
+
+    #[test]
+    fn an_oversized_file_gives_way_to_one_of_the_usual_size() {
+        let mut spares = SpareInventory::new(SIZES);
+        for capacity in [16, 128, 64] {
+            spares.add(file(capacity));
+        }
+
+        assert_eq!(spares.ready_bytes(), 64);
+        assert_eq!(spares.take_surplus(), Some(file(128)));
+        assert_eq!(spares.take_surplus(), None);
     }
 
     #[test]
