@@ -89,8 +89,9 @@ impl fmt::Display for CapacityShortage {
                 write!(
                     f,
                     "the workflow has reached its {} MiB quota in the write-ahead log; {hint}, \
-                     or raise `buffer.bytes`",
-                    limit >> 20
+                     or raise `buffer.bytes`; without it, the quota shrinks as the backlogs of \
+                     other workflows grow",
+                    limit.div_ceil(1 << 20)
                 )
             }
             Self::Ring => f.write_str(
