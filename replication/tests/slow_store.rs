@@ -163,8 +163,11 @@ fn i14_a_slow_store_leader_hands_over_for_good() {
         cluster.spawn(leader, async move {
             store.transfer_leader(Some(&successor.to_string())).await
         });
-        let time = time_to_renew(&mut cluster, third);
-        assert!(time < RENEWAL_WINDOW, "{time:?}");
+        let end = now() + secs(6);
+        while now() < end {
+            let time = time_to_renew(&mut cluster, third);
+            assert!(time < RENEWAL_WINDOW, "{time:?}");
+        }
 
         let term = cluster.term();
         cluster.run_for(secs(8));

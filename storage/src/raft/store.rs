@@ -28,7 +28,9 @@ pub async fn renew_leases(
     let node = &store.node;
     let deadline = Instant::now() + timeout;
     let previous = node.renewed_index.load(Ordering::Relaxed);
-    if !node.wait_applied(previous, deadline).await {
+    // A renewal that is sent much later could prolong a lease that its owner has given up.
+    let send_by = Instant::now() + timeout / 10;
+    if !node.wait_applied(previous, send_by).await {
         return Err(StoreError::unavailable(
             "this node is lagging behind the leader",
             Duration::ZERO,

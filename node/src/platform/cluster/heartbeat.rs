@@ -3,14 +3,16 @@
 use hermod_api::platform::DiskSpace;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreOperation, StoreTransaction,
+    registry::WorkerRecord,
 };
 use serde_json::{Map, Value, json};
 
 use crate::platform::{
     base::{
         assignment::ShardingStrategy,
+        node_id::parse_hex,
         worker_record::{
-            DISK, FIRST_RUN, LAST_SEEN, REMOTE, SHARD, SLOW_SYNC, STRAGGLER, UP_SINCE, millis,
+            self, DISK, FIRST_RUN, LAST_SEEN, REMOTE, SHARD, SLOW_SYNC, STRAGGLER, UP_SINCE, millis,
         },
     },
     context::PlatformContext,
@@ -86,8 +88,27 @@ pub(crate) async fn heartbeat_operation(
 
 /// Returns whether this worker leaves to others the workflows that they can run. Workers of earlier
 /// releases would not take them.
-pub(crate) fn is_straggler(context: &PlatformContext) -> bool {
+fn is_straggler(context: &PlatformContext) -> bool {
     context.metadata.fitness.own().is_straggler && context.compatibility.all_support(SLOW_DISKS)
+}
+
+/// Returns whether a worker is a straggler. Its heartbeat says so only once its slow copy of the
+/// store has caught up, so what it has said directly counts too.
+pub(crate) fn is_known_straggler(context: &PlatformContext, worker: &WorkerRecord) -> bool {
+    let fitness = &context.metadata.fitness;
+    let report = if worker.id == context.guid {
+        Some(fitness.own())
+    } else {
+        worker
+            .node
+            .as_deref()
+            .and_then(parse_hex)
+            .and_then(|node| fitness.peers().remove(&node))
+    };
+
+    worker_record::is_straggler(worker)
+        || (report.is_some_and(|report| report.is_straggler)
+            && context.compatibility.all_support(SLOW_DISKS))
 }
 
 fn record_uptime(context: &PlatformContext, document: &mut Map<String, Value>, now_ms: u64) {

@@ -134,10 +134,7 @@ impl LiveWorkers {
             if !worker_record::is_live(&worker, now_ms, context.ttl) {
                 continue;
             }
-            // This node does not wait for its own heartbeat to reach its slow copy of the store.
-            if worker_record::is_straggler(&worker)
-                || (worker.id == context.guid && heartbeat::is_straggler(context))
-            {
+            if heartbeat::is_known_straggler(context, &worker) {
                 stragglers.insert(worker.id.clone());
             } else if worker_record::shard(&worker).is_none() {
                 has_substitute = true;
