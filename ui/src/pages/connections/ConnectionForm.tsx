@@ -162,7 +162,8 @@ function SaveAsConnection({ value, onSaved }: { value: JsonObject; onSaved: (id:
 }
 
 /** Delivery settings. Expanded if any is set or invalid. */
-function Delivery({ schema, side, value, onChange, problems }: Props & { schema: Schema }) {
+function Delivery({ schema, ...props }: Props & { schema: Schema }) {
+  const { side, value, problems } = props;
   const names = Object.keys(schema.properties ?? {});
   const isTouched = names.some(
     (name) => value[name] !== undefined || problemsAt(problems, `/${name}`).length > 0,
@@ -172,13 +173,26 @@ function Delivery({ schema, side, value, onChange, problems }: Props & { schema:
       <Text size="sm" c="dimmed">
         {text.deliveryHint[side]}
       </Text>
-      <ObjectField
-        schema={schema}
-        label={text.delivery}
-        pointer=""
-        value={Object.fromEntries(Object.entries(value).filter(([name]) => names.includes(name)))}
-        onChange={(next) => onChange({ ...without(value, names), ...(next as JsonObject | undefined) })}
-      />
+      <DeliveryFields {...props} names={names} />
     </Fold>
+  );
+}
+
+/** The fields appear at once, and their descriptions are downloaded only when they are shown. */
+function DeliveryFields({ side, connector, value, onChange, names }: Props & { names: string[] }) {
+  const { data: descriptions } = useQuery({
+    queryKey: ["delivery-descriptions"],
+    queryFn: async () => (await import("../../text/delivery")).deliveryText,
+    staleTime: Infinity,
+  });
+  const schema = deliverySchema(side, connector, (key) => descriptions?.[key] ?? "") ?? {};
+  return (
+    <ObjectField
+      schema={schema}
+      label={text.delivery}
+      pointer=""
+      value={Object.fromEntries(Object.entries(value).filter(([name]) => names.includes(name)))}
+      onChange={(next) => onChange({ ...without(value, names), ...(next as JsonObject | undefined) })}
+    />
   );
 }

@@ -1,37 +1,45 @@
 import type { Connector, Side } from "../../api/connections";
 import type { Schema } from "../../forms/schema";
 import { member, type Json } from "../../format/exact";
-import { deliveryText as text } from "../../text/delivery";
+import type { deliveryText } from "../../text/delivery";
+
+type Describe = (key: keyof typeof deliveryText) => string;
 
 /** The batch size if neither the document nor the connector sets one. */
 const BATCH = { messages: 500, bytes: 1_048_576 } as const;
 
 /** The schema of the settings outside `config`; `undefined` if none applies to the connector. */
-export function deliverySchema(side: Side, connector: Connector | undefined): Schema | undefined {
-  if (side === "sinks") return sinkSchema(connector);
+export function deliverySchema(
+  side: Side,
+  connector: Connector | undefined,
+  describe: Describe = () => "",
+): Schema | undefined {
+  if (side === "sinks") return sinkSchema(connector, describe);
   // A push source rejects an oversized message, so the sender keeps it.
-  return member(connector?.promises as Json | undefined, "push") === true ? undefined : SOURCE_SCHEMA;
+  return member(connector?.promises as Json | undefined, "push") === true
+    ? undefined
+    : sourceSchema(describe);
 }
 
-const SOURCE_SCHEMA: Schema = {
+const sourceSchema = (describe: Describe): Schema => ({
   type: "object",
   properties: {
     on_oversized: {
       oneOf: [
         {
           const: "dead_letter",
-          description: text.oversizedDeadLetter,
+          description: describe("oversizedDeadLetter"),
         },
-        { const: "stop", description: text.oversizedStop },
+        { const: "stop", description: describe("oversizedStop") },
       ],
       default: "dead_letter",
-      description: text.oversized,
+      description: describe("oversized"),
     },
   },
-};
+});
 
 /** The schema is the same for all sinks, but some connectors have their own default batch size. */
-function sinkSchema(connector: Connector | undefined): Schema {
+function sinkSchema(connector: Connector | undefined, describe: Describe): Schema {
   const connectorBatch = member(connector?.promises as Json | undefined, "batch");
   const size = (name: keyof typeof BATCH) => member(connectorBatch, name) ?? BATCH[name];
   return {
@@ -39,72 +47,72 @@ function sinkSchema(connector: Connector | undefined): Schema {
     properties: {
       batch: {
         type: "object",
-        description: text.batch,
+        description: describe("batch"),
         properties: {
-          messages: { type: "integer", default: size("messages"), description: text.batchMessages },
+          messages: { type: "integer", default: size("messages"), description: describe("batchMessages") },
           bytes: {
             type: "integer",
             default: size("bytes"),
             "x-unit": "bytes",
-            description: text.batchBytes,
+            description: describe("batchBytes"),
           },
           wait: {
             type: "string",
             default: "0ms",
-            description: text.batchWait,
+            description: describe("batchWait"),
           },
         },
       },
       retry: {
         type: "object",
-        description: text.retry,
+        description: describe("retry"),
         properties: {
           max_retries: {
             type: "integer",
-            description: text.retries,
+            description: describe("retries"),
           },
           interval: {
             type: "string",
             default: "100ms",
-            description: text.interval,
+            description: describe("interval"),
           },
-          interval_max: { type: "string", default: "30s", description: text.intervalMax },
+          interval_max: { type: "string", default: "30s", description: describe("intervalMax") },
         },
       },
       on_outage: {
         oneOf: [
-          { const: "wait", description: text.outageWait },
-          { const: "dead_letter", description: text.outageDeadLetter },
+          { const: "wait", description: describe("outageWait") },
+          { const: "dead_letter", description: describe("outageDeadLetter") },
         ],
         default: "wait",
-        description: text.outage,
+        description: describe("outage"),
       },
-      dead_letter_after: { type: "string", description: text.deadLetterAfter },
+      dead_letter_after: { type: "string", description: describe("deadLetterAfter") },
       on_slow_sink: {
         oneOf: [
-          { const: "lag", description: text.slowLag },
-          { const: "block", description: text.slowBlock },
+          { const: "lag", description: describe("slowLag") },
+          { const: "block", description: describe("slowBlock") },
         ],
-        description: text.slow,
+        description: describe("slow"),
       },
       on_table_event: {
         oneOf: [
-          { const: "stop", description: text.tableStop },
-          { const: "ignore", description: text.tableIgnore },
+          { const: "stop", description: describe("tableStop") },
+          { const: "ignore", description: describe("tableIgnore") },
         ],
         default: "stop",
-        description: text.table,
+        description: describe("table"),
       },
       lanes: {
         type: "integer",
         minimum: 1,
         maximum: 256,
-        description: text.lanes,
+        description: describe("lanes"),
       },
       ordered: {
         type: "boolean",
         default: true,
-        description: text.ordered,
+        description: describe("ordered"),
       },
     },
   };

@@ -5,6 +5,7 @@ import { useCallbackRef, useDebouncedValue, useLocalStorage, useMediaQuery } fro
 import { lazy, Suspense, useEffect, useMemo, useState, type DragEvent } from "react";
 import type { LoadedWorkflow } from "../../api/workflows";
 import { useCan } from "../../app/session";
+import { NoteList } from "../../canvas/NoteList";
 import { DraftedContext } from "../../canvas/useConnections";
 import { Loading } from "../../components/Loaded";
 import { NoWorkerNotice } from "../../components/NoWorkerNotice";
@@ -20,6 +21,7 @@ import { EditorHeader, NewerVersionNotice } from "./EditorHeader";
 import { InspectorPlaceholder } from "./Inspector";
 import { MoreMenu } from "./MoreMenu";
 import { DRAG_TYPE, Palette } from "./Palette";
+import { EditableNoteList } from "./notes/EditableNoteList";
 import { ProblemList } from "./ProblemList";
 import { OverlayContext, useOverlayStore } from "./overlays";
 import { endSession, autosave, flushDraft, type EditSession } from "./session";
@@ -32,10 +34,6 @@ import { useGraph } from "./useGraph";
 const EditorCanvas = lazy(async () => ({ default: (await import("./EditorCanvas")).EditorCanvas }));
 const TextView = lazy(async () => ({ default: (await import("./TextView")).TextView }));
 const GraphList = lazy(async () => ({ default: (await import("./GraphList")).GraphList }));
-const NoteList = lazy(async () => ({ default: (await import("../../canvas/NoteList")).NoteList }));
-const EditableNoteList = lazy(async () => ({
-  default: (await import("./notes/EditableNoteList")).EditableNoteList,
-}));
 const SidePanel = lazy(async () => ({ default: (await import("./SidePanel")).SidePanel }));
 const PublishDialog = lazy(async () => ({ default: (await import("./PublishDialog")).PublishDialog }));
 
@@ -167,13 +165,11 @@ export function Workbench({
                       onAdd={canEdit ? workbench.editing.onAdd : undefined}
                     />
                   </Suspense>
-                  <Suspense>
-                    {canEdit ? (
-                      <EditableNoteList value={notes} notes={workbench.notes} />
-                    ) : (
-                      notes !== undefined && <NoteList notes={notes} title={noteText.title} />
-                    )}
-                  </Suspense>
+                  {canEdit ? (
+                    <EditableNoteList value={notes} notes={workbench.notes} />
+                  ) : (
+                    notes !== undefined && <NoteList notes={notes} title={noteText.title} />
+                  )}
                 </>
               )}
               {canEdit && <AddStep items={items} graph={graph} workbench={workbench} />}
