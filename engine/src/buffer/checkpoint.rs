@@ -154,7 +154,7 @@ impl Checkpointer {
         let mut last_checkpoint = self.last_checkpoint.lock().await;
         // The low mark comes first, so that the buffer is never trimmed past a stored cursor.
         let low_mark = self.progress.low();
-        let (cursors, settled) = self.progress.checkpoint(self.buffer.stream());
+        let (cursors, settled) = self.progress.checkpoint(self.buffer.stream(), self.epoch);
         let first_retained = match &self.retention {
             Some(retention) => retention.first_retained(low_mark.next).await,
             None => low_mark.next,

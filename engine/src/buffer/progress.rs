@@ -245,13 +245,18 @@ impl DeliveryProgress {
     }
 
     /// Returns every sink's cursor and its encoded settled ranges, as of one instant.
-    pub(crate) fn checkpoint(&self, stream: &str) -> (Vec<u64>, Vec<Option<Vec<u8>>>) {
+    pub(crate) fn checkpoint(&self, stream: &str, epoch: u64) -> (Vec<u64>, Vec<Option<Vec<u8>>>) {
         let state = self.lock();
         state
             .sinks
             .iter()
             .zip(&state.settled)
-            .map(|(sink, settled)| (sink.mark.next, settled.encode(stream, sink.mark.next)))
+            .map(|(sink, settled)| {
+                (
+                    sink.mark.next,
+                    settled.encode(stream, epoch, sink.mark.next),
+                )
+            })
             .unzip()
     }
 
@@ -284,6 +289,30 @@ impl DeliveryProgress {
         let mut low = self.low.subscribe();
         // The sender lives as long as `self`, so the wait cannot fail.
         let _closed = low.wait_for(|mark| mark.next >= next).await.is_err();
+    }
+
+    /// Waits until all sinks have settled some messages, even if an earlier one pins a cursor (I13).
+    pub(crate) async fn wait_until_settled(&self, seqs: Range<u64>) {
+        loop {
+            let advanced = self.advanced.notified();
+            let has_passed = self.low.borrow().next >= seqs.end;
+            if has_passed || self.is_settled_ahead(&seqs) {
+                return;
+            }
+            advanced.await;
+        }
+    }
+
+    /// Returns whether some cursors are behind the messages, but their sinks have settled them.
+    fn is_settled_ahead(&self, seqs: &Range<u64>) -> bool {
+        let state = self.lock();
+        let mut behind = state
+            .sinks
+            .iter()
+            .zip(&state.settled)
+            .filter(|(sink, _)| sink.mark.next < seqs.end)
+            .peekable();
+        behind.peek().is_some() && behind.all(|(_, settled)| settled.covers(seqs))
     }
 
     /// Waits until one sink has passed everything below `end()`, which may grow in the meantime.

@@ -32,6 +32,10 @@ impl Eviction {
         self.lock().offered.as_ref().map(|seqs| *seqs.start())
     }
 
+    pub(super) fn requested_seq(&self) -> Option<u64> {
+        self.lock().requested.as_ref().map(|seqs| *seqs.start())
+    }
+
     /// Accepts the offer, if there is one and it starts at `seq`.
     pub(super) fn request(&self, seq: Option<u64>) -> bool {
         let mut state = self.lock();

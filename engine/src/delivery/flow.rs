@@ -1,7 +1,10 @@
 //! Flow control for a sink: whether it is written to, and with what batch size.
 
 use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{
+        Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU32, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
@@ -18,6 +21,10 @@ use crate::{
     plan::{DeliveryPlan, OnOutage},
 };
 
+/// With `on_outage: dead_letter`, a service that responds is taken to be down only once this many
+/// requests have run out of retries, one after the other. Until then, every message is tried.
+pub(super) const EXHAUSTED_BEFORE_OUTAGE: u32 = 5;
+
 /// Flow control state shared by all writers of a sink.
 #[derive(Debug)]
 pub(crate) struct FlowControl {
@@ -27,6 +34,8 @@ pub(crate) struct FlowControl {
     waits_for_recovery: bool,
     controls: SinkControls,
     pub(super) eviction: Eviction,
+    /// How many batches ran out of retries since the last success.
+    exhausted: AtomicU32,
     keyed: Mutex<KeyedFlow>,
 }
 
@@ -46,6 +55,7 @@ impl FlowControl {
             waits_for_recovery: plan.on_outage == OnOutage::Wait,
             controls: SinkControls::default(),
             eviction: Eviction::default(),
+            exhausted: AtomicU32::default(),
             keyed: Mutex::default(),
         }
     }
@@ -135,6 +145,7 @@ impl FlowControl {
 
     /// Records that the sink accepted messages in a write started at the given time.
     pub(super) fn record_success(&self, messages: usize, started: Instant) {
+        self.exhausted.store(0, Relaxed);
         self.batch_size.record_latency(messages, started.elapsed());
         self.breaker.record_success(started);
     }
@@ -147,6 +158,14 @@ impl FlowControl {
     /// Records that the sink rejected messages and accepted none.
     pub(super) fn record_data_error(&self) {
         self.breaker.record_data_error();
+    }
+
+    pub(super) fn record_giving_up(&self) {
+        self.exhausted.fetch_add(1, Relaxed);
+    }
+
+    pub(super) fn keeps_giving_up(&self) -> bool {
+        self.exhausted.load(Relaxed) >= EXHAUSTED_BEFORE_OUTAGE
     }
 
     /// Records that the sink rejected a whole batch.

@@ -223,6 +223,7 @@ impl KeyedDelivery {
                 arrived,
                 conflict,
                 is_isolated: false,
+                is_chosen: false,
             };
             self.scheduler.queues.push(QueuedRecord {
                 ticket,
@@ -322,7 +323,7 @@ impl KeyedDelivery {
 
         if let Some(attempt) = output.attempt {
             self.idle_writers.push(attempt.writer);
-            self.report_failure(&attempt.request);
+            self.report_failure(&attempt.request, attempt.verdict);
             self.scheduler.finish(
                 attempt.request,
                 attempt.verdict,

@@ -11,7 +11,7 @@ use std::{
 use hermod_sdk::{SinkRecord, Text, fingerprint};
 use hermod_wal::{Batch, Log};
 
-use crate::storage::{cursor::StoredCursor, keys};
+use crate::storage::{cursor::StoredCursor, epoch, keys, settled::SettledRanges};
 
 /// A record's sequence number, and a hash of what tells it from others with that number.
 pub(super) type ParkedId = (u64, u64);
@@ -24,6 +24,8 @@ pub(super) struct ParkedRecords {
     stream: Text,
     prefix: String,
     cursor_name: String,
+    settled_name: String,
+    epoch: u64,
     /// How often earlier runs parked each record that this run has yet to read.
     earlier: Mutex<HashMap<ParkedId, u32>>,
 }
@@ -42,6 +44,8 @@ impl ParkedRecords {
             stream,
             prefix,
             cursor_name: keys::cursor(scope, sink),
+            settled_name: keys::settled(scope, sink),
+            epoch: epoch::latest(log, scope),
             earlier: Mutex::new(earlier),
         }
     }
@@ -72,13 +76,21 @@ impl ParkedRecords {
         true
     }
 
-    /// Adds records to the batch that dead-letters them (I3), and removes those behind the cursor.
+    /// Adds records to the batch that dead-letters them (I3), and removes those that are checkpointed.
     pub(super) fn record(&self, ids: &[ParkedId], batch: &mut Batch) {
         let cursor = self.log.register(&self.cursor_name);
         let cursor = cursor.and_then(|bytes| StoredCursor::from_bytes(&bytes));
         let next = cursor.map_or(0, |cursor| cursor.next);
+        let settled = self
+            .log
+            .register(&self.settled_name)
+            .and_then(|bytes| {
+                SettledRanges::decode(&bytes, &self.stream, self.epoch, &(next..u64::MAX))
+            })
+            .unwrap_or_default();
+
         for (name, value) in self.log.registers(&self.prefix) {
-            if decode(&value).all(|(seq, _)| seq < next) {
+            if decode(&value).all(|(seq, _)| seq < next || settled.contains(seq)) {
                 batch.unset(&name);
             }
         }

@@ -11,7 +11,11 @@ use super::{SinkDelivery, outcomes::OutcomeTally, pending_batch::PendingBatch};
 use crate::{
     buffer::progress::ProgressMark,
     plan::OnOutage,
-    primitives::{backoff::Backoff, stop::StopReason},
+    primitives::{
+        backoff::Backoff,
+        request_pool::{FailureClass, TransientFailure},
+        stop::StopReason,
+    },
 };
 
 /// The outcome of writing a batch.
@@ -51,6 +55,8 @@ pub(super) struct BatchRetryState {
     /// Whether a request with this batch may have reached the service. Its members are then fixed,
     /// because its idempotency key is made from them.
     may_have_arrived: bool,
+    /// Whether the service may also have processed it.
+    is_uncertain: bool,
     /// Why the latest attempt settled nothing.
     last_error: Option<(ErrorKind, String)>,
 }
@@ -61,6 +67,7 @@ impl BatchRetryState {
             backoff,
             outages: 0,
             may_have_arrived: false,
+            is_uncertain: false,
             last_error: None,
         }
     }
@@ -131,8 +138,7 @@ impl SinkDelivery {
                         self.handle_rejection(&mut batch, &error, attempts).await?
                     }
                     ErrorPolicy::Pause if self.should_give_up(attempts.outages, &batch) => {
-                        self.give_up(&mut batch, &error).await?;
-                        AttemptOutcome::GaveUp
+                        return self.give_up(batch, &error, started, attempts).await;
                     }
                     ErrorPolicy::Pause | ErrorPolicy::Stop => {
                         self.await_retry(&batch, &error, started, attempts).await?;
@@ -166,6 +172,10 @@ impl SinkDelivery {
         attempts: &mut BatchRetryState,
     ) -> Result<(), StopReason> {
         attempts.outages += 1;
+        attempts.is_uncertain |= matches!(
+            TransientFailure::from(error).class,
+            FailureClass::TimedOut | FailureClass::Uncertain
+        );
         attempts.may_have_arrived |= !matches!(
             error.request_failure(),
             None | Some(RequestFailure::NotSent)
@@ -376,14 +386,28 @@ impl SinkDelivery {
         ))
     }
 
+    /// Dead-letters a batch that has no retries left. If the service has refused it, one message may
+    /// be the cause, so it is bisected instead until that looks like an outage.
     async fn give_up(
         &self,
-        batch: &mut PendingBatch,
+        mut batch: PendingBatch,
         error: &ConnectorError,
-    ) -> Result<(), StopReason> {
+        started: Instant,
+        attempts: &BatchRetryState,
+    ) -> Result<BatchWriteEnd, StopReason> {
+        let is_refused =
+            !attempts.is_uncertain && TransientFailure::from(error).class == FailureClass::Refused;
+        if is_refused && batch.is_divisible() && !self.flow.keeps_giving_up() {
+            let (first, second) = batch.bisect();
+            return Ok(BatchWriteEnd::Split(first, second));
+        }
+
+        self.flow.record_giving_up();
         self.reporter.mark_unreachable();
         self.reporter.record_retries_exhausted();
-        self.dead_letter_all(batch, error.kind(), &error.report())
-            .await
+        self.dead_letter_all(&mut batch, error.kind(), &error.report())
+            .await?;
+        self.flow.back_off(started, Duration::ZERO).await;
+        Ok(self.end_batch(&batch))
     }
 }

@@ -1,6 +1,7 @@
 //! Entry point for pushed messages. A request succeeds only once I1 holds.
 
 use std::{
+    ops::Range,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU8, Ordering},
@@ -278,7 +279,7 @@ impl Ingress {
         }
         self.stamp(&mut messages);
         let has_key = fingerprint::take_mark(&mut messages);
-        let next_sequence = match self.idempotency().filter(|_| has_key) {
+        let seqs = match self.idempotency().filter(|_| has_key) {
             // Boxed, so that it does not enlarge the future of requests without a key.
             Some(store) => Box::pin(self.append_once(store, messages)).await?,
             None => self.append(messages, None).await?,
@@ -288,18 +289,18 @@ impl Ingress {
             AcknowledgmentLevel::Delivered => tokio::select! {
                 biased;
                 // I1: respond only after every sink has confirmed, or the dead letter is on disk.
-                () = progress.wait_until_passed(next_sequence) => Ok(()),
+                () = progress.wait_until_settled(seqs) => Ok(()),
                 () = stopped.cancelled() => Err(SubmitError::Unknown),
             },
         }
     }
 
-    /// Like [`Self::append`], unless the request is a repeat.
+    /// Like [`Self::append`], unless the request is a repeat, which may be anywhere in the buffer.
     async fn append_once(
         &self,
         store: &Arc<IdempotencyStore>,
         messages: Vec<Message>,
-    ) -> Result<u64, SubmitError> {
+    ) -> Result<Range<u64>, SubmitError> {
         let fingerprint = fingerprint::of(self.protocol(), self.source().path(), &messages);
         let lookup = tokio::select! {
             biased;
@@ -308,7 +309,7 @@ impl Ingress {
         };
         match lookup {
             Ok(KeyLookup::New(claim)) => self.append(messages, Some(claim)).await,
-            Ok(KeyLookup::Repeat { buffer_end }) => Ok(buffer_end),
+            Ok(KeyLookup::Repeat { buffer_end }) => Ok(0..buffer_end),
             Err(KeyLookupError::Overloaded) => {
                 Err(self.reject_as_full(CapacityShortage::Throughput))
             }
@@ -318,13 +319,12 @@ impl Ingress {
         }
     }
 
-    /// Adds messages to the buffer, durably unless it is a ring. Returns the sequence number after
-    /// the last one.
+    /// Adds messages to the buffer, durably unless it is a ring. Returns their sequence numbers.
     async fn append(
         &self,
         mut messages: Vec<Message>,
         claim: Option<KeyClaim>,
-    ) -> Result<u64, SubmitError> {
+    ) -> Result<Range<u64>, SubmitError> {
         let admission = self.shared.gate.enter()?;
         if let Some(source_step) = &self.shared.source_step {
             for message in &mut messages {
@@ -333,11 +333,15 @@ impl Ingress {
         }
         let records = messages.len();
         let count = || self.shared.backpressure.status.count_read(records);
+        let rows: usize = messages.iter().map(Message::row_count).sum();
+        let seqs = |next: u64| next.saturating_sub(rows as u64)..next;
         let file = match &self.shared.buffer {
             WorkflowBuffer::File(file) => file,
             WorkflowBuffer::Ring(ring) => {
                 let next_sequence = ring.try_push(messages).inspect(|_| count());
-                return next_sequence.map_err(|_| self.reject_as_full(CapacityShortage::Ring));
+                return next_sequence
+                    .map(seqs)
+                    .map_err(|_| self.reject_as_full(CapacityShortage::Ring));
             }
         };
         // I1: respond only after the group commit is synced.
@@ -355,7 +359,7 @@ impl Ingress {
         match outcome {
             Ok(()) => {
                 count();
-                Ok(next_sequence)
+                Ok(seqs(next_sequence))
             }
             Err(AppendError::Full) => Err(self.reject_as_full(CapacityShortage::Log)),
             // I7: the outcome of a failed sync is unknown; the batch may reappear after a crash.

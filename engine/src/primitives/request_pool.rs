@@ -29,7 +29,7 @@ pub(crate) const REQUESTS_MAX: usize = 256;
 const RATE_MARGIN: f64 = 1.04;
 
 /// A start that is late by up to this much, as timers are, does not lower the rate.
-const TIMER_SLACK: Duration = Duration::from_millis(10);
+const TIMER_SLACK: Duration = Duration::from_millis(20);
 
 /// A request that is turned away this often while others succeed has a limit of its own, and no
 /// longer slows the whole destination.
@@ -220,7 +220,7 @@ impl RequestPool {
             FailureClass::Throttled => self.throttle(key, failure.retry_after, started, now),
             FailureClass::Unreachable => self.health.record_failure(None, now),
             // The message is to blame, which says nothing about the destination.
-            _ if history.failures_among_successes() > 0 => {}
+            _ if history.is_to_blame() => {}
             FailureClass::TimedOut => {
                 self.limit.shrink(started, now);
                 self.health.record_failure(Some(key), now);

@@ -253,8 +253,12 @@ fn have_reached(workflow: &Workflow, sinks: &[Text], seq: u64) -> bool {
         .sinks
         .iter()
         .zip(cursors)
-        .all(|(sink, cursor)| {
+        .enumerate()
+        .all(|(index, (sink, cursor))| {
             cursor >= seq
+                || workflow
+                    .progress()
+                    .with_settled(index, |settled| settled.reaches(seq))
                 || !sinks.contains(&sink.id)
                 || sink.factory.terms().confirms_later.is_some()
         })

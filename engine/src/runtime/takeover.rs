@@ -79,6 +79,8 @@ pub enum StartError {
 /// The state that an owner acquires when it takes over a workflow.
 pub(crate) struct WorkflowTakeover {
     pub(crate) epoch: u64,
+    /// Epoch of the last run in this log, or 0.
+    pub(crate) previous_epoch: u64,
     /// Scope of the buffer's data in the log: the workflow ID, or the name of an orphaned buffer.
     pub(crate) scope: Text,
     pub(crate) buffer: WorkflowBuffer,
@@ -109,6 +111,7 @@ pub(crate) fn in_memory(plan: &ExecutionPlan) -> Result<WorkflowTakeover, StartE
     let epoch = epoch::next(0);
     Ok(WorkflowTakeover {
         epoch,
+        previous_epoch: 0,
         scope: plan.id.clone(),
         buffer: ring_buffer(RingLimits { messages, bytes }),
         cursors: vec![0; plan.sinks.len()],
@@ -191,6 +194,7 @@ pub(crate) async fn take_over(
     tracing::debug!(workflow = %plan.id, epoch, fresh, end, low, "took over the workflow");
     Ok(WorkflowTakeover {
         epoch,
+        previous_epoch: latest,
         scope: plan.id.clone(),
         buffer,
         cursors,
@@ -315,6 +319,7 @@ pub(crate) async fn take_over_orphan(
         droppable_sinks,
     )?;
     let cursors = cursors(log.log(), plan, scope, &buffer, end);
+    let previous_epoch = epoch::latest(log.log(), scope);
     let min_cursor = cursors.iter().copied().min().unwrap_or(end);
     let versions = versions(log, plan, scope, false, &buffer, min_cursor)?;
     log.append(|| {
@@ -326,6 +331,7 @@ pub(crate) async fn take_over_orphan(
     .await?;
     Ok(WorkflowTakeover {
         epoch,
+        previous_epoch,
         scope: scope.into(),
         buffer,
         cursors,

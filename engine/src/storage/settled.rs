@@ -1,9 +1,9 @@
 //! The messages that a sink has settled ahead of its cursor, and their stored form.
 //!
-//! The register is a list of LEB128 numbers: the format, a hash of the buffer's name, the cursor,
-//! and then for each entry its distance from the previous one and its length. A length of 0 marks a
-//! message of which only some records are settled. Its digest, a number of words and those words of
-//! a bit set follow.
+//! The register is a list of LEB128 numbers: the format, a hash of the buffer's name, the epoch,
+//! the cursor, and then for each entry its distance from the previous one and its length. A length of
+//! 0 marks a message of which only some records are settled. Its digest, a number of words and those
+//! words of a bit set follow.
 //!
 //! Forgetting all entries from some point on is always safe: each key then repeats a suffix of its
 //! messages, in order (I4).
@@ -30,7 +30,30 @@ enum SettledEntry {
 
 impl SettledRanges {
     pub(crate) fn contains(&self, seq: u64) -> bool {
-        matches!(self.0.range(..=seq).next_back(), Some((_, SettledEntry::Until(end))) if seq < *end)
+        self.covers(&(seq..seq + 1))
+    }
+
+    pub(crate) fn covers(&self, seqs: &Range<u64>) -> bool {
+        let entry = self.0.range(..=seqs.start).next_back();
+        matches!(entry, Some((_, SettledEntry::Until(end))) if seqs.end <= *end)
+    }
+
+    /// Returns whether anything from a sequence number on is settled.
+    pub(crate) fn reaches(&self, seq: u64) -> bool {
+        self.contains(seq) || self.0.range(seq..).next().is_some()
+    }
+
+    /// Returns the ranges that [`verify_parts`](Self::verify_parts) cannot take back.
+    pub(crate) fn certain(&self) -> Self {
+        let whole = self
+            .0
+            .iter()
+            .take_while(|(_, entry)| matches!(entry, SettledEntry::Until(_)));
+        Self(
+            whole
+                .map(|(start, entry)| (*start, entry.clone()))
+                .collect(),
+        )
     }
 
     pub(crate) fn contains_part(&self, seq: u64, part: usize) -> bool {
@@ -95,12 +118,12 @@ impl SettledRanges {
     }
 
     /// Returns the register that belongs to a cursor, or `None` if nothing is settled ahead of it.
-    pub(crate) fn encode(&self, stream: &str, cursor: u64) -> Option<Vec<u8>> {
+    pub(crate) fn encode(&self, stream: &str, epoch: u64, cursor: u64) -> Option<Vec<u8>> {
         if self.0.is_empty() {
             return None;
         }
 
-        let mut bytes = header(stream, cursor);
+        let mut bytes = header(stream, epoch, cursor);
         let mut previous = cursor;
         for (start, entry) in self.0.range(cursor..) {
             let complete = bytes.len();
@@ -124,10 +147,15 @@ impl SettledRanges {
         Some(bytes)
     }
 
-    /// Returns `None` unless the register was written together with the cursor at which `backlog`
-    /// starts. An earlier release moves the cursor and leaves this register behind.
-    pub(crate) fn decode(bytes: &[u8], stream: &str, backlog: &Range<u64>) -> Option<Self> {
-        let mut rest = bytes.strip_prefix(header(stream, backlog.start).as_slice())?;
+    /// Returns `None` unless the run with this epoch wrote the register, with the cursor at which
+    /// `backlog` starts. I4: an earlier release ignores it, and may have repeated older messages.
+    pub(crate) fn decode(
+        bytes: &[u8],
+        stream: &str,
+        epoch: u64,
+        backlog: &Range<u64>,
+    ) -> Option<Self> {
+        let mut rest = bytes.strip_prefix(header(stream, epoch, backlog.start).as_slice())?;
         let mut entries = BTreeMap::new();
         let mut previous = backlog.start;
         while !rest.is_empty() {
@@ -151,11 +179,11 @@ impl SettledRanges {
     }
 }
 
-fn header(stream: &str, cursor: u64) -> Vec<u8> {
+fn header(stream: &str, epoch: u64, cursor: u64) -> Vec<u8> {
     let mut bytes = Vec::new();
     put_numbers(
         &mut bytes,
-        &[FORMAT, fingerprint(stream.as_bytes()), cursor],
+        &[FORMAT, fingerprint(stream.as_bytes()), epoch, cursor],
     );
     bytes
 }
@@ -203,11 +231,12 @@ mod tests {
                 let expected = ranges.iter().any(|(start, length)| (*start..start + length).contains(&seq));
                 prop_assert_eq!(settled.contains(seq), expected);
             }
-            let bytes = settled.encode("a", cursor).unwrap();
-            prop_assert_eq!(SettledRanges::decode(&bytes, "a", &(cursor..400)), Some(settled));
-            prop_assert_eq!(SettledRanges::decode(&bytes, "b", &(cursor..400)), None);
-            prop_assert_eq!(SettledRanges::decode(&bytes, "a", &(cursor + 1..400)), None);
-            prop_assert_eq!(SettledRanges::decode(&bytes, "a", &(cursor..300)), None);
+            let bytes = settled.encode("a", 1, cursor).unwrap();
+            prop_assert_eq!(SettledRanges::decode(&bytes, "a", 1, &(cursor..400)), Some(settled));
+            prop_assert_eq!(SettledRanges::decode(&bytes, "b", 1, &(cursor..400)), None);
+            prop_assert_eq!(SettledRanges::decode(&bytes, "a", 2, &(cursor..400)), None);
+            prop_assert_eq!(SettledRanges::decode(&bytes, "a", 1, &(cursor + 1..400)), None);
+            prop_assert_eq!(SettledRanges::decode(&bytes, "a", 1, &(cursor..300)), None);
         }
     }
 
@@ -218,8 +247,8 @@ mod tests {
             settled.insert(gap * 1000 + 1..gap * 1000 + 1000);
         }
 
-        let bytes = settled.encode("a", 0).unwrap();
-        let stored = SettledRanges::decode(&bytes, "a", &(0..u64::MAX)).unwrap();
+        let bytes = settled.encode("a", 1, 0).unwrap();
+        let stored = SettledRanges::decode(&bytes, "a", 1, &(0..u64::MAX)).unwrap();
         assert!(bytes.len() <= BYTES_MAX);
         assert!(stored.contains(16_384_001) && !stored.contains(29_999_001));
     }

@@ -7,8 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_engine::{OnOutage, Workflow, WorkflowPlan};
+use hermod_engine::{OnOutage, Workflow, WorkflowPlan, WorkflowRunState};
 use hermod_sdk::{
+    Message,
     RequestFailure::{Answered, Interrupted, NotSent},
     RequestUnit,
 };
@@ -22,7 +23,8 @@ use super::{
     service::KeyedService,
 };
 use crate::kit::{
-    MemorySink, MemorySource, engine, numbered_messages, open_log, plan, pull_source, sink_plan,
+    MemorySink, MemorySource, engine, numbered_messages, open_log, plan, pull_source, push_source,
+    sink_plan,
 };
 
 const UNITS: [RequestUnit; 2] = [RequestUnit::Message, RequestUnit::Batch];
@@ -205,19 +207,30 @@ fn i14_message_expires_among_successes_but_not_in_an_outage() {
 
 #[test]
 fn i13_giving_up_takes_unsent_messages_along_only_in_an_outage() {
-    for lanes in [1, 8] {
+    for (unit, lanes) in [
+        (RequestUnit::Message, 1),
+        (RequestUnit::Message, 8),
+        (RequestUnit::Batch, 1),
+    ] {
         for (bad, failure) in [(7..10, Answered), (0..1000, Answered), (0..1000, NotSent)] {
-            let service = KeyedService::new(RequestUnit::Message, 50);
+            let service = KeyedService::new(unit, 50);
             let mut scenario = KeyedScenario::new(&service, 1000, lanes);
             scenario.plan.sinks[0].delivery.on_outage = OnOutage::DeadLetter;
             let expected = bad.len() as u64;
-            service.fail(move |numbers| bad.contains(&numbers[0]).then_some(failure));
+            service.fail(move |numbers| numbers.iter().any(|n| bad.contains(n)).then_some(failure));
 
             scenario.run(async |workflow| {
                 scenario.completion(workflow).await;
                 assert_eq!(workflow.status().dead_letters, Some(expected));
             });
-            assert!(service.state().requests.len() <= 1006);
+            let sent: BTreeSet<usize> = service.state().requests.concat().into_iter().collect();
+            let sends_all =
+                unit == RequestUnit::Batch || expected < 1000 || (lanes > 1 && failure == Answered);
+            assert_eq!(
+                sent.len() == 1000,
+                sends_all,
+                "{unit:?}, {lanes}, {failure:?}"
+            );
         }
     }
 }
@@ -227,7 +240,7 @@ fn i14_batch_that_may_have_arrived_is_repeated_unchanged() {
     for lanes in [1, 4] {
         let service = KeyedService::new(RequestUnit::Batch, 50);
         let scenario = KeyedScenario::new(&service, 1000, lanes);
-        let mut failures = [Interrupted].into_iter().chain([Answered; 40]);
+        let mut failures = [Interrupted].into_iter().chain([Answered; 20]);
         service.fail(move |_| failures.next());
 
         scenario.run(async |workflow| scenario.completion(workflow).await);
@@ -256,4 +269,55 @@ fn i13_operator_dead_letters_only_the_blocking_message() {
             assert!(accepted.into_iter().eq((0..200).filter(|n| *n != 37)));
         }
     }
+}
+
+#[test]
+fn i14_message_expires_after_the_others_have_ceased() {
+    let service = KeyedService::new(RequestUnit::Message, 20);
+    let mut scenario = KeyedScenario::new(&service, 200, 4);
+    scenario.plan.graph.nodes[1]
+        .config
+        .insert("dead_letter_after".to_owned(), 20_000.into());
+    service.fail(|numbers| numbers.contains(&7).then_some(Answered));
+
+    let accepted = scenario.run(async |workflow| scenario.completion(workflow).await);
+    assert_eq!(accepted.len(), 199);
+}
+
+#[test]
+fn i13_bad_message_in_every_batch_holds_up_only_its_key() {
+    for wait_ms in [0, 1000] {
+        let service = KeyedService::new(RequestUnit::Batch, 100);
+        let mut scenario = KeyedScenario::new(&service, 100, 4);
+        scenario.plan.sinks[0].delivery.batch.wait_ms = wait_ms;
+        service.fail(|numbers| numbers.iter().any(|n| n % 25 == 7).then_some(Answered));
+
+        scenario.run(async |workflow| {
+            until(workflow, || service.state().accepted.len() == 96).await;
+        });
+    }
+}
+
+#[test]
+fn i1_sender_waits_only_for_its_own_messages() {
+    let service = KeyedService::new(RequestUnit::Message, 2);
+    let mut scenario = KeyedScenario::new(&service, 0, 4);
+    scenario.plan.source = push_source();
+    service.fail(|numbers| numbers.contains(&0).then_some(Answered));
+
+    let accepted = scenario.run(async |workflow| {
+        until(workflow, || workflow.state() == WorkflowRunState::Running).await;
+        let ingress = workflow.ingress().unwrap();
+        let submit = |n: &'static str| ingress.submit(vec![Message::new(n, "{}").with_key(n)]);
+        let later = async {
+            until(workflow, || workflow.flows()[0].blocking_seq.is_some()).await;
+            submit("1").await.unwrap();
+        };
+        tokio::select! {
+            result = submit("0") => panic!("the failing message was answered: {result:?}"),
+            () = until(workflow, || false) => {}
+            () = later => {}
+        }
+    });
+    assert_eq!(accepted, [1]);
 }

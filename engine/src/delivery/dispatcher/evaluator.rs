@@ -31,6 +31,7 @@ use crate::{
     primitives::{compute::ComputePool, panics, stop::StopReason},
     storage::{
         envelope::{ReplayInfo, ReplayOf, ReplayTarget},
+        settled::SettledRanges,
         source_position,
     },
 };
@@ -102,6 +103,9 @@ struct GraphEvaluator {
     taps: Arc<TapRegistry>,
     out: EvaluationOutput,
     fetches: LookupFetches,
+    /// What earlier runs have settled ahead of each sink's cursor.
+    settled: Vec<SettledRanges>,
+    progress: Arc<DeliveryProgress>,
     gaps: RouteGaps,
     counters: EvaluatorCounters,
     tap_sessions: Vec<TapChunkSession>,
@@ -244,6 +248,10 @@ impl GraphEvaluator {
         out.by_sink.resize_with(cx.sinks.len(), Vec::new);
         Self {
             fetches: LookupFetches::new(cx.status.clone(), cx.workflow.clone()),
+            settled: (0..cx.sinks.len())
+                .map(|sink| cx.progress.with_settled(sink, |settled| settled.certain()))
+                .collect(),
+            progress: cx.progress,
             gaps: RouteGaps::new(cx.sinks.len()),
             filtered: cx.metrics.filtered.with_label_values(&[&*cx.workflow]),
             crash_watch: cx.crash_watch.filter(|_| cx.versions.computes()),

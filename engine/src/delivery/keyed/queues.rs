@@ -36,6 +36,8 @@ pub(super) struct RecordTicket {
     pub(super) conflict: Option<u64>,
     /// Whether it was in a batch that keeps crashing the process.
     pub(super) is_isolated: bool,
+    /// Whether it was in a batch that an operator chose to evict a message from.
+    pub(super) is_chosen: bool,
 }
 
 pub(super) struct QueuedRecord {

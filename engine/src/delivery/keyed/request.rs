@@ -25,6 +25,8 @@ pub(super) struct KeyedRequest {
     pub(super) refusals: u32,
     /// Whether the service may have processed one of the attempts.
     pub(super) is_uncertain: bool,
+    /// Whether it was split from a batch, in search of a bad record.
+    pub(super) is_half: bool,
     pub(super) error: Option<WriteFailure>,
 }
 
@@ -43,6 +45,7 @@ impl KeyedRequest {
             failures: 0,
             refusals: 0,
             is_uncertain: false,
+            is_half: false,
             error: None,
         }
     }

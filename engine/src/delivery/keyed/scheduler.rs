@@ -53,6 +53,10 @@ pub(super) struct KeyScheduler {
     exhausted: Option<(u32, Instant)>,
     /// The requests in flight that are known to fail while others succeed.
     suspects_in_flight: usize,
+    /// How many keys were taken out of refused batches since the last success.
+    trial_keys: u32,
+    /// Whether the latest failure had no response.
+    is_silent: bool,
     probes_oldest: bool,
 }
 
@@ -67,6 +71,8 @@ impl KeyScheduler {
             abandoned: Vec::new(),
             exhausted: None,
             suspects_in_flight: 0,
+            trial_keys: 0,
+            is_silent: false,
             probes_oldest: true,
         }
     }
@@ -152,7 +158,8 @@ impl KeyScheduler {
 
     fn next_first_at(&self, expects_more: bool) -> Option<Instant> {
         let is_idle = self.retries.is_empty() && self.pool.in_flight() == 0;
-        let start = if is_idle {
+        let tries_all = self.gives_up_in_outage() && !self.is_silent;
+        let start = if is_idle || tries_all {
             self.pool.next_slot()?
         } else {
             self.pool.next_start(AttemptKind::First)?

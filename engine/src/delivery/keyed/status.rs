@@ -4,11 +4,18 @@ use std::{ops::RangeInclusive, time::Duration};
 
 use tokio::time::Instant;
 
-use super::{KeyedDelivery, queues::KEYLESS, request::KeyedRequest};
+use super::{
+    KeyedDelivery,
+    queues::KEYLESS,
+    request::{AttemptVerdict, KeyedRequest},
+};
 use crate::{delivery::flow::KeyedFlow, observe::flow::BreakerState, plan::LaneKey};
 
 /// While other requests are in flight, one is reported once it has failed this often before.
 const FAILURES_BEFORE_REPORT: u32 = 2;
+
+/// A longer pause is reported at once. Shorter ones are routine under a quota per second.
+const SILENT_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// Order is the bottleneck once messages have waited for their turn this long.
 const ORDER_WAIT: Duration = Duration::from_secs(1);
@@ -27,7 +34,7 @@ pub(super) struct FailingRequest {
 
 impl KeyedDelivery {
     /// Reports an attempt's error, unless it may be one of a few scattered ones.
-    pub(super) fn report_failure(&mut self, request: &KeyedRequest) {
+    pub(super) fn report_failure(&mut self, request: &KeyedRequest, verdict: AttemptVerdict) {
         let (Some(error), Some(first), Some(last)) = (
             &request.error,
             request.records.first(),
@@ -36,7 +43,9 @@ impl KeyedDelivery {
             return;
         };
         let pool = &self.scheduler.pool;
-        if request.failures + first.rejections < FAILURES_BEFORE_REPORT
+        let pauses_all = matches!(verdict, AttemptVerdict::Failed(failure) if failure.retry_after > SILENT_PAUSE_MAX);
+        if !pauses_all
+            && request.failures + first.rejections < FAILURES_BEFORE_REPORT
             && pool.in_flight() > 1
             && !pool.is_down()
         {

@@ -45,6 +45,12 @@ impl RetryHistory {
         self.failures_among_successes
     }
 
+    /// Returns whether the message is the cause. A single failure after a success does not show
+    /// that, because it is also how an outage begins.
+    pub(crate) fn is_to_blame(&self) -> bool {
+        self.failures_among_successes > 1
+    }
+
     /// If the latest failure counts against the message, returns for how long it has been failing,
     /// without outages.
     pub(crate) fn blamed_for(&self) -> Option<Duration> {
@@ -166,15 +172,24 @@ impl DestinationHealth {
         let seen = history.successes_seen.replace(self.successes);
         let have_others_succeeded = seen.is_some_and(|seen| seen < self.successes);
         history.blamed_for = None;
-        if !have_others_succeeded || self.is_down() || class == FailureClass::Unreachable {
+        if self.is_down() || class == FailureClass::Unreachable {
             return;
         }
 
-        history.failures_among_successes = history.failures_among_successes.saturating_add(1);
-        if class != FailureClass::Throttled {
-            let (since, downtime) = *history.first_blamed.get_or_insert((now, self.downtime));
-            history.blamed_for = Some((now - since + downtime).saturating_sub(self.downtime));
+        history.failures_among_successes = history
+            .failures_among_successes
+            .saturating_add(have_others_succeeded.into());
+        if class == FailureClass::Throttled {
+            return;
         }
+
+        if have_others_succeeded {
+            history.first_blamed.get_or_insert((now, self.downtime));
+        }
+        // The blame stays when other requests cease, because the message itself may have stopped them.
+        history.blamed_for = history
+            .first_blamed
+            .map(|(since, downtime)| (now - since + downtime).saturating_sub(self.downtime));
     }
 
     fn end_streak(&mut self) {

@@ -153,8 +153,11 @@ fn delivery_progress(plan: &ExecutionPlan, takeover: &WorkflowTakeover) -> Arc<D
                 .register(&keys::settled(&takeover.scope, &sink.id))
         {
             let backlog = takeover.cursors[index]..file.bounds().1;
-            let stored = SettledRanges::decode(&bytes, file.name(), &backlog);
+            let stored =
+                SettledRanges::decode(&bytes, file.name(), takeover.previous_epoch, &backlog);
             progress.with_settled(index, |settled| *settled = stored.unwrap_or_default());
+            // The next checkpoint stores them under this run's epoch.
+            progress.notify_moved();
         }
     }
     Arc::new(progress.with_outcomes(outcomes))

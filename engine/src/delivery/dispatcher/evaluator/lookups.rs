@@ -34,6 +34,16 @@ impl GraphEvaluator {
         enabled_sinks: SinkSet,
         output: &mut ChunkOutput<'_>,
     ) -> Result<(), StopReason> {
+        if self.is_settled(entry.seq, enabled_sinks) {
+            // I14: its lookups are not repeated, so this run cannot tell how it was routed.
+            for (index, sink) in self.sinks.iter().enumerate() {
+                if enabled_sinks.contains(index) {
+                    self.progress.outcomes().record_uncertain(sink, entry.seq);
+                }
+            }
+            return Ok(());
+        }
+
         if !self.fetches.seqs.contains(&entry.seq) {
             self.clear_lookups();
             let last = following
@@ -83,6 +93,15 @@ impl GraphEvaluator {
         self.fetches.clear();
     }
 
+    fn is_settled(&self, seq: u64, sinks: SinkSet) -> bool {
+        !sinks.is_empty()
+            && self
+                .settled
+                .iter()
+                .enumerate()
+                .all(|(sink, settled)| !sinks.contains(sink) || settled.contains(seq))
+    }
+
     fn has_version(&self, entry: &BufferEntry, version: &GraphVersion) -> bool {
         self.versions
             .for_seq(entry.seq)
@@ -103,7 +122,9 @@ impl GraphEvaluator {
             {
                 break;
             }
-            if let Some((is_raw, enabled_sinks)) = self.route(entry, enabled_sinks) {
+            if !self.is_settled(entry.seq, enabled_sinks)
+                && let Some((is_raw, enabled_sinks)) = self.route(entry, enabled_sinks)
+            {
                 let attempt = match self.crash_watch.as_ref().zip(self.crash_key(entry)) {
                     // Never evaluate a message suspected of causing crashes out of turn.
                     Some((watch, key)) if watch.evidence(key).is_some() => continue,

@@ -1,14 +1,17 @@
 //! Decides whether the unsettled records of a request are retried, split up or abandoned.
 
-use std::{collections::BTreeSet, mem};
+use std::{collections::BTreeSet, mem, time::Duration};
 
 use tokio::time::Instant;
 
 use super::KeyScheduler;
 use crate::{
-    delivery::keyed::{
-        queues::{KEYLESS, QueuedRecord},
-        request::{AbandonedRecords, AttemptVerdict, KeyedRequest},
+    delivery::{
+        flow::EXHAUSTED_BEFORE_OUTAGE,
+        keyed::{
+            queues::{KEYLESS, QueuedRecord},
+            request::{AbandonedRecords, AttemptVerdict, KeyedRequest},
+        },
     },
     primitives::request_pool::{FailureClass, TransientFailure},
 };
@@ -17,9 +20,11 @@ use crate::{
 /// others, is refused for its content.
 const REFUSALS_BEFORE_SPLIT: u32 = 5;
 
-/// With `on_outage: dead_letter`, a service that responds is taken to be down only once this many
-/// requests have run out of retries, one after the other. Until then, every message is tried.
-const EXHAUSTED_BEFORE_OUTAGE: u32 = 5;
+/// Fewer refusals suffice after this time, because retries are then far apart.
+const REFUSAL_PATIENCE: Duration = Duration::from_secs(5);
+
+/// The most keys that are taken out of their batches until a request succeeds.
+const TRIAL_KEYS_MAX: u32 = 3;
 
 impl KeyScheduler {
     /// Records the end of an attempt.
@@ -38,6 +43,7 @@ impl KeyScheduler {
                 self.pool.record_success(started, now);
                 self.pool.pause(now + pause);
                 self.exhausted = None;
+                self.trial_keys = 0;
 
                 let mut rest = self.request_for(request.records, now);
                 rest.successes_before = request.successes_before;
@@ -55,10 +61,9 @@ impl KeyScheduler {
             AttemptVerdict::RejectedWhole => {
                 self.pool.record_rejection(now);
                 // One bad message has many halves rejected, so only the first affects the size.
-                if request.refusals == 0 {
+                if !request.is_half {
                     self.flow.record_rejection(request.records.len());
                 }
-                request.refusals = 1;
                 self.split(request, now);
             }
             AttemptVerdict::Failed(failure) => self.handle_failure(request, failure, started, now),
@@ -78,6 +83,11 @@ impl KeyScheduler {
         started: Instant,
         now: Instant,
     ) {
+        self.is_silent = matches!(
+            failure.class,
+            FailureClass::Unreachable | FailureClass::TimedOut
+        );
+
         let first = request.first();
         // Messages without a key have nothing in common that could make them all fail.
         let key = if first.key == KEYLESS {
@@ -109,33 +119,69 @@ impl KeyScheduler {
 
         let is_exhausted = self.gives_up_in_outage()
             && request.failures > self.options.plan.retry.outage_retries();
-        let is_expired = request
-            .history
-            .blamed_for()
-            .zip(self.options.dead_letter_after)
-            .is_some_and(|(elapsed, limit)| elapsed >= limit);
+        let is_expired = self.is_expired(&request);
 
         if request.records[0].is_table_event() {
             // I4: later rows would overtake its dead letter.
             self.schedule(request, due);
-        } else if self.is_refused_batch(&request, is_exhausted || is_expired) {
+        } else if self.is_refused_batch(
+            &request,
+            is_exhausted || is_expired || is_persistently_refused(&request, now),
+        ) {
             self.split(request, now);
         } else if is_exhausted {
             self.exhaust(request, failure.class, now);
         } else if is_expired {
-            self.abandon(request, false, |error| format!("failed for longer than `dead_letter_after` while other messages succeeded: {error}"));
+            self.abandon(request, false, |error| {
+                format!("kept failing for `dead_letter_after`: {error}")
+            });
         } else {
+            self.release_trial_key(&mut request, now);
             self.retry_or_evict(request, due, now);
         }
     }
 
+    fn is_expired(&self, request: &KeyedRequest) -> bool {
+        // Weaker evidence is enough if this request alone has paused reading, so that no more can come.
+        let blocks_all =
+            self.queues.is_holding() && self.retries.is_empty() && self.pool.in_flight() == 0;
+        let is_proven = request.history.is_to_blame() || blocks_all;
+        is_proven
+            && request
+                .history
+                .blamed_for()
+                .zip(self.options.dead_letter_after)
+                .is_some_and(|(elapsed, limit)| elapsed >= limit)
+    }
+
+    /// If every waiting key is in a refused batch, nothing shows whether the service works. One key
+    /// then leaves its batch, and is tried by itself.
+    fn release_trial_key(&mut self, request: &mut KeyedRequest, now: Instant) {
+        let is_needed = !request.is_uncertain
+            && is_persistently_refused(request, now)
+            && self.trial_keys < TRIAL_KEYS_MAX
+            && self.queues.ready().next().is_none();
+        let first = request.first().key;
+        let other = request
+            .records
+            .iter()
+            .map(|record| record.ticket.key)
+            .rfind(|key| *key != first);
+
+        if let Some(key) = other.filter(|_| is_needed) {
+            self.trial_keys += 1;
+            self.queues.put_back(
+                request
+                    .records
+                    .extract_if(.., |record| record.ticket.key == key)
+                    .collect(),
+            );
+        }
+    }
+
     /// Returns whether a batch fails for one of its records, and the service has stored none.
-    fn is_refused_batch(&self, request: &KeyedRequest, is_last_chance: bool) -> bool {
-        let refusals_needed = if is_last_chance {
-            1
-        } else {
-            REFUSALS_BEFORE_SPLIT
-        };
+    fn is_refused_batch(&self, request: &KeyedRequest, is_overdue: bool) -> bool {
+        let refusals_needed = if is_overdue { 1 } else { REFUSALS_BEFORE_SPLIT };
         // The halves get other idempotency keys. A working service that had stored the batch would
         // have confirmed one of its retries.
         let is_service_working = if request.is_uncertain {
@@ -146,7 +192,7 @@ impl KeyScheduler {
         request.records.len() > 1
             && request.refusals >= refusals_needed
             && is_service_working
-            && !self.pool.is_down()
+            && (request.is_half || !self.pool.is_down())
     }
 
     /// Abandons a request that has no retries left. In an outage, a whole batch goes with it, or a
@@ -158,8 +204,10 @@ impl KeyScheduler {
             *latest = now;
         }
 
+        // I13: a few bad keys look like an outage, so a service that responds sees every keyed message.
+        let is_slow_to_clear = self.is_silent || request.first().key == KEYLESS;
         if class == FailureClass::Unreachable
-            || (self.pool.is_down() && *count >= EXHAUSTED_BEFORE_OUTAGE)
+            || (is_slow_to_clear && self.pool.is_down() && *count >= EXHAUSTED_BEFORE_OUTAGE)
         {
             let is_alone = self.pool.successes() > request.successes_before && !self.pool.is_down();
             if !is_alone {
@@ -173,17 +221,24 @@ impl KeyScheduler {
         self.abandon(request, true, str::to_owned);
     }
 
-    pub(super) fn retry_or_evict(&mut self, request: KeyedRequest, due: Instant, now: Instant) {
+    pub(super) fn retry_or_evict(&mut self, mut request: KeyedRequest, due: Instant, now: Instant) {
         let flow = self.flow.clone();
         let is_evicted = request.error.is_some()
             && request.records.first().is_some_and(|first| {
-                !first.is_table_event() && flow.eviction.is_requested(first.ticket.id.seq)
+                // Other batches have sequence numbers in the same range.
+                let seq = first.ticket.id.seq;
+                let is_chosen =
+                    first.ticket.is_chosen || flow.eviction.requested_seq() == Some(seq);
+                is_chosen && !first.is_table_event() && flow.eviction.is_requested(seq)
             });
         if !is_evicted {
             self.schedule(request, due);
             return;
         }
 
+        for record in &mut request.records {
+            record.ticket.is_chosen = true;
+        }
         self.pool.retry_now(now);
         if request.records.len() > 1 {
             self.split(request, now);
@@ -223,8 +278,17 @@ impl KeyScheduler {
         for records in [records, others] {
             let mut half = self.request_for(records, now);
             half.successes_before = request.successes_before;
-            half.refusals = request.refusals;
+            half.refusals = if request.refusals > 0 {
+                REFUSALS_BEFORE_SPLIT
+            } else {
+                0
+            };
+            half.is_half = true;
             self.schedule(half, now);
         }
     }
+}
+
+fn is_persistently_refused(request: &KeyedRequest, now: Instant) -> bool {
+    request.refusals > 1 && now - request.created >= REFUSAL_PATIENCE
 }
