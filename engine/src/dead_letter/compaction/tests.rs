@@ -158,7 +158,8 @@ async fn i6_a_damaged_dead_letter_is_still_reported_after_compaction() {
     std::fs::write(path, bytes).unwrap();
 
     let queue = open_queue(dir.path());
-    queue.discard(&Vec::from_iter(1..19)).await.unwrap();
+    let closed: Vec<_> = (1..19).collect();
+    queue.discard(&closed).await.unwrap();
     compact(&queue).await;
 
     assert!(used_bytes(&queue) < 50_000);
