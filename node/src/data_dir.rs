@@ -25,6 +25,9 @@ const LOCK: &str = "LOCK";
 /// Name of the file that contains the layout version.
 const FORMAT_FILE: &str = "FORMAT";
 
+/// The subdirectory of the data directory that holds this node's replicas.
+pub(crate) const CLUSTER_BUFFER_DIRECTORY: &str = "cluster-buffer";
+
 /// A data directory locked by this process.
 #[derive(Debug)]
 pub(crate) struct DataDir {

@@ -82,10 +82,7 @@ pub(crate) use metadata::{
     PendingStoreKey, create_store, rekey, rekey_store, replace_directory, store_key, store_location,
 };
 pub(crate) use server::http_server::FrontendResources;
-pub(crate) use {
-    base::buffer_records,
-    cluster_buffer::{DIRECTORY as CLUSTER_BUFFER_DIRECTORY, rebuild as buffer_rebuild},
-};
+pub(crate) use {base::buffer_records, cluster_buffer::rebuild as buffer_rebuild};
 
 /// How long the metadata store may take to transfer leadership and close.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -5,7 +5,7 @@ pub(crate) mod record;
 mod segments;
 pub(crate) mod view;
 
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex};
 
 use crate::error::LogReadError;
 use crate::format::relocation::RecordLocation;
@@ -35,30 +35,6 @@ pub struct LogStreamReader {
     stream: StreamId,
     position: Seq,
     cursor: Arc<Mutex<segments::SegmentReadCursor>>,
-}
-
-/// The cursors of a log's readers.
-#[derive(Debug, Default)]
-pub(crate) struct ReaderCursors(Mutex<Vec<Weak<Mutex<segments::SegmentReadCursor>>>>);
-
-impl ReaderCursors {
-    fn create(&self) -> Arc<Mutex<segments::SegmentReadCursor>> {
-        let cursor = Arc::default();
-        let mut cursors = lock(&self.0);
-        cursors.retain(|cursor| cursor.strong_count() > 0);
-        cursors.push(Arc::downgrade(&cursor));
-        cursor
-    }
-
-    /// Makes the readers that are not reading right now let go of a segment. They look up their
-    /// records again at their next read.
-    pub(crate) fn unpin(&self, segment: u64) {
-        for cursor in lock(&self.0).iter().filter_map(Weak::upgrade) {
-            if let Ok(mut cursor) = cursor.try_lock() {
-                cursor.unpin(segment);
-            }
-        }
-    }
 }
 
 impl LogStreamReader {

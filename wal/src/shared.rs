@@ -6,6 +6,7 @@ mod indexes;
 pub(crate) mod pool;
 pub(crate) mod quarantine;
 pub(crate) mod quota;
+pub(crate) mod readers;
 pub(crate) mod state;
 
 use std::collections::{BTreeMap, HashSet};
@@ -19,7 +20,6 @@ use crate::disk::Disk;
 use crate::format::file_name::LogFileName;
 use crate::lock::lock;
 use crate::options::SyncPolicy;
-use crate::read::ReaderCursors;
 use crate::recover::LogRecoveryReport;
 use crate::recover::listing::LogDirListing;
 use crate::segment::index::SegmentIndex;
@@ -28,6 +28,7 @@ use crate::shared::cache::LogReadCaches;
 use crate::shared::indexes::IndexFileStore;
 use crate::shared::pool::SpareFilePool;
 use crate::shared::quarantine::SegmentQuarantine;
+use crate::shared::readers::ReaderCursors;
 use crate::shared::state::{LogMemoryState, LogPhase};
 use crate::signal::{BatchWaiter, LogWakeSignal};
 

@@ -15,9 +15,9 @@ use super::stored_metadata;
 use crate::{
     admin::control::{self, ControlRequest},
     console::output,
+    data_dir::CLUSTER_BUFFER_DIRECTORY,
     error::CommandError,
     platform::{
-        CLUSTER_BUFFER_DIRECTORY,
         buffer_rebuild::{self, ReplicaSources},
         buffer_records::{name_workflows, placed_workflows},
     },

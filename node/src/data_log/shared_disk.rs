@@ -17,7 +17,7 @@ use hermod_wal::disk::{
     Disk, DiskCapacity, DiskDirEntry, DiskFile, DiskLockGuard, FileAccessMode, NativeDisk,
 };
 
-use crate::{data_dir::log_dir, platform::CLUSTER_BUFFER_DIRECTORY};
+use crate::data_dir::{CLUSTER_BUFFER_DIRECTORY, log_dir};
 
 /// The smallest quota that leaves every group a few segments of the minimum size.
 const QUOTA_MIN: u64 = 64 << 20;

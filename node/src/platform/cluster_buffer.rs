@@ -41,16 +41,15 @@ use super::{
     base::{assignment::WorkerShard, cluster_runtime::ClusterRuntime, fitness::FitnessTable},
     metadata::{NodeMetadata, links::LinkTable},
 };
-use crate::{config::NodeConfig, data_log::shared_disk::SharedDisk};
+use crate::{
+    config::NodeConfig, data_dir::CLUSTER_BUFFER_DIRECTORY, data_log::shared_disk::SharedDisk,
+};
 pub(crate) use leadership::{GroupLease, LedGroup};
 pub(crate) use topology::Topology;
 
 /// The number of buffer groups. It divides evenly among two, three or six nodes, and must never
 /// change, because it determines where each workflow's data is.
 const GROUP_COUNT: usize = 6;
-
-/// The subdirectory of the data directory that holds this node's replicas.
-pub(crate) const DIRECTORY: &str = "cluster-buffer";
 
 /// Returns the number of the group that holds a workflow's data.
 pub(crate) fn group_of(workflow: &str) -> usize {
@@ -136,7 +135,7 @@ impl ClusterBuffer {
             runtime: metadata.runtime.clone(),
             strain: metadata.strain(),
             engine,
-            dir: data_dir.join(DIRECTORY),
+            dir: data_dir.join(CLUSTER_BUFFER_DIRECTORY),
             has_worker,
             lease_ttl: config.lease_ttl,
             disk: Arc::new(SharedDisk::for_replicas(data_dir, config.data_quota)),

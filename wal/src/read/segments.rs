@@ -11,6 +11,7 @@ use crate::segment::index::{IndexRun, SegmentIndex};
 use crate::segment::{ActiveSegment, SealedSegment};
 use crate::seq::SeqRange;
 use crate::shared::SharedLogState;
+use crate::shared::readers::SegmentPin;
 use crate::{Seq, StreamId};
 
 /// A reader's cached position in the segment files.
@@ -20,8 +21,8 @@ pub(super) struct SegmentReadCursor {
     chunk: ReadAheadChunk,
 }
 
-impl SegmentReadCursor {
-    pub(super) fn unpin(&mut self, segment: u64) {
+impl SegmentPin for SegmentReadCursor {
+    fn unpin(&mut self, segment: u64) {
         self.sealed
             .take_if(|current| current.sealed.header.number == segment);
     }

@@ -11,8 +11,8 @@ use super::{copy, copy_log, create_directory, io_failure, sync_directory};
 use crate::{
     admin::control::{self, ControlRequest, MissingReplica, ReplicaListing},
     cli::cluster_buffer::warn,
+    data_dir::CLUSTER_BUFFER_DIRECTORY,
     error::{CommandError, ErrorDetail},
-    platform::CLUSTER_BUFFER_DIRECTORY,
 };
 
 /// Fails if the backup would lack a buffer group, unless that is allowed.

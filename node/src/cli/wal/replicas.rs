@@ -11,9 +11,9 @@ use super::{open_failure, verification_json};
 use crate::{
     cli::cluster_buffer::replica_directories,
     console::{output, shell},
+    data_dir::CLUSTER_BUFFER_DIRECTORY,
     data_log::damage,
     error::CommandError,
-    platform::CLUSTER_BUFFER_DIRECTORY,
 };
 
 const REBUILD_HINT: &str = "a running node repairs its replicas from the others if `hermod cluster status` shows that \

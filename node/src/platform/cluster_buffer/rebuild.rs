@@ -12,10 +12,10 @@ use hermod_replication::{GroupId, ReplicaHostBuilder, ReplicationError, StoredRe
 use hermod_storage::{MetadataState, ObjectKey, ObjectKind, StoreArchive, StoreObject};
 use serde_json::json;
 
-use super::{DIRECTORY, group_of, records::GroupRecord};
+use super::{group_of, records::GroupRecord};
 use crate::{
     console::shell,
-    data_dir::{self, file_failure},
+    data_dir::{self, CLUSTER_BUFFER_DIRECTORY, file_failure},
     error::{CommandError, ErrorDetail},
     platform::base::{
         buffer_records::{self, GROUP_PREFIX, REPLICA_PREFIX, WORKFLOW_PREFIX, name_workflows},
@@ -49,7 +49,7 @@ pub(crate) struct RebuiltBuffer {
 impl RebuiltBuffer {
     /// Puts the previous replicas back, because the store that matches the new ones was not created.
     pub(crate) fn undo(self, data_dir: &Path) -> Result<(), CommandError> {
-        let directory = data_dir.join(DIRECTORY);
+        let directory = data_dir.join(CLUSTER_BUFFER_DIRECTORY);
         let removed = self.current.map_or(Ok(()), fs::remove_dir_all);
         let put_back = |previous| fs::rename(previous, &directory);
         removed
@@ -86,7 +86,7 @@ pub(crate) async fn rebuild(
     if !report.emptied.is_empty() && !sources.allow_missing {
         return Err(missing_replicas(&report));
     }
-    let directory = data_dir.join(DIRECTORY);
+    let directory = data_dir.join(CLUSTER_BUFFER_DIRECTORY);
     let staged = shell::unused_path(&directory, "partial");
     let node = match identity::node_id(data_dir) {
         Some(node) => node,

@@ -18,7 +18,7 @@ use super::{PlatformControlHandler, store_error};
 use crate::{
     admin::audit_log::{AuditObject, LocalAuditLog},
     console::shell,
-    data_dir::file_failure,
+    data_dir::{CLUSTER_BUFFER_DIRECTORY, file_failure},
     error::CommandError,
     platform::{
         cluster::{
@@ -26,7 +26,7 @@ use crate::{
             peers::{self, PeerNode},
             rpc::buffer::BufferMigrationRequest,
         },
-        cluster_buffer::{self, conflicts::ConflictRecord},
+        cluster_buffer::conflicts::ConflictRecord,
         context::PlatformContext,
     },
 };
@@ -168,7 +168,7 @@ impl PlatformControlHandler {
     }
 
     fn path_for_copy(&self) -> PathBuf {
-        shell::unused_path(&self.directory.join(cluster_buffer::DIRECTORY), "conflict")
+        shell::unused_path(&self.directory.join(CLUSTER_BUFFER_DIRECTORY), "conflict")
     }
 
     /// Rescues the messages in the copy at `path`, and deletes it unless some remain there.
