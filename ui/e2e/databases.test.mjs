@@ -124,15 +124,17 @@ async function expectReplication(title, table, rows, url) {
   if (url) await dialog().getByRole("group", { name: "Write to" }).getByRole("textbox").fill(url);
   await dialog().getByRole("button", { name: "Validate and start" }).click();
   await dialog().getByRole("button", { name: "Start anyway" }).click();
-  const summarize = () => rows().map((row) => [row.table, row.operation, row.payload?.city]);
+
+  // Only the changes of one row keep their order.
+  const expectRows = (expected) => {
+    const summarize = (row) => [row.table, row.operation, row.payload?.city];
+    return expectEventually(node, () => rows().map(summarize).toSorted(), expected.toSorted());
+  };
   const copied = ["Bonn", "Köln"].map((city) => [table, "snapshot", city]);
-  await expectEventually(node, summarize, copied);
+  await expectRows(copied);
+
   server.sql(`UPDATE ${table} SET city = 'Ulm' WHERE id = 2; DELETE FROM ${table} WHERE id = 1`, "shop");
-  await expectEventually(node, summarize, [
-    ...copied,
-    [table, "update", "Ulm"],
-    [table, "delete", undefined],
-  ]);
+  await expectRows([...copied, [table, "update", "Ulm"], [table, "delete", undefined]]);
 }
 
 test("replicates rows and changes to a file", () =>
