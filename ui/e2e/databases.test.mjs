@@ -125,10 +125,11 @@ async function expectReplication(title, table, rows, url) {
   await dialog().getByRole("button", { name: "Validate and start" }).click();
   await dialog().getByRole("button", { name: "Start anyway" }).click();
 
-  // Only the changes of one row keep their order.
+  // A file keeps the total order, but an HTTP API gets different rows concurrently.
+  const arrange = (changes) => (url ? changes.toSorted() : changes);
   const expectRows = (expected) => {
     const summarize = (row) => [row.table, row.operation, row.payload?.city];
-    return expectEventually(node, () => rows().map(summarize).toSorted(), expected.toSorted());
+    return expectEventually(node, () => arrange(rows().map(summarize)), arrange(expected));
   };
   const copied = ["Bonn", "Köln"].map((city) => [table, "snapshot", city]);
   await expectRows(copied);
