@@ -3,6 +3,8 @@
 //! The text is scanned once rather than parsed, so everything else is preserved exactly, even if
 //! the text is truncated.
 
+use hermod_sdk::internal::json_string_end;
+
 /// The replacement for a credential.
 pub(crate) const MASK: &str = "***";
 
@@ -65,7 +67,7 @@ fn mask_json(text: &str) -> String {
             offset += 1;
             continue;
         }
-        let end = string_end(bytes, offset);
+        let end = json_string_end(bytes, offset);
         let (start, replacement);
         match value_after(bytes, end) {
             Some(value_start) if is_credential(&unquote(&text[offset..end])) => {
@@ -109,19 +111,6 @@ fn mask_nested_json(quoted: &str) -> Option<String> {
     Some(requoted)
 }
 
-/// Returns the offset just past the string that starts at `offset`.
-fn string_end(bytes: &[u8], offset: usize) -> usize {
-    let mut offset = offset + 1;
-    while let Some(byte) = bytes.get(offset) {
-        match byte {
-            b'"' => return offset + 1,
-            b'\\' => offset += 2,
-            _ => offset += 1,
-        }
-    }
-    bytes.len()
-}
-
 fn is_closed(quoted: &str) -> bool {
     let bytes = quoted.as_bytes();
     let escapes = bytes
@@ -151,7 +140,7 @@ fn value_end(bytes: &[u8], mut offset: usize) -> usize {
     while let Some(byte) = bytes.get(offset) {
         match byte {
             b'"' => {
-                offset = string_end(bytes, offset);
+                offset = json_string_end(bytes, offset);
                 if depth == 0 {
                     return offset;
                 }

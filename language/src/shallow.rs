@@ -3,11 +3,10 @@
 //! The result is byte for byte what parsing and serializing the whole payload would give. A payload
 //! for which that is not certain, such as one with a duplicate key, is left to the parser.
 
-use std::{borrow::Cow, fmt};
+use std::borrow::Cow;
 
-use hermod_sdk::internal::scan_flat_object;
-use serde::de::{Deserializer as _, Error as _, MapAccess, Visitor};
-use serde_json::{Map, Value as Json, value::RawValue};
+use hermod_sdk::internal::{for_each_field, json_tokens};
+use serde_json::{Map, Value as Json};
 use vrl::value::KeyString;
 
 /// Larger payloads may exceed the parser's memory limit.
@@ -29,36 +28,25 @@ pub struct ShallowObject<'a> {
 impl<'a> ShallowObject<'a> {
     /// Splits an object into its fields. Returns `None` if it has to be parsed.
     pub fn split(json: &'a [u8]) -> Option<Self> {
-        if json.len() > BYTES_MAX {
+        if json.len() > BYTES_MAX || has_optional_escape(json) {
             return None;
         }
-        let json = str::from_utf8(json).ok()?;
-        Self::split_flat(json).or_else(|| Self::split_any(json))
-    }
 
-    fn split_flat(json: &'a str) -> Option<Self> {
         let mut fields: Vec<(&str, Cow<'_, str>)> = Vec::with_capacity(16);
-        let mut are_new = true;
-        scan_flat_object(json, |name, value| {
-            are_new &= is_new_key(name, fields.iter().map(|(name, _)| *name));
-            if are_new {
-                fields.push((name, value.into()));
+        let mut is_certain = true;
+        // A key with an escape cannot be borrowed.
+        for_each_field(json, |name, value| match (name, compact(value)) {
+            (Cow::Borrowed(name), Some(value))
+                if is_new_key(name, fields.iter().map(|(name, _)| *name)) =>
+            {
+                fields.push((name, value));
             }
-        })?;
+            _ => is_certain = false,
+        })
+        .ok()?;
 
         let bytes = json.len();
-        are_new.then_some(Self { fields, bytes })
-    }
-
-    fn split_any(json: &'a str) -> Option<Self> {
-        if has_optional_escape(json.as_bytes()) {
-            return None;
-        }
-        let mut parser = serde_json::Deserializer::from_str(json);
-        let fields = parser.deserialize_map(FieldSplitter).ok()?;
-        parser.end().ok()?;
-        let bytes = json.len();
-        Some(Self { fields, bytes })
+        is_certain.then_some(Self { fields, bytes })
     }
 
     /// Returns a field's value as compact JSON.
@@ -119,29 +107,6 @@ fn has_optional_escape(json: &[u8]) -> bool {
     memchr::memchr_iter(b'\\', json).any(|at| matches!(json.get(at + 1), Some(b'u' | b'/')))
 }
 
-struct FieldSplitter;
-
-impl<'a> Visitor<'a> for FieldSplitter {
-    type Value = Vec<(&'a str, Cow<'a, str>)>;
-
-    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("an object")
-    }
-
-    fn visit_map<A: MapAccess<'a>>(self, mut object: A) -> Result<Self::Value, A::Error> {
-        let mut fields: Self::Value = Vec::with_capacity(16);
-        // A key with an escape cannot be borrowed, which is an error.
-        while let Some((name, value)) = object.next_entry::<&str, &RawValue>()? {
-            let is_new = is_new_key(name, fields.iter().map(|(name, _)| *name));
-            match compact(value.get()).filter(|_| is_new) {
-                Some(value) => fields.push((name, value)),
-                None => return Err(A::Error::custom("the object has to be parsed")),
-            }
-        }
-        Ok(fields)
-    }
-}
-
 /// Keys that start with `$` may be reserved by the parser.
 fn is_new_key<'a>(key: &str, mut earlier: impl ExactSizeIterator<Item = &'a str>) -> bool {
     earlier.len() < KEYS_MAX && !key.starts_with('$') && !earlier.any(|other| other == key)
@@ -159,16 +124,15 @@ fn compact(json: &str) -> Option<Cow<'_, str>> {
     }
 
     // The keys of the open objects, and where those of each open container begin.
-    let (mut keys, mut starts, mut depth) = (Vec::new(), [0; DEPTH_MAX], 0);
-    let (mut compacted, mut copied) = (String::new(), 0);
-    let (mut offset, mut last_string) = (0, "");
-    while let Some(byte) = bytes.get(offset) {
-        match byte {
-            b'"' => {
-                let end = closing_quote(bytes, offset)?;
-                last_string = &json[offset + 1..end];
-                offset = end;
-            }
+    let mut keys = Vec::new();
+    let mut starts = [0; DEPTH_MAX];
+    let mut depth = 0;
+    let mut last_string = "";
+    let mut length = 0;
+    for (first, range) in json_tokens(bytes) {
+        length += range.len();
+        match first {
+            b'"' => last_string = &json[range.start + 1..range.end - 1],
             b':' => {
                 if !is_new_key(last_string, keys[starts[depth - 1]..].iter().copied()) {
                     return None;
@@ -183,31 +147,15 @@ fn compact(json: &str) -> Option<Cow<'_, str>> {
                 depth -= 1;
                 keys.truncate(starts[depth]);
             }
-            b'e' | b'E' if bytes[offset - 1].is_ascii_digit() => return None,
-            b' ' | b'\t' | b'\n' | b'\r' => {
-                compacted.push_str(&json[copied..offset]);
-                copied = offset + 1;
-            }
+            b'-' | b'0'..=b'9' if json[range.clone()].contains(['e', 'E']) => return None,
             _ => {}
         }
-        offset += 1;
     }
-    if copied == 0 {
+
+    if length == json.len() {
         return Some(json.into());
     }
-    compacted.push_str(&json[copied..]);
-    Some(compacted.into())
-}
-
-/// Returns the offset of the quote that ends the string at `offset`.
-fn closing_quote(json: &[u8], mut offset: usize) -> Option<usize> {
-    loop {
-        offset += 1 + memchr::memchr2(b'"', b'\\', json.get(offset + 1..)?)?;
-        if json[offset] == b'"' {
-            return Some(offset);
-        }
-        offset += 1;
-    }
+    Some(json_tokens(bytes).map(|(_, range)| &json[range]).collect())
 }
 
 #[cfg(test)]

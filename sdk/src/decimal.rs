@@ -62,6 +62,60 @@ impl<'a> Decimal<'a> {
         self.digits().next().is_none()
     }
 
+    /// Returns how many places before the point the first nonzero digit is: 3 for 100, and -1 for
+    /// 0.01. Zero has none.
+    pub fn magnitude(&self) -> Option<i128> {
+        (!self.is_zero()).then_some(self.point)
+    }
+
+    /// Returns how many places after the point the last nonzero digit is: 2 for 0.01, and -2 for
+    /// 100. Zero has none.
+    pub fn scale(&self) -> Option<i128> {
+        let (last, _) = self
+            .digits()
+            .enumerate()
+            .filter(|(_, digit)| *digit != b'0')
+            .last()?;
+        Some(last as i128 + 1 - self.point)
+    }
+
+    /// Returns the number multiplied by 10^`scale`, without any fraction, unless that overflows.
+    pub fn truncated(&self, scale: u32) -> Option<i128> {
+        let length = self
+            .magnitude()
+            .map_or(0, |point| point + i128::from(scale));
+        let length = usize::try_from(length.max(0)).ok()?;
+        let magnitude = self
+            .digits()
+            .chain(std::iter::repeat(b'0'))
+            .take(length)
+            .try_fold(0_i128, |sum, digit| {
+                sum.checked_mul(10)?.checked_add(i128::from(digit - b'0'))
+            })?;
+        Some(if self.negative { -magnitude } else { magnitude })
+    }
+
+    /// Rounds to `scale` places, with halves away from zero. Returns `None` if the result has more
+    /// than [`Decimal::DIGITS_MAX`] digits.
+    pub fn rounded(&self, scale: i32) -> Option<String> {
+        let length = self.point + i128::from(scale);
+        if length < 0 || self.is_zero() {
+            return Some("0".to_owned());
+        }
+
+        let length = usize::try_from(length)
+            .ok()
+            .filter(|length| *length <= Self::DIGITS_MAX)?;
+        let digits: Vec<u8> = self
+            .digits()
+            .chain(std::iter::repeat(b'0'))
+            .take(length + 1)
+            .collect();
+        let magnitude = (num_bigint::BigUint::parse_bytes(&digits, 10)? + 5_u8) / 10_u8;
+        let sign = if self.negative { "-" } else { "" };
+        Decimal::parse(&format!("{sign}{magnitude}e{}", -i64::from(scale)))?.canonical()
+    }
+
     /// Returns the digits of the number multiplied by 10^`scale`, or `None` if the result is not an
     /// integer or has more than [`Decimal::DIGITS_MAX`] digits.
     pub fn unscaled(&self, scale: u32) -> Option<String> {
@@ -240,6 +294,23 @@ mod tests {
             let number = Decimal::parse(text).unwrap();
             assert_eq!(number.unscaled(scale).as_deref(), unscaled, "{text}");
         }
+    }
+
+    #[test]
+    fn measures_truncates_and_rounds() {
+        for (text, magnitude, scale, cents, rounded) in [
+            ("0.00e9", None, None, 0, "0"),
+            ("100", Some(3), Some(-2), 10_000, "100"),
+            ("-9.9950", Some(1), Some(3), -999, "-10"),
+            ("5e-3", Some(-2), Some(3), 0, "0.01"),
+            ("0.0009", Some(-3), Some(4), 0, "0"),
+        ] {
+            let number = Decimal::parse(text).unwrap();
+            assert_eq!((number.magnitude(), number.scale()), (magnitude, scale));
+            assert_eq!(number.truncated(2), Some(cents), "{text}");
+            assert_eq!(number.rounded(2).unwrap(), rounded);
+        }
+        assert_eq!(Decimal::parse("1e99999999999").unwrap().truncated(0), None);
     }
 
     #[test]

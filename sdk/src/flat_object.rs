@@ -5,7 +5,10 @@
 /// Gives up and returns `None` at the first nested value, escape, exponent or syntax error. The
 /// fields before it have then been visited.
 #[inline]
-pub fn scan_flat_object<'a>(json: &'a str, mut visit: impl FnMut(&'a str, &'a str)) -> Option<()> {
+pub(crate) fn scan_flat_object<'a>(
+    json: &'a str,
+    mut visit: impl FnMut(&'a str, &'a str),
+) -> Option<()> {
     let bytes = json.as_bytes();
     let mut offset = after_token(bytes, 0, b'{')?;
     loop {

@@ -1,5 +1,7 @@
 //! Estimates how much memory a JSON document needs once parsed, without parsing it.
 
+use crate::json_text::json_tokens;
+
 /// Memory limit for one parsed payload (I9). `[0,0,…]` takes 50 times its length, and compresses to
 /// almost nothing.
 pub(crate) const PARSED_BYTES_MAX: usize = 512 << 20;
@@ -15,24 +17,14 @@ pub(crate) fn exceeds_limit(text: &[u8]) -> bool {
     if text.len() <= PARSED_BYTES_MAX / CONTAINER_BYTES {
         return false;
     }
-    let (mut footprint, mut in_string) = (0_usize, false);
-    let mut bytes = text.iter();
-    while let Some(byte) = bytes.next() {
-        match (in_string, byte) {
-            (_, b'"') => in_string = !in_string,
-            (true, b'\\') => {
-                bytes.next();
-            }
-            (false, b',') => footprint += VALUE_BYTES,
-            (false, b':') => footprint += MEMBER_BYTES,
-            (false, b'[' | b'{') => footprint += CONTAINER_BYTES,
-            _ => {}
-        }
-        if footprint > PARSED_BYTES_MAX {
-            return true;
-        }
-    }
-    false
+
+    let costs = json_tokens(text).map(|(first, _)| match first {
+        b',' => VALUE_BYTES,
+        b':' => MEMBER_BYTES,
+        b'[' | b'{' => CONTAINER_BYTES,
+        _ => 0,
+    });
+    costs.fold(0, usize::saturating_add) > PARSED_BYTES_MAX
 }
 
 #[cfg(test)]

@@ -65,17 +65,8 @@ impl OutputFormat {
 fn compact(text: &[u8]) -> Option<Vec<u8>> {
     serde_json::from_slice::<&RawValue>(text).ok()?;
     let mut out = Vec::with_capacity(text.len());
-    let (mut in_string, mut escaped) = (false, false);
-    for &byte in text {
-        if in_string {
-            in_string = escaped || byte != b'"';
-            escaped = !escaped && byte == b'\\';
-        } else if byte.is_ascii_whitespace() {
-            continue;
-        } else {
-            in_string = byte == b'"';
-        }
-        out.push(byte);
+    for (_, range) in crate::json_text::json_tokens(text) {
+        out.extend_from_slice(&text[range]);
     }
     Some(out)
 }

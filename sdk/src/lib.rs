@@ -38,6 +38,7 @@ mod format;
 mod group;
 mod host;
 mod journal;
+mod json_text;
 mod lookup;
 mod lossless;
 mod media_type;
@@ -80,7 +81,7 @@ pub mod internal {
         DatasetName, FeedbackGuard, InputLocator, InputPattern, Located, Locator, OutputLocator,
         OutputRole, OwnOutput, SinkOutput,
     };
-    pub use crate::flat_object::scan_flat_object;
+    pub use crate::json_text::{for_each_field, json_string_end, json_tokens};
 }
 
 pub use block::{BlockColumn, BlockEncoding, BlockStream, BlockWriteResult, RowBlock};

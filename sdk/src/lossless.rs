@@ -5,6 +5,8 @@ use std::{collections::HashSet, ops::Range};
 use serde::Deserialize as _;
 use serde_json::{Number, Value, value::RawValue};
 
+use crate::json_text::json_tokens;
+
 /// Maximum reported length of a JSON pointer, in characters. The sender controls the length of keys
 /// (I9).
 const POINTER_CHARS_MAX: usize = 256;
@@ -23,13 +25,10 @@ pub fn nests_too_deep(text: &[u8]) -> bool {
     if text.iter().filter(|byte| is_opening(byte)).count() <= NESTING_MAX {
         return false;
     }
-    let (mut offset, mut depth) = (0, 0_usize);
-    while let Some(byte) = text.get(offset) {
-        match byte {
-            b'"' => {
-                offset = string_end(text, offset);
-                continue;
-            }
+
+    let mut depth = 0_usize;
+    for (first, _) in json_tokens(text) {
+        match first {
             b'{' | b'[' => depth += 1,
             b'}' | b']' => depth = depth.saturating_sub(1),
             _ => {}
@@ -40,7 +39,6 @@ pub fn nests_too_deep(text: &[u8]) -> bool {
             let parsed = serde_json::from_slice::<&RawValue>(text);
             return parsed.map_or_else(|error| error.is_eof(), |_| true);
         }
-        offset += 1;
     }
     false
 }
@@ -76,15 +74,28 @@ pub fn parse_number(text: &str) -> Option<Number> {
 }
 
 /// Returns the byte ranges of the numbers that have an exponent in valid JSON.
-pub(crate) fn exponent_ranges(text: &[u8]) -> Vec<Range<usize>> {
-    JsonScan::from_json(text).exponents
+pub(crate) fn exponent_ranges(text: &[u8]) -> impl Iterator<Item = Range<usize>> + '_ {
+    json_tokens(text)
+        .filter(|(first, _)| matches!(first, b'-' | b'0'..=b'9'))
+        .map(|(_, range)| range)
+        .filter(|range| memchr::memchr2(b'e', b'E', &text[range.clone()]).is_some())
 }
 
 /// Returns a pointer to the first key that is duplicated in its object or has a reserved name.
 pub(crate) fn find_duplicate_key(text: &[u8], value: &Value) -> Option<String> {
-    let scan = JsonScan::from_json(text);
-    // If the value has as many members as the text, none was dropped.
-    if !scan.has_special_key && scan.members == count_members(value) {
+    let mut members = 0;
+    let mut has_special_key = false;
+    for (first, range) in json_tokens(text) {
+        if first == b'"' && is_key(text, range.end) {
+            let name = &text[range];
+            members += 1;
+            has_special_key |= name.starts_with(b"\"$") || name.contains(&b'\\');
+        }
+    }
+
+    // If the value has as many members as the text, none was dropped. A key with an escape or a
+    // `$` may still be a reserved one.
+    if !has_special_key && members == count_members(value) {
         return None;
     }
     search_duplicate_key(text)
@@ -96,69 +107,6 @@ fn count_members(value: &Value) -> usize {
         Value::Object(fields) => fields.len() + fields.values().map(count_members).sum::<usize>(),
         _ => 0,
     }
-}
-
-/// The result of a single pass over valid JSON text.
-#[derive(Default)]
-struct JsonScan {
-    /// Total number of members in all objects.
-    members: usize,
-    /// Byte ranges of the numbers that have an exponent.
-    exponents: Vec<Range<usize>>,
-    /// Whether a key has escapes or starts with `$`, in which case counting members is not enough.
-    has_special_key: bool,
-}
-
-impl JsonScan {
-    fn from_json(text: &[u8]) -> Self {
-        let mut scan = Self::default();
-        let mut offset = 0;
-        while offset < text.len() {
-            match text[offset] {
-                b'"' => {
-                    let end = string_end(text, offset);
-                    if is_key(text, end) {
-                        let name = &text[offset + 1..end];
-                        scan.members += 1;
-                        scan.has_special_key |=
-                            name.first() == Some(&b'$') || name.contains(&b'\\');
-                    }
-                    offset = end;
-                }
-                b'-' | b'0'..=b'9' => {
-                    let is_number_byte =
-                        |byte: &u8| matches!(byte, b'0'..=b'9' | b'+' | b'-' | b'.' | b'e' | b'E');
-                    let length = text[offset..]
-                        .iter()
-                        .take_while(|byte| is_number_byte(byte))
-                        .count();
-                    let number = &text[offset..offset + length];
-                    if number.iter().any(|byte| matches!(byte, b'e' | b'E')) {
-                        scan.exponents.push(offset..offset + length);
-                    }
-                    offset += length;
-                }
-                _ => offset += 1,
-            }
-        }
-        scan
-    }
-}
-
-/// Returns the offset just past the string that starts at `offset`.
-fn string_end(text: &[u8], mut offset: usize) -> usize {
-    offset += 1;
-    while let Some(distance) = text
-        .get(offset..)
-        .and_then(|rest| memchr::memchr2(b'"', b'\\', rest))
-    {
-        offset += distance;
-        if text[offset] == b'"' {
-            return offset + 1;
-        }
-        offset += 2;
-    }
-    text.len()
 }
 
 /// Returns whether the string that ends at `end` is an object key.
@@ -176,9 +124,8 @@ enum OpenContainer {
 /// Searches for a duplicate key, comparing keys after unescaping them.
 fn search_duplicate_key(text: &[u8]) -> Option<String> {
     let mut open: Vec<OpenContainer> = Vec::new();
-    let mut offset = 0;
-    while offset < text.len() {
-        match text[offset] {
+    for (first, range) in json_tokens(text) {
+        match first {
             b'{' => open.push(OpenContainer::Object {
                 seen: HashSet::new(),
                 key: String::new(),
@@ -191,10 +138,9 @@ fn search_duplicate_key(text: &[u8]) -> Option<String> {
                 }
             }
             b'"' => {
-                let end = string_end(text, offset);
-                if is_key(text, end)
+                if is_key(text, range.end)
                     && let Some(OpenContainer::Object { seen, key }) = open.last_mut()
-                    && let Ok(name) = serde_json::from_slice::<String>(&text[offset..end])
+                    && let Ok(name) = serde_json::from_slice::<String>(&text[range])
                 {
                     let is_conflict = name.starts_with(RESERVED) || !seen.insert(name.clone());
                     *key = name;
@@ -202,12 +148,9 @@ fn search_duplicate_key(text: &[u8]) -> Option<String> {
                         return Some(pointer(&open));
                     }
                 }
-                offset = end;
-                continue;
             }
             _ => {}
         }
-        offset += 1;
     }
     None
 }

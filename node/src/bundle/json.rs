@@ -99,11 +99,7 @@ impl JsonLineIndexer<'_> {
 
     fn string(&mut self) -> String {
         let start = self.offset;
-        self.offset += 1;
-        while !matches!(self.peek(), b'"' | b'\0') {
-            self.offset += if self.peek() == b'\\' { 2 } else { 1 };
-        }
-        self.offset += 1;
+        self.offset = hermod_sdk::internal::json_string_end(self.bytes, start);
         let quoted = self.bytes.get(start..self.offset).unwrap_or_default();
         serde_json::from_slice(quoted).unwrap_or_default()
     }

@@ -4,13 +4,13 @@ use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use hermod_connectors_sql::sink::{SqlNewColumn, is_complete_document};
 use hermod_sdk::{
-    Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, temporal::format_instant,
+    Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, internal::for_each_field,
+    temporal::format_instant,
 };
 
 use super::{
     config::{ClickHouseSinkConfig, ClickHouseUnsupportedValue},
     data_type::DataType,
-    payload::for_each_field,
     plain_row::PlainRowEncoder,
     table::TargetTable,
     value::{self, ValueError, ValueNotation},

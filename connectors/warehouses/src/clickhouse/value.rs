@@ -14,12 +14,12 @@ use std::{
 };
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use hermod_sdk::{Column, ColumnKind};
+use hermod_sdk::{Column, ColumnKind, internal::for_each_field};
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
 pub(super) use self::number::decimal_bytes;
-use super::{data_type::DataType, payload::for_each_field};
+use super::data_type::DataType;
 
 /// Why a value does not fit its column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
