@@ -251,7 +251,14 @@ pub struct TargetTable {
     /// Whether the sink is configured to replace values that the database does not have, such as
     /// NaN and zero dates.
     pub replaces_unsupported_values: bool,
+    /// For each field, how the sink is configured to replace its values. If this is not empty,
+    /// `replaces_unsupported_values` is ignored.
+    pub replacements: Vec<Option<ValueReplacement>>,
 }
+
+/// Takes a value as JSON text, and returns what a sink writes in its place: JSON text of the same
+/// type, or an empty string for NULL. Returns `None` if the column can hold the value.
+pub type ValueReplacement = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
 /// The tables that a sink writes.
 #[async_trait]

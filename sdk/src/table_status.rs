@@ -78,6 +78,9 @@ pub struct TableNotice {
     pub kind: TableNoticeKind,
     /// The details, as a lowercase phrase such as "column `total` was renamed to `amount`".
     pub detail: String,
+    /// Number of values, if the kind is [`Replaced`](TableNoticeKind::Replaced).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub values: Option<u64>,
 }
 
 impl TableNotice {
@@ -87,6 +90,16 @@ impl TableNotice {
             table: table.into(),
             kind,
             detail: detail.into(),
+            values: None,
+        }
+    }
+
+    /// Creates the notice that a sink has replaced this many more values. `table` is empty if their
+    /// messages belong to none.
+    pub fn replaced(table: impl Into<Text>, detail: impl Into<String>, values: u64) -> Self {
+        Self {
+            values: Some(values),
+            ..Self::new(table, TableNoticeKind::Replaced, detail)
         }
     }
 }
@@ -109,6 +122,9 @@ pub enum TableNoticeKind {
     Paused,
     /// A sink writes a paused table again.
     Resumed,
+    /// A sink wrote NULL or a rounded value in place of values that their column cannot hold, as it
+    /// is configured to. The table has not diverged.
+    Replaced,
 }
 
 impl Message {

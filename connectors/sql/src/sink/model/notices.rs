@@ -1,6 +1,6 @@
 //! Collects what the sink reports about tables (I12).
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use hermod_sdk::{Message, TableNotice, TableNoticeKind, Text, fingerprint};
 
@@ -13,11 +13,18 @@ pub struct TableNotices {
     pending: Vec<TableNotice>,
     /// The source table and a hash of each problem that has been reported.
     reported: HashSet<(Text, u64)>,
+    /// For each source table and problem, hashes of the IDs of the rows with a replaced value. A row
+    /// may be encoded several times before it is written, and counts once.
+    replaced: BTreeMap<(Text, String), HashSet<u64>>,
 }
 
 impl TableNotices {
     /// Returns the notices since the last call.
     pub fn take(&mut self) -> Vec<TableNotice> {
+        for ((table, detail), rows) in std::mem::take(&mut self.replaced) {
+            self.pending
+                .push(TableNotice::replaced(table, detail, rows.len() as u64));
+        }
         std::mem::take(&mut self.pending)
     }
 
@@ -53,6 +60,16 @@ impl TableNotices {
         } else if self.is_new(table.clone(), &detail) {
             self.push(table, TableNoticeKind::Diverged, detail);
         }
+    }
+
+    /// Counts a value that `on_unsupported_value` has replaced, and logs the first of its kind.
+    /// `detail` names the column.
+    pub fn replaced(&mut self, source: &Message, detail: String) {
+        self.warn(source, &detail);
+        self.replaced
+            .entry((source.qualified_table(), detail))
+            .or_default()
+            .insert(fingerprint(source.id.as_bytes()));
     }
 
     /// Reports a change in the state of a message's table.
