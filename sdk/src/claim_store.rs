@@ -38,6 +38,12 @@ pub trait ClaimStore: Send {
         Ok(())
     }
 
+    /// Deletes all rows of the targets of these source tables, and of no other table.
+    async fn truncate(&mut self, _sources: &[Message]) -> Result<(), ConnectorError> {
+        let message = "its tables cannot be emptied";
+        Err(ConnectorError::new(crate::ErrorKind::Invalid, message))
+    }
+
     /// Returns whether the sink has recorded in the target that it writes a source table.
     async fn has_origin(&mut self, source: &Message) -> Result<bool, ConnectorError>;
 

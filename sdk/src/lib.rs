@@ -44,6 +44,7 @@ mod lossless;
 mod media_type;
 mod message;
 mod new_defaults;
+mod origin;
 mod path;
 mod payload;
 mod position;
@@ -116,6 +117,7 @@ pub use lossless::{NESTING_MAX, nests_too_deep, parse_json, parse_number, parse_
 pub use media_type::is_json_type;
 pub use message::{Message, MessageMetadata, Operation};
 pub use new_defaults::{apply_new_defaults, pin_original_defaults, remove_new_defaults};
+pub use origin::{CaptureMethod, RowOrigin, SourceSystem};
 pub use path::{FieldPath, PathError, get_path, path_prefix, set_path};
 pub use payload::{Payload, PayloadModifyError, PayloadParseError};
 pub use position::{Position, PositionError, TypedPosition};

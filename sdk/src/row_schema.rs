@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::Text;
+use crate::{RowOrigin, Text};
 
 /// The columns of a table's rows, in table order.
 ///
@@ -14,23 +14,52 @@ use crate::Text;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RowSchema {
     id: u64,
+    layout_id: u64,
     columns: Vec<Column>,
+    origin: Option<RowOrigin>,
 }
 
 impl RowSchema {
-    /// Creates a row schema.
+    /// Creates a row schema that states no origin. Sources use [`with_origin`](Self::with_origin).
     pub fn new(columns: Vec<Column>) -> Arc<Self> {
-        // Columns consist of strings, numbers and enum names, so serialization cannot fail.
-        let text = serde_json::to_vec(&columns).unwrap_or_default();
+        Self::with_origin(columns, None)
+    }
+
+    /// Creates a row schema that states where its rows come from.
+    pub fn with_origin(columns: Vec<Column>, origin: impl Into<Option<RowOrigin>>) -> Arc<Self> {
+        let origin = origin.into();
+        let columns_id = json_fingerprint(&columns);
+        let has_key_details = columns
+            .iter()
+            .any(|column| column.ignores_case || column.key_position.is_some());
+        let layout_id = if has_key_details {
+            json_fingerprint(&columns.iter().map(Column::layout).collect::<Vec<_>>())
+        } else {
+            columns_id
+        };
+
         Arc::new(Self {
-            id: fingerprint(&text),
+            id: columns_id ^ origin.as_ref().map_or(0, json_fingerprint),
+            layout_id,
             columns,
+            origin,
         })
     }
 
-    /// Returns the schema's ID. Schemas with equal columns have the same ID in every process.
+    /// Returns the schema's ID. Equal schemas have the same ID in every process.
     pub fn id(&self) -> u64 {
         self.id
+    }
+
+    /// Returns an ID of the [layouts](Column::layout) of the columns alone. Every version computes
+    /// the same one for a table, so it is the one to store in a position.
+    pub fn layout_id(&self) -> u64 {
+        self.layout_id
+    }
+
+    /// Returns the origin that the source stated. Sinks use [`crate::Message::origin`].
+    pub fn origin(&self) -> Option<RowOrigin> {
+        self.origin
     }
 
     /// Returns the columns in table order.
@@ -49,17 +78,33 @@ impl RowSchema {
     }
 }
 
+/// A schema is stored as an array of columns, of which the first carries the origin. Earlier
+/// versions ignore it there.
+#[derive(Serialize, Deserialize)]
+struct StoredColumn<C> {
+    #[serde(flatten)]
+    column: C,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    origin: Option<RowOrigin>,
+}
+
 impl Serialize for RowSchema {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.columns.serialize(serializer)
+        let mut origin = self.origin;
+        serializer.collect_seq(self.columns.iter().map(|column| StoredColumn {
+            column,
+            origin: origin.take(),
+        }))
     }
 }
 
 /// Deserializes the columns and recomputes the ID.
 impl<'de> Deserialize<'de> for RowSchema {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let columns = Vec::deserialize(deserializer)?;
-        Ok(Arc::unwrap_or_clone(Self::new(columns)))
+        let stored = Vec::<StoredColumn<Column>>::deserialize(deserializer)?;
+        let origin = stored.first().and_then(|first| first.origin);
+        let columns = stored.into_iter().map(|stored| stored.column).collect();
+        Ok(Arc::unwrap_or_clone(Self::with_origin(columns, origin)))
     }
 }
 
@@ -99,6 +144,13 @@ pub struct Column {
     /// need a wider type. A row with such a column is a whole document: it has no other fields.
     #[serde(default, skip_serializing_if = "is_false")]
     pub dynamic: bool,
+    /// The column's position in the key, from 0. Absent if the key is in table order.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_position: Option<u16>,
+    /// Whether the source treats values of this key column as equal if they differ only in case.
+    /// Sinks use [`crate::Message::key_ignores_case`].
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub ignores_case: bool,
 }
 
 impl Column {
@@ -115,7 +167,41 @@ impl Column {
             native: Text::new(),
             fields: Vec::new(),
             dynamic: false,
+            key_position: None,
+            ignores_case: false,
         }
+    }
+
+    /// Returns the column without the order and the case rule of its key, which affect no value.
+    #[must_use]
+    pub fn layout(&self) -> Self {
+        Self {
+            key_position: None,
+            ignores_case: false,
+            ..self.clone()
+        }
+    }
+
+    /// Records the order of the key columns. Does nothing unless `names` has all of them.
+    pub fn set_key_order(columns: &mut [Self], names: &[impl AsRef<str>]) {
+        let positions: Option<Vec<usize>> = columns
+            .iter()
+            .filter(|column| column.key)
+            .map(|column| names.iter().position(|name| name.as_ref() == &*column.name))
+            .collect();
+        let positions = positions.filter(|positions| !positions.is_sorted());
+
+        let key = columns.iter_mut().filter(|column| column.key);
+        for (column, position) in key.zip(positions.unwrap_or_default()) {
+            column.key_position = u16::try_from(position).ok();
+        }
+    }
+
+    /// Returns the key columns in the order of the source's key. Any that were added come last.
+    pub fn ordered_key(columns: &[Self]) -> Vec<&Self> {
+        let mut key: Vec<_> = columns.iter().filter(|column| column.key).collect();
+        key.sort_by_key(|column| column.key_position.unwrap_or(u16::MAX));
+        key
     }
 }
 
@@ -175,6 +261,11 @@ fn is_empty(text: &Text) -> bool {
     text.is_empty()
 }
 
+fn json_fingerprint<T: Serialize>(value: &T) -> u64 {
+    // Schemas consist of strings, numbers and enum names, so serialization cannot fail.
+    fingerprint(&serde_json::to_vec(value).unwrap_or_default())
+}
+
 /// Returns a hash of the bytes that is stable across processes and versions. It is not
 /// collision-resistant.
 pub fn fingerprint(bytes: &[u8]) -> u64 {
@@ -187,6 +278,33 @@ pub fn fingerprint(bytes: &[u8]) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn stated_facts_round_trip_and_leave_the_layout_id_unchanged() {
+        let mut columns = ["id", "tenant"].map(|name| Column::new(name, ColumnKind::Decimal));
+        for column in &mut columns {
+            column.key = true;
+            column.size = Some(9);
+            column.scale = Some(-2);
+        }
+        let plain = RowSchema::new(columns.to_vec());
+        Column::set_key_order(&mut columns, &["tenant", "id"]);
+        columns[0].ignores_case = true;
+        let stated = RowSchema::with_origin(columns.to_vec(), RowOrigin::RECORD);
+
+        assert_eq!(Column::ordered_key(&columns)[0].name, "tenant");
+        assert_ne!(stated.id(), plain.id());
+        assert_eq!(stated.layout_id(), plain.id());
+
+        let text = serde_json::to_string(&*stated).unwrap();
+        assert_eq!(serde_json::from_str::<RowSchema>(&text).unwrap(), *stated);
+        // This is how earlier versions read it.
+        assert_eq!(serde_json::from_str::<Vec<Column>>(&text).unwrap(), columns);
+
+        let event = crate::TableEvent::schema_change(&stated);
+        let text = serde_json::to_string(&event).unwrap();
+        assert_eq!(event, serde_json::from_str(&text).unwrap());
+    }
 
     #[test]
     fn row_schema_round_trips_with_stable_id() {

@@ -63,4 +63,11 @@ pub trait Transform: Send + Sync {
     /// [`TransformError`] if the message lacks something the step requires.
     fn apply(&self, message: Message, outputs: &mut TransformOutputs)
     -> Result<(), TransformError>;
+
+    /// Returns the number of places at which the compiled step reads something that a row's values
+    /// do not determine, such as the clock. No release promises this.
+    #[doc(hidden)]
+    fn volatile_reads(&self) -> usize {
+        0
+    }
 }
