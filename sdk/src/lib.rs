@@ -136,7 +136,7 @@ pub use secret::{Secret, SecretError};
 pub use sequence::{SequenceColumn, SourceSequence};
 pub use sink::{
     Batch, BatchSize, BatchToken, CommittedOffset, RecordOutcome, Sink, SinkConnector, SinkContext,
-    SinkOwnership, SinkRecord, SinkWriteResult,
+    SinkOwnership, SinkRecord, SinkWriteResult, TargetRowId,
 };
 pub use size::parse_size;
 pub use source::{ReadLimit, ReadOutcome, Source, SourceBatch, SourceConnector, SourceContext};

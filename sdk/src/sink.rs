@@ -1,6 +1,9 @@
 //! The sink contract.
 
-use std::time::Duration;
+use std::{
+    hash::{DefaultHasher, Hash, Hasher},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 
@@ -88,6 +91,19 @@ pub struct CommittedOffset {
     pub position: Option<Position>,
 }
 
+/// Identifies a row or document in a sink's target. It is a hash, and valid only within one process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct TargetRowId(u64);
+
+impl TargetRowId {
+    /// Identifies the row with a key in a table, collection or index.
+    pub fn new(table: impl Hash, key: impl Hash) -> Self {
+        let mut hasher = DefaultHasher::new();
+        (table, key).hash(&mut hasher);
+        Self(hasher.finish())
+    }
+}
+
 /// An open sink.
 #[async_trait]
 pub trait Sink: Send {
@@ -114,6 +130,21 @@ pub trait Sink: Send {
     ) -> Result<BlockWriteResult, ConnectorError> {
         let _ = (batch, more);
         Ok(BlockWriteResult::Declined)
+    }
+
+    /// Returns for each message the row that writing it would replace or delete, without writing
+    /// anything. It is `None` if the message would be appended, or has no key.
+    ///
+    /// The engine asks while the sink has dead letters, so that a replay does not overwrite a newer
+    /// row. A message that the sink would reject must therefore still be identified.
+    ///
+    /// # Errors
+    /// See [`write`](Self::write).
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        Ok(vec![None; messages.len()])
     }
 
     /// Returns once everything written so far has reached the declared durability level.

@@ -6,8 +6,8 @@ use async_trait::async_trait;
 
 use super::{OutputLocator, OwnOutput, on_same_server};
 use crate::{
-    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, Sink,
-    SinkWriteResult, TableNotice, Text,
+    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, Message,
+    Sink, SinkWriteResult, TableNotice, TargetRowId, Text,
 };
 
 /// A sink's output, and the sources that might read it.
@@ -82,6 +82,13 @@ impl Sink for GuardedSink {
         // The further blocks are of the same table.
         self.output.check(batch)?;
         self.sink.write_blocks(batch, more).await
+    }
+
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        self.sink.identify_rows(messages).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
