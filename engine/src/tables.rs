@@ -139,6 +139,14 @@ impl TableTracker {
                     state.set_paused(table, sink.unwrap_or_default(), Some(detail));
                 }
                 TableNoticeKind::Resumed => state.set_paused(table, sink.unwrap_or_default(), None),
+                TableNoticeKind::Replaced => {
+                    // A webhook's messages have a table name too, but no status.
+                    if let Some(entry) = state.tables.get_mut(table) {
+                        *entry.record.values_replaced.get_or_insert(0) +=
+                            notice.values.unwrap_or(0);
+                        state.touch(SaveUrgency::Eventually);
+                    }
+                }
                 _ => state.record_schema_change(table, sink, detail),
             }
         }

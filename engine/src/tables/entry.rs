@@ -190,6 +190,7 @@ impl TableEntry {
                 (now_ms - since_ms).max(0) as u64 + self.source_lag_ms
             }),
             dead_letters: record.dead_letters,
+            values_replaced: record.values_replaced,
             last_schema_change: record.schema_change.clone(),
             last_verification: last_verification.cloned(),
             divergences,

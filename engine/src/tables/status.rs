@@ -37,6 +37,10 @@ pub struct TableStatus {
     pub lag_ms: u64,
     /// Number of its changes that are open dead letters.
     pub dead_letters: u64,
+    /// Number of values that sinks have rounded or set to NULL, as `on_unsupported_value` tells
+    /// them to. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub values_replaced: Option<u64>,
     /// Its latest schema change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_schema_change: Option<TableSchemaChange>,

@@ -68,6 +68,9 @@ pub(super) struct TableRecord {
     pub(super) dead_letters_since_ms: u64,
     /// Ingest time of the latest delivered event that changed existing rows.
     pub(super) rewritten_ms: i64,
+    /// Number of values that sinks have replaced, as they are configured to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) values_replaced: Option<u64>,
 }
 
 impl TableRecord {

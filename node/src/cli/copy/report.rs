@@ -232,6 +232,16 @@ pub(super) fn finish(
     summary: &RunSummary,
     verdict: Option<&CopyVerdict>,
 ) -> ProcessExit {
+    for table in &summary.tables {
+        if let Some(values) = table.values_replaced {
+            note(format!(
+                "`{}`: `on_unsupported_value` replaced {}",
+                table.name,
+                count(values, "value")
+            ));
+        }
+    }
+
     if !prints_text(request) {
         let mut document = json!(summary.totals);
         document["tables"] = json!(summary.tables);
