@@ -141,8 +141,8 @@ pub(crate) struct Pair {
     pub(crate) target_name: String,
     /// Why rows that only the copy has are expected, if they are.
     pub(crate) extra_rows_reason: Option<&'static str>,
-    /// Whether values that the target database may not have are left out.
-    pub(crate) skips_unsupported_values: bool,
+    /// How the values that the target cannot hold are treated, if the sink replaces them.
+    pub(crate) replacement_note: Option<&'static str>,
 }
 
 impl Pair {
@@ -184,6 +184,13 @@ impl Pair {
         } else {
             sample.drops_deletes.then_some("the steps drop deletes")
         };
+        let replacement_note = if layout.skips_unsupported_values {
+            Some("values that `on_unsupported_value` may replace are not compared")
+        } else {
+            target.replacements.iter().any(Option::is_some).then_some(
+                "values that their columns cannot hold are compared as `on_unsupported_value` replaces them",
+            )
+        };
         Ok(Opened::Pair(Box::new(Self {
             source: TableConnection::new(source),
             target: TableConnection::new(scan),
@@ -197,7 +204,7 @@ impl Pair {
             hints,
             target_name: target.name,
             extra_rows_reason,
-            skips_unsupported_values: target.replaces_unsupported_values,
+            replacement_note,
         })))
     }
 

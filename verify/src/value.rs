@@ -17,17 +17,26 @@ pub(crate) enum Side {
 }
 
 /// How the values of a field and of its column are brought into the same form.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ValueRule {
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ValueRule {
+    notation: Notation,
+    /// The side that has bytes, if only one does. They stand for the text that they are.
+    binary_side: Option<Side>,
+    /// Whether either side is a `char(n)`, whose trailing spaces have no meaning.
+    is_padded: bool,
+}
+
+/// What the text of a value denotes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Notation {
     /// Both sides print a value in the same way.
     Verbatim,
+    #[default]
     Text,
-    /// Text in a `char(n)` column, whose trailing spaces have no meaning.
-    PaddedText,
-    /// Text that the target stores as bytes.
-    TextAsBytes,
     /// An exact number or a Boolean.
     Number,
+    /// A number that the target prints as an amount, such as `-$1,234.50`.
+    Money,
     Double,
     Single,
     /// A date or a timestamp.
@@ -53,11 +62,88 @@ impl ValueRule {
         target: &Column,
         has_steps: bool,
     ) -> Result<Self, &'static str> {
-        use ColumnKind::{
-            Boolean, Bytes, Date, DateTime, Decimal, Float, Instant, Integer, Interval, Json,
-            Other, Time, TimeOffset, Unsigned, Uuid,
+        let is_binary = |column: &Column| column.kind == ColumnKind::Bytes && !column.list;
+        let binary_side = match (is_binary(field), is_binary(target)) {
+            // In JSON, bytes stay base64. So they do when a document store's mixed field is read.
+            (true, false) if !is_json(target) && !target.dynamic => Some(Side::Expected),
+            (false, true) => Some(Side::Actual),
+            _ => None,
         };
-        let is_json = |column: &Column| column.list || column.kind == Json;
+        Ok(Self {
+            notation: Notation::choose(field, target, has_steps)?,
+            binary_side,
+            is_padded: is_padded(field) || is_padded(target),
+        })
+    }
+
+    /// Returns whether bytes are compared with something else.
+    pub(crate) fn decodes_bytes(self) -> bool {
+        self.binary_side.is_some()
+    }
+
+    /// Returns whether a value of one side can be looked up on the other.
+    pub(crate) fn suits_keys(self) -> bool {
+        use Notation::{Json, JsonAsText, ListAsText, TextAsJson, Verbatim};
+        !self.decodes_bytes()
+            && !matches!(
+                self.notation,
+                Verbatim | Json | JsonAsText | TextAsJson | ListAsText
+            )
+    }
+
+    /// Appends the canonical form of a value, which is JSON text and not SQL NULL. A value that
+    /// does not have the expected type is treated as text.
+    pub(crate) fn write(self, side: Side, value: &[u8], out: &mut Vec<u8>) {
+        let json = match std::str::from_utf8(value) {
+            Ok(json) if self.notation != Notation::Verbatim => json,
+            _ => return out.extend_from_slice(value),
+        };
+
+        let mut text = unquote(json);
+        if self.binary_side == Some(side)
+            && json.starts_with('"')
+            && let Ok(bytes) = STANDARD.decode(text.as_bytes())
+        {
+            match String::from_utf8(bytes) {
+                Ok(decoded) => text = decoded.into(),
+                Err(error) => return out.extend_from_slice(error.as_bytes()),
+            }
+        }
+
+        let text = if self.is_padded {
+            text.trim_end_matches(' ')
+        } else {
+            &text
+        };
+        self.notation.write(side, json, text, out);
+    }
+
+    /// Returns whether some databases lack a value: NaN, an infinity, a date that is zero or
+    /// outside the years 1 to 9999, or text with a NUL character.
+    pub(crate) fn is_unsupported(self, value: &[u8]) -> bool {
+        let json = String::from_utf8_lossy(value);
+        match self.notation {
+            Notation::Number | Notation::Double | Notation::Single => {
+                matches!(&*unquote(&json), "NaN" | "Infinity" | "-Infinity")
+            }
+            Notation::Timestamp => {
+                let text = unquote(&json);
+                let date = text
+                    .get(..10)
+                    .and_then(|date| date.parse::<jiff::civil::Date>().ok());
+                date.is_none_or(|date| date.year() < 1) || text.ends_with("BC")
+            }
+            _ => json.contains("\\u0000"),
+        }
+    }
+}
+
+impl Notation {
+    fn choose(field: &Column, target: &Column, has_steps: bool) -> Result<Self, &'static str> {
+        use ColumnKind::{
+            Boolean, Date, DateTime, Decimal, Float, Instant, Integer, Interval, Json, Other, Time,
+            TimeOffset, Unsigned, Uuid,
+        };
         let is_single = |column: &Column| column.size == Some(32) || column.native == "real";
         Ok(match (field.kind, target.kind) {
             _ if !has_steps && field.native == "jsonb" && target.native == "jsonb" => {
@@ -66,11 +152,10 @@ impl ValueRule {
             (ColumnKind::Text, Json) if field.native == "longtext" && !target.list => {
                 Self::TextAsJson
             }
-            _ if is_json(target) => Self::Json,
+            _ if is_json(target) || (is_json(field) && target.dynamic) => Self::Json,
             _ if field.list => Self::ListAsText,
             _ if is_json(field) => Self::JsonAsText,
-            (Bytes, _) => Self::Text,
-            (_, Bytes) => Self::TextAsBytes,
+            _ if target.native == "money" && field.native != "money" => Self::Money,
             (Integer | Unsigned | Decimal | Float, Date | DateTime | Instant) => {
                 return Err("the sink converts numbers to timestamps");
             }
@@ -84,80 +169,59 @@ impl ValueRule {
             (kind, Interval | TimeOffset | Other) if kind != target.kind => {
                 return Err("the target database rewrites values of this type in its own notation");
             }
-            _ if is_padded(field) || is_padded(target) => Self::PaddedText,
             _ => Self::Text,
         })
     }
 
-    /// Returns whether a value of one side can be looked up on the other.
-    pub(crate) fn suits_keys(self) -> bool {
-        !matches!(
-            self,
-            Self::Verbatim
-                | Self::TextAsBytes
-                | Self::Json
-                | Self::JsonAsText
-                | Self::TextAsJson
-                | Self::ListAsText
-        )
-    }
-
-    /// Appends the canonical form of a value, which is JSON text and not SQL NULL. A value that
-    /// does not have the expected type is treated as text.
-    pub(crate) fn write(self, side: Side, value: &[u8], out: &mut Vec<u8>) {
-        let json = match std::str::from_utf8(value) {
-            Ok(json) if self != Self::Verbatim => json,
-            _ => return out.extend_from_slice(value),
-        };
-        if self == Self::Json || (self == Self::JsonAsText && side == Side::Expected) {
-            return write_document(json, out);
-        }
-        let text = unquote(json);
+    /// Appends the canonical form of a value, given as JSON and as the text in it.
+    fn write(self, side: Side, json: &str, text: &str, out: &mut Vec<u8>) {
         let is_written = match self {
-            Self::PaddedText => write_text(text.trim_end_matches(' '), out),
-            Self::TextAsBytes if side == Side::Actual => {
-                STANDARD.decode_vec(text.as_bytes(), out).ok()
+            Self::Json => return write_document(json, out),
+            Self::JsonAsText if side == Side::Expected => return write_document(json, out),
+            Self::JsonAsText | Self::ListAsText => return write_document(text, out),
+            Self::TextAsJson => {
+                let is_quoted =
+                    side == Side::Expected && hermod_sdk::parse_json(text.as_bytes()).is_ok();
+                return write_document(if is_quoted { text } else { json }, out);
             }
-            Self::Number => write_number(boolean_as_number(&text), out),
+            Self::Money if text.trim_start_matches('-').starts_with('$') => {
+                write_number(&text.replace(['$', ','], ""), out)
+            }
+            Self::Number | Self::Money | Self::Double | Self::Single
+                if json.starts_with('"') && has_own_spelling(text) =>
+            {
+                None
+            }
+            Self::Number | Self::Money => match text {
+                "inf" | "-inf" => write_text(&text.replace("inf", "Infinity"), out),
+                _ => write_number(boolean_as_number(text), out),
+            },
             Self::Double => text.parse().ok().map(|number| write_float(number, out)),
             Self::Single => {
                 let number = text.parse::<f32>().ok();
                 number.map(|number| write_float(number.into(), out))
             }
-            Self::Timestamp => write_timestamp(&text, out),
-            Self::Time => write_text(trim_fraction(&text), out),
+            Self::Timestamp => write_timestamp(text, out),
+            Self::Time => write_text(trim_fraction(text), out),
             Self::Uuid => write_text(&text.to_ascii_lowercase(), out),
-            Self::TextAsJson => {
-                let is_quoted =
-                    side == Side::Expected && hermod_sdk::parse_json(text.as_bytes()).is_ok();
-                return write_document(if is_quoted { &text } else { json }, out);
-            }
-            Self::JsonAsText | Self::ListAsText => return write_document(&text, out),
-            _ => None,
+            Self::Verbatim | Self::Text => None,
         };
         if is_written.is_none() {
             out.extend_from_slice(text.as_bytes());
         }
     }
+}
 
-    /// Returns whether some databases lack a value: NaN, an infinity, a date that is zero or
-    /// outside the years 1 to 9999, or text with a NUL character.
-    pub(crate) fn is_unsupported(self, value: &[u8]) -> bool {
-        let json = String::from_utf8_lossy(value);
-        match self {
-            Self::Number | Self::Double | Self::Single => {
-                matches!(&*unquote(&json), "NaN" | "Infinity" | "-Infinity")
-            }
-            Self::Timestamp => {
-                let text = unquote(&json);
-                let date = text
-                    .get(..10)
-                    .and_then(|date| date.parse::<jiff::civil::Date>().ok());
-                date.is_none_or(|date| date.year() < 1) || text.ends_with("BC")
-            }
-            _ => json.contains("\\u0000"),
-        }
-    }
+/// Returns whether text has a spelling that a number cannot keep: `007`, `+7`, `.5` or `7.`.
+fn has_own_spelling(text: &str) -> bool {
+    matches!(
+        text.strip_prefix('-').unwrap_or(text).as_bytes(),
+        [b'+' | b'.', ..] | [b'0', b'0'..=b'9', ..] | [.., b'.']
+    )
+}
+
+fn is_json(column: &Column) -> bool {
+    column.list || column.kind == ColumnKind::Json
 }
 
 fn is_padded(column: &Column) -> bool {
@@ -220,6 +284,11 @@ fn write_float(number: f64, out: &mut Vec<u8>) {
 
 /// Writes a timestamp in UTC. A date is the same as its midnight.
 fn write_timestamp(text: &str, out: &mut Vec<u8>) -> Option<()> {
+    let (text, era) = text
+        .strip_suffix(" BC")
+        .map_or((text, ""), |text| (text, "BC"));
+    out.extend_from_slice(era.as_bytes());
+
     let mut zones = ["Z", "+00:00", "+00"].into_iter();
     let text = zones
         .find_map(|zone| text.strip_suffix(zone))
@@ -248,7 +317,8 @@ fn trim_fraction(time: &str) -> &str {
 fn write_document(json: &str, out: &mut Vec<u8>) {
     match hermod_sdk::parse_json(json.as_bytes()) {
         Ok(document) => write_json(&document, out),
-        Err(_) => out.extend_from_slice(json.as_bytes()),
+        // The tag keeps the text `t` apart from the form of `true`.
+        Err(_) => out.extend(b"!".iter().chain(json.as_bytes())),
     }
 }
 
@@ -369,6 +439,8 @@ mod tests {
             ((Time, Time), r#""10:00:00""#, r#""10:00:00.000""#),
             ((Uuid, Text), r#""0a0b""#, r#""0A0B""#),
             ((Text, Text), r#""\u0008é""#, r#""\b\u00e9""#),
+            ((Bytes, Text), r#""aGk=""#, r#""hi""#),
+            ((Text, Integer), r#""-7""#, "-7"),
             ((Text, Bytes), r#""hi""#, r#""aGk=""#),
             (
                 (Json, Json),
@@ -388,6 +460,11 @@ mod tests {
             ((Decimal, Decimal), "1.2", "12"),
             ((Decimal, Decimal), "0.01", "0.1"),
             ((Integer, Integer), "-7", "7"),
+            ((Text, Integer), r#""-007""#, "-7"),
+            ((Text, Float), r#""+7""#, "7"),
+            ((Integer, Text), "7", r#""007""#),
+            ((Bytes, Text), r#""aGk=""#, r#""aGk=""#),
+            ((Json, Text), "true", r#""t""#),
             ((Integer, Float), "9007199254740993", "9007199254740992"),
             ((Float, Float), "0.1", "0.10000000000000002"),
             (

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use hermod_sdk::{
     Column, Text,
-    scan::{ChecksumColumn, RowKey, ScannedRow, TableDescription, TargetTable},
+    scan::{ChecksumColumn, RowKey, ScannedRow, TableDescription, TargetTable, ValueReplacement},
 };
 use twox_hash::XxHash3_128;
 
@@ -35,6 +35,7 @@ pub(super) struct ComparedColumn {
     /// If the copy lacks the column, it counts as NULL.
     target: Option<usize>,
     rule: ValueRule,
+    replacement: Option<ValueReplacement>,
 }
 
 /// The columns of the rows that are compared.
@@ -51,7 +52,8 @@ pub(super) struct Layout {
     /// The columns of the source and of the copy, if their servers can compute checksums.
     pub(super) checksums: Option<(Vec<ChecksumColumn>, Vec<ChecksumColumn>)>,
     pub(super) unchecked: Vec<UncheckedColumn>,
-    skips_unsupported_values: bool,
+    /// Whether the sink replaces values without saying how, so that they cannot be compared.
+    pub(super) skips_unsupported_values: bool,
 }
 
 impl Layout {
@@ -85,13 +87,16 @@ impl Layout {
             && source.key.iter().zip(key_columns).all(sorts_alike);
         let has_checksums = is_aligned
             && !sample.has_steps
+            // A server would take bytes and their hexadecimal notation for equal.
+            && !columns.iter().any(|column| column.rule.decodes_bytes())
             && !source.checksum.is_empty()
             && source.checksum == copy.checksum;
         let checksums = has_checksums.then(|| checksum_columns(&columns, source, copy));
         Ok(Self {
             target_key: copy.key.iter().filter_map(position).collect(),
             checksums: checksums.flatten(),
-            skips_unsupported_values: target.replaces_unsupported_values,
+            skips_unsupported_values: target.replaces_unsupported_values
+                && target.replacements.is_empty(),
             columns,
             key_len,
             target_columns,
@@ -124,6 +129,15 @@ impl Layout {
                 && self.columns[index].rule.is_unsupported(value))
     }
 
+    /// Returns what the sink is configured to write in place of an expected value, if anything.
+    fn replacement(&self, side: Side, index: usize, value: &[u8]) -> Option<String> {
+        let replace = self.columns[index].replacement.as_ref()?;
+        if side == Side::Actual || index < self.key_len || matches!(value, [] | UNKNOWN | FAILED) {
+            return None;
+        }
+        replace(std::str::from_utf8(value).ok()?)
+    }
+
     /// Hashes the canonical form of some columns. Unknown values count as NULL.
     pub(super) fn hash(
         &self,
@@ -134,7 +148,12 @@ impl Layout {
     ) -> u128 {
         buffer.clear();
         for index in columns {
-            let (value, start) = (row.get(index), buffer.len());
+            let replacement = self.replacement(side, index, row.get(index));
+            let value = replacement
+                .as_ref()
+                .map_or(row.get(index), String::as_bytes);
+
+            let start = buffer.len();
             let length = if value.is_empty() || self.is_unknown(index, value) {
                 u64::MAX
             } else if value == FAILED {
@@ -183,7 +202,7 @@ fn match_columns(
         _ if is_looked_up(&field.name) => Err(LOOKED_UP),
         _ if sample.volatile.contains(&*field.name) => Err(VOLATILE),
         None if target.discards_other_fields => Err("the sink does not write it"),
-        None => Ok(ValueRule::Text),
+        None => Ok(ValueRule::default()),
         Some(column) => ValueRule::choose(field, column, sample.has_steps),
     };
     let (mut compared, mut unchecked) = (Vec::new(), Vec::new());
@@ -202,6 +221,7 @@ fn match_columns(
                 source: sample.copied_from[index],
                 target: position,
                 rule,
+                replacement: target.replacements.get(index).cloned().flatten(),
             }),
             Err(reason) => leave_out(&name, reason),
         }

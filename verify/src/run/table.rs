@@ -222,9 +222,8 @@ impl<'a> TableRun<'a> {
             self.report
                 .add_note(format!("extra rows are not reported, because {reason}"));
         }
-        if pair.skips_unsupported_values {
-            self.report
-                .add_note("values that `on_unsupported_value` may replace are not compared");
+        if let Some(note) = pair.replacement_note {
+            self.report.add_note(note);
         }
         self.show_progress(self.report.rows);
     }
