@@ -3477,6 +3477,12 @@ export interface components {
              * @description Number of its changes that are open dead letters.
              */
             dead_letters: number;
+            /**
+             * Format: uint64
+             * @description Number of values that sinks have rounded or set to NULL, as `on_unsupported_value` tells
+             *     them to. Absent if there are none.
+             */
+            values_replaced?: number | null;
             /** @description Its latest schema change. */
             last_schema_change?: components["schemas"]["TableSchemaChange"] | null;
             /** @description Its latest verification. With several sinks, one that found differences takes precedence. */
