@@ -131,7 +131,7 @@ packaging: debug ## Validates packaging/ with each target system's own tools (De
 	@scripts/servers packaging
 	@scripts/packaging $(TARGET)/debug/hermod
 
-PYTHON_SOURCES = scripts/checks testkit/src/clickhouse tests/public_api workspace-hack
+PYTHON_SOURCES = scripts/checks testkit/src/clickhouse tests/public_api tests/values workspace-hack
 lint-python: ## Lints and type-checks the test runner and the generators
 	"$$(scripts/pypi ruff)" check --no-cache $(PYTHON_SOURCES)
 	"$$(scripts/pypi mypy)" --strict --cache-dir=/dev/null $(PYTHON_SOURCES)

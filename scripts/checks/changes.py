@@ -42,6 +42,7 @@ TESTED_ELSEWHERE = {
     "connectors/web": ("connectors", "http http_source registry sse websocket"),
     "docs": ("node", "reference"),
     "tests/released": ("node", "released"),
+    "tests/values": ("node", "values"),
 }
 
 

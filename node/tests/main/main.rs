@@ -112,4 +112,6 @@ mod tracing;
 #[cfg(test)]
 mod unsorted_input;
 #[cfg(test)]
+mod values;
+#[cfg(test)]
 mod verify;

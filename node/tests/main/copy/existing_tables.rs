@@ -138,3 +138,44 @@ fn changes_to_a_prepared_table_are_printed() {
     }
     assert!(!log.contains("fresh` was altered"), "{log}");
 }
+
+#[test]
+fn i12_chosen_replacements_are_counted_and_hide_no_other_difference() {
+    for (policy, key, stored) in [
+        ("set_null", "PRIMARY KEY", "{1.50,NULL,NULL}"),
+        ("coerce", "PRIMARY KEY", "{1.50,1.24,NULL}"),
+        ("coerce", "", "{1.50,1.24,NULL}"),
+    ] {
+        let source = PostgresTestServer::shared().database();
+        let target = PostgresTestServer::shared().database();
+        source.sql(&format!(
+            "CREATE TABLE items (id int {key}, price numeric); \
+             INSERT INTO items VALUES (1, 1.5), (2, 1.239), (3, 1000)"
+        ));
+        target.sql(&format!(
+            "CREATE TABLE items (id int {key}, price numeric(5, 2))"
+        ));
+        let directory = CopyDirectory::new();
+        let arguments = format!(
+            "{} {} --verify --to-option on_schema_change=ignore \
+             --to-option on_unsupported_value={policy}",
+            source.url(),
+            target.url()
+        );
+
+        directory.copy(&arguments, 0, "replaced 2 values");
+        assert_eq!(
+            target.sql("SELECT array_agg(price ORDER BY id) FROM items"),
+            stored
+        );
+
+        // A repeated copy only verifies. Each time, one row is wrong.
+        for (id, price) in [(1, "NULL"), (2, "1.23"), (3, "999.99")] {
+            target.sql(&format!(
+                "UPDATE items SET price = ('{stored}'::numeric[])[id]; \
+                 UPDATE items SET price = {price} WHERE id = {id}"
+            ));
+            directory.copy(&arguments, 3, "different");
+        }
+    }
+}
