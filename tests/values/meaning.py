@@ -18,8 +18,9 @@ NUMERIC = (Kind.BOOLEAN, Kind.NUMBER, Kind.SINGLE, Kind.DOUBLE)
 TEXTUAL = (Kind.TEXT, Kind.PADDED)
 
 DAY = 86_400
-BOOLEANS = {"true": "1", "t": "1", "false": "0", "f": "0"}
+BOOLEANS = {"true": "1", "t": "1", "yes": "1", "false": "0", "f": "0"}
 JSON_NUMBER = r"-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?"
+NUMERIC_TEXT = rf"{JSON_NUMBER}|\.\d+|NaN|-?Infinity|true|false|yes"
 MOMENT = r"(\d{4,})-(\d\d)-(\d\d)(?:[T ]([\d:.]+))?(?:Z|([-+][\d:]+))?( BC)?"
 
 
@@ -64,7 +65,7 @@ def compare(sent: Value, stored: Value) -> bool:
         return unix_time(Decimal(sent.text)) == quantity(stored)
     if sent.kind in TEXTUAL:
         # A number cannot keep the spelling of `007`, `+7` or ` 7`.
-        if stored.kind in NUMERIC and not re.fullmatch(f"{JSON_NUMBER}|NaN|-?Infinity|true|false", sent.text):
+        if stored.kind in NUMERIC and not re.fullmatch(NUMERIC_TEXT, sent.text):
             return False
         return is_same(Value(Kind.NUMBER if stored.kind in NUMERIC else stored.kind, sent.text), stored)
     if stored.kind in TEXTUAL:

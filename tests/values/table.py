@@ -47,7 +47,7 @@ SOURCE_TYPES = [
     )),
     SourceType("nul", Kind.TEXT, None, "text", None, (), ("a\0b",)),
     SourceType("digits", Kind.TEXT, "varchar(40)", "varchar(40)", "text", (
-        "-007", "7", "1", "-7", "007", "+7", " 7", "7 ", "\t7", "7.", ".5", "1.5", "1e3", "0x10", "1_000", "1,5", "7up",
+        "-007", "7", "1", "-7", "007", "+7", " 7", "7 ", "\t7", "yes", ".5", "1.5", "1e3", "0x10", "1_000", "1,5", "7up",
         "NaN", "true", str(2**53 + 1),
     )),
     SourceType("notation", Kind.TEXT, "text", "text", "text", (

@@ -10,7 +10,7 @@ from pathlib import Path
 from meaning import NUMERIC, TEXTUAL, Kind, Value, is_rounded, is_same
 from sources import Cdc, CsvFiles, Row, Source, Webhook
 from table import CREATED, SOURCE_TYPES, ColumnType, SourceType, kind_of
-from targets import TARGETS, Mysql, Parquet, Postgres, SqlTarget
+from targets import TARGETS, Mongodb, Mysql, Parquet, Postgres, SqlTarget
 from workflow import Node
 
 # A refusal can make a SQL sink write the rest of its batch again, so batches and transactions are small.
@@ -73,6 +73,7 @@ class Trial:
     def __init__(self, route: str, binary: Path, urls: dict[str, str], directory: Path, depth: str) -> None:
         source, target, self.mode = route.split("/")
         name = f"values_{uuid.uuid4().hex[:12]}"
+        self.replaces = "on_unsupported_value" in MODES[self.mode]
         self.ids = itertools.count(1)
         self.target = TARGETS[target](urls.get(target, ""), name, directory)
 
@@ -183,7 +184,6 @@ class Trial:
 
     def judge(self, cell: Cell, row: dict[str, Value] | None, refusal: str | None) -> None:
         stored = (row or {}).get(cell.row.field)
-        replaces = "on_unsupported_value" in MODES[self.mode]
         cell.detail = refusal or str(stored)
 
         if refusal and not stored:
@@ -192,7 +192,7 @@ class Trial:
             cell.outcome = cell.fault = "refused but written" if refusal else "lost"
         elif stored and is_same(cell.value, stored):
             cell.outcome = "exact"
-        elif is_rounded(cell.value, stored, cell.column.step) and self.may_round(stored) if stored else replaces:
+        elif is_rounded(cell.value, stored, cell.column.step) and self.may_round(stored) if stored else self.replaces:
             cell.outcome = "replaced"
         else:
             cell.outcome = cell.fault = "changed"
@@ -201,12 +201,13 @@ class Trial:
             cell.fault = f"{cell.outcome} although it fits"
         elif refusal and cell.row.field not in refusal:
             cell.fault = "refused without the field's name"
-        elif refusal and replaces:
+        elif refusal and self.replaces:
             cell.fault = "refused instead of replaced"
 
     def may_round(self, stored: Value) -> bool:
-        # The manual: a timestamp without a declared type is rounded to its column's precision.
-        return self.mode == "coerce" or (isinstance(self.source, Webhook) and stored.kind in (Kind.MOMENT, Kind.TIME))
+        # The manual: by default, times are rounded if they have no declared type, and in MongoDB.
+        rounds_times = isinstance(self.source, Webhook) or (isinstance(self.target, Mongodb) and not self.replaces)
+        return self.mode == "coerce" or (rounds_times and stored.kind in (Kind.MOMENT, Kind.TIME))
 
     def check_verify(self) -> None:
         """Requires `hermod verify` to report exactly the rows that differ."""
@@ -224,12 +225,13 @@ class Trial:
 
             for cell in cells:
                 stored = rows.get(cell.row.id, {}).get(cell.row.field)
+                is_chosen = cell.outcome == "replaced" and self.replaces
                 if cell.row.field in unchecked:
                     cell.verify_fault = "verify skips the column" if cell.plainly_fits() else ""
                 elif cell.row.id in differing:
-                    is_right = cell.outcome in ("exact", "replaced") and not has_retyped_elements(cell.value, stored)
+                    is_right = (cell.outcome == "exact" or is_chosen) and not has_retyped_elements(cell.value, stored)
                     cell.verify_fault = f"verify calls it different: {stored}" if is_right else ""
-                elif cell.outcome != "replaced" and not (stored and is_same(cell.value, stored)):
+                elif not is_chosen and not (stored and is_same(cell.value, stored)):
                     cell.verify_fault = f"verify calls it equal: {stored}"
 
     def force_refused(self, table: str, cells: list[Cell]) -> None:

@@ -35,6 +35,8 @@ enum Notation {
     Text,
     /// An exact number or a Boolean.
     Number,
+    /// A word or a digit that the target stores as a Boolean.
+    Flag,
     /// A number that the target prints as an amount, such as `-$1,234.50`.
     Money,
     Double,
@@ -162,6 +164,7 @@ impl Notation {
             (Date | DateTime | Instant, _) | (_, Date | DateTime | Instant) => Self::Timestamp,
             (Time, _) | (_, Time) => Self::Time,
             (Uuid, _) | (_, Uuid) => Self::Uuid,
+            (ColumnKind::Text | Other, Boolean) => Self::Flag,
             (Float, Float) if is_single(field) && is_single(target) => Self::Single,
             (Float, _) | (Other, Float) => Self::Double,
             (Boolean | Integer | Unsigned | Decimal, _)
@@ -196,6 +199,11 @@ impl Notation {
                 "inf" | "-inf" => write_text(&text.replace("inf", "Infinity"), out),
                 _ => write_number(boolean_as_number(text), out),
             },
+            Self::Flag => match &*text.to_ascii_lowercase() {
+                "y" | "yes" | "on" => write_text("1", out),
+                "n" | "no" | "off" => write_text("0", out),
+                word => write_text(boolean_as_number(word), out),
+            },
             Self::Double => text.parse().ok().map(|number| write_float(number, out)),
             Self::Single => {
                 let number = text.parse::<f32>().ok();
@@ -212,11 +220,11 @@ impl Notation {
     }
 }
 
-/// Returns whether text has a spelling that a number cannot keep: `007`, `+7`, `.5` or `7.`.
+/// Returns whether text has a spelling that a number cannot keep: `007`, `+7` or `7.`.
 fn has_own_spelling(text: &str) -> bool {
     matches!(
         text.strip_prefix('-').unwrap_or(text).as_bytes(),
-        [b'+' | b'.', ..] | [b'0', b'0'..=b'9', ..] | [.., b'.']
+        [b'+', ..] | [b'0', b'0'..=b'9', ..] | [.., b'.']
     )
 }
 
@@ -441,6 +449,7 @@ mod tests {
             ((Text, Text), r#""\u0008é""#, r#""\b\u00e9""#),
             ((Bytes, Text), r#""aGk=""#, r#""hi""#),
             ((Text, Integer), r#""-7""#, "-7"),
+            ((Text, Boolean), r#""Yes""#, "true"),
             ((Text, Bytes), r#""hi""#, r#""aGk=""#),
             (
                 (Json, Json),
