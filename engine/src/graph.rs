@@ -152,6 +152,15 @@ impl CompiledGraph {
         &self.step_infos
     }
 
+    /// Returns the number of places at which a step reads more than a row's values.
+    pub(crate) fn volatile_reads(&self, id: &str) -> usize {
+        let index = self.step_infos.iter().position(|info| info.id == id);
+        match index.map(|index| &self.steps[index].action) {
+            Some(StepAction::Transform(step) | StepAction::Reshape(step)) => step.volatile_reads(),
+            _ => 0,
+        }
+    }
+
     /// Returns the edge IDs in definition order. An edge without an ID is named after its
     /// endpoints.
     pub(crate) fn edges(&self) -> &[Text] {

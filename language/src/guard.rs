@@ -42,6 +42,8 @@ const SIDE_EFFECTS: &[&str] = &["del", "log", "uuid_v4", "uuid_v7"];
 pub(crate) struct InstrumentedProgram {
     pub(crate) syntax: Program,
     pub(crate) variables: ProgramVariables,
+    /// Number of calls of `now`.
+    pub(crate) clock_calls: usize,
 }
 
 /// A construct that is not allowed in a program.
@@ -62,6 +64,7 @@ pub(crate) fn guard(
         depth: 0,
         calls: 0,
         side_effects: 0,
+        clock_calls: 0,
         variables: BTreeSet::new(),
     };
     let mut roots = Vec::new();
@@ -75,6 +78,7 @@ pub(crate) fn guard(
     }
     Ok(InstrumentedProgram {
         syntax: Program(roots),
+        clock_calls: instrumenter.clock_calls,
         variables: ProgramVariables(instrumenter.variables.into_iter().collect()),
     })
 }
@@ -99,6 +103,7 @@ struct ProgramInstrumenter {
     calls: usize,
     /// Number of assignments and calls with side effects so far.
     side_effects: usize,
+    clock_calls: usize,
     variables: BTreeSet<Ident>,
 }
 
@@ -370,6 +375,7 @@ impl ProgramInstrumenter {
         let name: &str = &call.ident;
         check_available(name, span)?;
         self.side_effects += usize::from(SIDE_EFFECTS.contains(&name));
+        self.clock_calls += usize::from(name == "now");
 
         if self.calls == CALLS_MAX {
             return Err(InstrumentationError {

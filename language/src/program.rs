@@ -76,6 +76,7 @@ pub struct Program {
     referenced: ReferencedFields,
     text: String,
     may_unnest: bool,
+    clock_calls: usize,
     /// Makes generated IDs differ from those of other programs.
     salt: String,
 }
@@ -119,6 +120,7 @@ impl Program {
             return Err(whole_program_error("the program is empty".to_owned()));
         }
         let (as_written, checked) = parse_and_instrument(text)?;
+        let clock_calls = as_written.clock_calls;
         // Compile the program as written first, so that errors refer to the user's code.
         check(text, &compile(text, as_written, purpose)?, purpose)?;
         let compiled = compile(text, checked, purpose)?;
@@ -127,6 +129,7 @@ impl Program {
             compiled,
             text: text.to_owned(),
             may_unnest: text.contains("unnest"),
+            clock_calls,
             salt: salt.to_owned(),
         })
     }
@@ -134,6 +137,15 @@ impl Program {
     /// Returns `false` if the program certainly does not call `unnest`.
     pub(crate) fn may_unnest(&self) -> bool {
         self.may_unnest
+    }
+
+    /// Returns the number of places at which the program reads the clock. `%time` counts once.
+    pub fn clock_reads(&self) -> usize {
+        let reads_time = self.compiled.info().target_queries.iter().any(|query| {
+            query.prefix == PathPrefix::Metadata
+                && matches!(query.path.segments.first(), Some(OwnedSegment::Field(name)) if name.as_str() == "time")
+        });
+        self.clock_calls + usize::from(reads_time)
     }
 
     /// Returns whether the program accesses the payload.

@@ -85,7 +85,7 @@ impl DerivedSchemas {
         let columns = SchemaProbe::new(input.columns()).traced(step).columns();
         let plain = columns.iter().map(|traced| traced.column.clone());
         let derived = Arc::new(DerivedSchema {
-            row_schema: RowSchema::new(plain.collect()),
+            row_schema: RowSchema::with_origin(plain.collect(), input.origin()),
             columns,
         });
         let mut cache = cache();
@@ -143,7 +143,7 @@ impl DerivedSchema {
                     .remove(&position)
                     .unwrap_or_else(|| Some(column.clone()))
             });
-            RowSchema::new(columns.collect())
+            RowSchema::with_origin(columns.collect(), self.row_schema.origin())
         };
         RowMetadata::new(row_schema)
             .with_unchanged(unchanged)
@@ -185,6 +185,10 @@ impl<T> TracedTransform<T> {
 }
 
 impl<T: Transform + TraceFields> Transform for TracedTransform<T> {
+    fn volatile_reads(&self) -> usize {
+        self.step.volatile_reads()
+    }
+
     fn apply(
         &self,
         message: Message,

@@ -45,6 +45,14 @@ impl MessageMatcher {
         }
     }
 
+    /// Returns the number of places at which the clock is read.
+    pub(super) fn clock_reads(&self) -> usize {
+        match self {
+            Self::Conditions(_) => 0,
+            Self::Program(program) => program.clock_reads(),
+        }
+    }
+
     /// Returns whether the message matches.
     pub(super) fn matches(&self, message: &mut Message) -> Result<bool, TransformError> {
         match self {

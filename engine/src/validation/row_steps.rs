@@ -14,9 +14,6 @@ use crate::{
     plan::{EdgeDocument, GraphDocument, StepDocument, WorkflowPlan},
 };
 
-/// The ways in which VRL and Lua read the clock, or metadata that only a real change has.
-const VOLATILE_INPUTS: [&str; 5] = ["now(", "os.time", "os.date", "os.clock", "metadata"];
-
 /// The stateless steps between one source and one sink. Nothing is written, logged or looked up.
 pub struct RowSteps {
     graph: CompiledGraph,
@@ -39,12 +36,12 @@ impl RowSteps {
             return Ok(None);
         }
         let mut document = plan.graph.clone();
-        let (mut looked_up, mut volatile_reads) = (Vec::new(), 0);
+        let mut looked_up = Vec::new();
         let mut is_passthrough = !document
             .nodes
             .iter()
             .any(|step| step.kind == "source" && step.config.contains_key(SCHEMA));
-        for step in path {
+        for step in &path {
             let (id, kind) = (&step.id, step.kind.as_str());
             match kind {
                 "source" | "sink" => {
@@ -61,18 +58,16 @@ impl RowSteps {
                         "the output of step `{id}` (`{kind}`) cannot be derived from a single row"
                     ));
                 }
-                _ => {
-                    is_passthrough = false;
-                    let config = Value::Object(step.config.clone()).to_string();
-                    let calls = VOLATILE_INPUTS.map(|name| config.matches(name).count());
-                    volatile_reads += calls.iter().sum::<usize>();
-                }
+                _ => is_passthrough = false,
             }
         }
+
         let sinks = [Text::from(sink)];
-        let graph = CompiledGraph::compile(&document, GraphTarget::Sinks(&sinks));
+        let graph = CompiledGraph::compile(&document, GraphTarget::Sinks(&sinks))
+            .map_err(|problems| format!("cannot compile the steps: {problems}"))?;
+        let volatile_reads = path.iter().map(|step| graph.volatile_reads(&step.id)).sum();
         Ok(Some(Self {
-            graph: graph.map_err(|problems| format!("cannot compile the steps: {problems}"))?,
+            graph,
             source_step: source_step.into(),
             output: EvaluationOutput::default(),
             is_passthrough,
@@ -91,7 +86,7 @@ impl RowSteps {
         &self.looked_up
     }
 
-    /// Returns the number of places at which the steps read the clock or a message's metadata.
+    /// Returns the number of places at which the compiled steps read the clock.
     pub fn volatile_reads(&self) -> usize {
         self.volatile_reads
     }

@@ -308,7 +308,8 @@ fn i12_collations_and_keyless_tables_hide_no_difference_in_mariadb() {
 #[test]
 fn steps_are_applied_and_verification_survives_a_restart() {
     let (server, directory) = (start_items(600), tempfile::tempdir().unwrap());
-    let program = ".note = upcase!(.note)\n.loaded_at = to_string(now())";
+    // Only the last line reads more than the row.
+    let program = "# now()\ndel(.metadata)\n.note = upcase!(.note)\n.loaded_at = to_string(now())";
     let step = json!({"id": "edit", "type": "mapping", "config": {"vrl": program}});
     let bundle = workflow(&server, same_server(&server), Some(step));
     let mut platform = start_copy(directory.path(), &bundle, 600);

@@ -344,8 +344,8 @@ impl Sample {
         };
         self.copied_from = self.fields.iter().map(copied_from).collect();
         self.volatile.clone_from(&projection.volatile);
-        // The date, for example, is the same in both evaluations. If not every such function has
-        // shown its effect, any computed field may hold it.
+        // A comparison with the clock can have the same result in both evaluations. If not every
+        // read of the clock has shown its effect, any computed field may depend on it.
         if self.volatile.len() < projection.steps.volatile_reads() {
             let fields = self.fields.iter().zip(&self.copied_from);
             let computed = fields.filter(|(_, column)| column.is_none());

@@ -47,7 +47,7 @@ pub(super) fn replaces(message: &Message, shape: u64) -> bool {
     message.operation == Operation::Delete
         || message
             .row()
-            .is_some_and(|row| row.shape().id() == shape && row.unchanged().is_empty())
+            .is_some_and(|row| row.shape().layout_id() == shape && row.unchanged().is_empty())
 }
 
 /// The failed changes of one sink, by row.
@@ -85,7 +85,10 @@ impl FailedRows {
         let Some(row) = self.row_hash(message) else {
             return;
         };
-        let shape = message.row().filter(|_| is_own).map(|row| row.shape().id());
+        let shape = message
+            .row()
+            .filter(|_| is_own)
+            .map(|row| row.shape().layout_id());
         let change = FailedChange {
             seq,
             id_hash: self.hasher.hash_one(&message.id),

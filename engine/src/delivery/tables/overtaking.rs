@@ -212,7 +212,7 @@ impl SinkTables {
                     written.insert(row, message);
                 }
                 (RecordOutcome::Rejected { .. }, Some(later)) => {
-                    if terms.replaces_rows && replaces(later, metadata.shape().id()) {
+                    if terms.replaces_rows && replaces(later, metadata.shape().layout_id()) {
                         *outcome = RecordOutcome::Written;
                     } else {
                         // First, so that the rewrite is stored before the cursor advances.

@@ -22,7 +22,7 @@ pub(in crate::graph) fn forward_event(
     transform: Option<&dyn Transform>,
     mut message: Message,
 ) -> Option<Message> {
-    let (columns, changes, definition) = match message.table_event() {
+    let (columns, origin, changes, definition) = match message.table_event() {
         Some(TableEvent::SchemaChange {
             shape,
             changes,
@@ -30,10 +30,11 @@ pub(in crate::graph) fn forward_event(
             ..
         }) => (
             shape.columns().to_vec(),
+            shape.origin(),
             changes.clone(),
             definition.clone(),
         ),
-        _ => (Vec::new(), Vec::new(), None),
+        _ => (Vec::new(), None, Vec::new(), None),
     };
     // Columns that the changes removed again need markers too.
     let removed = changes.iter().map(|_| Column::new("", ColumnKind::Text));
@@ -56,7 +57,7 @@ pub(in crate::graph) fn forward_event(
     message.set_row(None);
     if output.is_rerouted {
         // With any columns, the event would create a table under the old name.
-        let event = TableEvent::schema_change(&RowSchema::default());
+        let event = TableEvent::schema_change(&RowSchema::with_origin(Vec::new(), origin));
         return (!changes.is_empty()).then(|| message.with_table_event(event));
     }
     if traced.is_empty() {
@@ -80,7 +81,8 @@ pub(in crate::graph) fn forward_event(
     }
     followed.reverse();
     let definition = definition.map(|definition| map_definition(definition, &columns, &traced));
-    let shape = RowSchema::new(traced.into_iter().map(|traced| traced.column).collect());
+    let columns = traced.into_iter().map(|traced| traced.column).collect();
+    let shape = RowSchema::with_origin(columns, origin);
     Some(message.with_table_event(TableEvent::schema_change_with(&shape, followed, definition)))
 }
 

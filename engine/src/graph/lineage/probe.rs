@@ -158,7 +158,9 @@ impl SchemaProbe {
     fn place_key(&self, columns: &mut Vec<TracedColumn>) {
         let keys = (0_u16..).zip(&self.slots[..self.originals.len()]);
         let mut is_redacted = false;
-        for (number, key) in keys.filter(|(_, column)| column.key) {
+        for (rank, (number, key)) in (0_u16..).zip(keys.filter(|(_, column)| column.key)) {
+            // A step that reorders the columns does not reorder the key.
+            let key_position = key.key_position.or(Some(rank));
             let is_heir = |traced: &TracedColumn| traced.source == Some(number);
             let same_name = columns.iter().position(|t| t.column.name == key.name);
             let heir = same_name.filter(|index| is_heir(&columns[*index]));
@@ -168,6 +170,8 @@ impl SchemaProbe {
             if let Some(index) = heir {
                 let column = &mut columns[index].column;
                 (column.key, column.nullable) = (true, key.nullable);
+                column.key_position = key_position;
+                column.ignores_case = key.ignores_case;
                 let marker = self.root.get(&*column.name).and_then(read_marker);
                 is_redacted |= marker.is_some_and(|(_, effect)| effect == "#");
                 continue;
@@ -175,24 +179,27 @@ impl SchemaProbe {
             // A key that was dropped or overwritten still identifies the row.
             let value = self.root.get(&*key.name).filter(|value| !value.is_null());
             let column = value.and_then(|value| values::widened(key, value));
-            let traced = TracedColumn {
+            let mut traced = TracedColumn {
                 column: column.unwrap_or_else(|| key.clone()),
                 source: None,
                 is_checked: true,
                 is_copy: false,
             };
+            traced.column.key_position = key_position;
             columns.insert(usize::from(number).min(columns.len()), traced);
         }
-        // I12: such a key would merge different rows.
-        if is_redacted {
-            for traced in columns {
-                traced.column.key = false;
-            }
+
+        let positions = columns.iter().filter_map(|it| it.column.key_position);
+        let is_in_table_order = positions.is_sorted();
+        for traced in columns {
+            // I12: a redacted key would merge different rows.
+            traced.column.key &= !is_redacted;
+            traced.column.key_position.take_if(|_| is_in_table_order);
         }
     }
 
     fn column(&self, name: &str, value: &Value) -> Option<TracedColumn> {
-        let mut column = self.element(value)?;
+        let mut column = self.element(value)?.layout();
         (column.name, column.key) = (name.into(), false);
         let marker = read_marker(value).filter(|(number, _)| *number < self.originals.len());
         let is_exact = marker.is_some_and(|(number, _)| self.originals[number] == *value);

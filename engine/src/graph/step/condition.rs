@@ -24,6 +24,10 @@ pub(super) const TYPE: StepType = StepType {
 struct ConditionStep(MessageMatcher);
 
 impl Transform for ConditionStep {
+    fn volatile_reads(&self) -> usize {
+        self.0.clock_reads()
+    }
+
     fn apply(
         &self,
         mut message: Message,

@@ -89,6 +89,10 @@ enum AssignedValue {
 struct VrlMappingStep(Program);
 
 impl Transform for VrlMappingStep {
+    fn volatile_reads(&self) -> usize {
+        self.0.clock_reads()
+    }
+
     fn apply(
         &self,
         message: Message,

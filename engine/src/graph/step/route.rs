@@ -229,6 +229,12 @@ fn read_matcher(
 }
 
 impl Transform for RouteStep {
+    fn volatile_reads(&self) -> usize {
+        let value = self.value.iter().map(|(program, _)| program.clock_reads());
+        let rules = self.rules.iter().map(MessageMatcher::clock_reads);
+        value.chain(rules).sum()
+    }
+
     fn apply(
         &self,
         mut message: Message,
