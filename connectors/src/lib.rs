@@ -152,7 +152,6 @@ pub mod internal {
     pub use hermod_connectors_files::file::TablePreview;
     pub use hermod_connectors_kit::{block::expand as expand_block, offset::OFFSET_TABLE};
     pub use hermod_connectors_sql::{filter::TablePattern, sink::origins::COPY_SINK_ID};
-    pub use hermod_connectors_warehouses::clickhouse::COPY_REPLACE_STREAM;
 }
 
 /// All source types, sorted by name.

@@ -116,7 +116,7 @@ impl TargetTruncates {
     }
 
     /// Empties a target, or returns why it cannot.
-    async fn truncate<S: TruncatableStore>(
+    pub(crate) async fn truncate<S: TruncatableStore>(
         &self,
         store: &S,
         target: &str,

@@ -32,3 +32,4 @@ pub use replica::SqlApplyMode;
 pub use rows::documents::is_complete as is_complete_document;
 pub use schema::naming;
 pub use write::table_sink;
+pub(crate) use write::truncate::truncate_tables;

@@ -56,4 +56,3 @@ mod version;
 
 pub use config::{ClickHouseSinkConfig, ClickHouseUnsupportedValue};
 pub use sink::ClickHouseSink;
-pub use table_event::COPY_REPLACE_STREAM;

@@ -20,7 +20,6 @@ use hermod_connectors_sql::{
         error::SqlTransactionError,
         offset_table::{self, SqlTextClient, SqlTextRow},
         origins::{OtherWriter, TableOriginSet},
-        replica::is_captured,
         step::SqlWriteStep,
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
@@ -436,9 +435,16 @@ impl SqlSinkConnection for MysqlSinkConnection {
             watch.is_active = batch
                 .records
                 .iter()
-                .all(|record| is_captured(&record.message));
+                .all(|record| record.message.is_from_database_server());
         }
         offset_table::begin(self, cx, batch).await
+    }
+
+    async fn begin_truncate(&mut self) -> Result<(), SqlTransactionError> {
+        if let Some(watch) = &mut self.trigger_watch {
+            watch.is_active = true;
+        }
+        self.write("START TRANSACTION", None).await
     }
 
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {

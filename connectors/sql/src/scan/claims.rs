@@ -19,6 +19,8 @@ use crate::{
         naming::{TargetChoice, find_target},
         origins::{TableOriginSet, origin},
         store::{ReplicaWrite, SqlSinkConnection, SqlSinkDatabase},
+        table::SqlTargetTable,
+        truncate_tables,
     },
 };
 
@@ -56,6 +58,39 @@ impl<S: SqlSinkConnection> SqlClaimStore<S> {
             }
         }
         find_target(&mut self.store, &self.settings, &origins, source).await
+    }
+
+    /// Fails if emptying a table would fire triggers, or delete the rows of another sink (I12).
+    async fn admit_truncate(
+        &mut self,
+        table: &SqlTargetTable,
+        source: &Message,
+    ) -> Result<(), ConnectorError> {
+        let settings = &self.settings;
+        let mut emptied = Vec::from_iter(settings.route.has_table().then(|| table.sql.clone()));
+        if !table.excludes_inheritors(settings.is_replica()) {
+            emptied.extend(self.store.descendants(table).await?);
+        }
+        for other in self.store.other_writers(&self.cx).await? {
+            if let Some(name) = emptied.iter().find(|name| {
+                other.origins.is_shared(origin(name, source))
+                    || (settings.merge_tables && other.origins.has_table(name))
+            }) {
+                let message = format!("{name} also has rows of workflow `{}`", other.workflow);
+                return Err(ConnectorError::new(ErrorKind::Rejected, message));
+            }
+        }
+
+        if settings.forbids_triggers() && table.has_triggers_or_foreign_keys() {
+            let write = ReplicaWrite {
+                table,
+                is_truncate: true,
+                route: &settings.route,
+                origins: &TableOriginSet::default(),
+            };
+            self.store.admit_replica(&write).await?;
+        }
+        Ok(())
     }
 }
 
@@ -128,6 +163,26 @@ impl<S: SqlSinkConnection> ClaimStore for SqlClaimStore<S> {
             }
         }
         Ok(())
+    }
+
+    async fn truncate(&mut self, sources: &[Message]) -> Result<(), ConnectorError> {
+        if !self.settings.applies_truncate() {
+            let message = "the sink is configured to keep deleted rows";
+            return Err(ConnectorError::new(ErrorKind::Invalid, message));
+        }
+
+        let mut tables = Vec::new();
+        for source in sources {
+            let Some(table) = within_limit(self.locate(source)).await?.table else {
+                continue;
+            };
+            within_limit(self.admit_truncate(&table, source)).await?;
+            tables.push(match &self.settings.history {
+                Some(history) => history.adapt_table(table)?,
+                None => table,
+            });
+        }
+        truncate_tables(&mut self.store, &tables, self.settings.is_replica()).await
     }
 
     async fn has_origin(&mut self, source: &Message) -> Result<bool, ConnectorError> {

@@ -4,3 +4,4 @@ mod batch_limit;
 mod batch_write;
 mod fast_path;
 pub mod table_sink;
+pub(super) mod truncate;

@@ -16,10 +16,6 @@ use super::{
     version::first_version,
 };
 
-/// The stream in which `hermod copy --replace` empties tables. The copy starts only once that is
-/// confirmed, so it needs no tombstones, and a loaded file stays right without `FINAL`.
-pub const COPY_REPLACE_STREAM: &str = "copy --replace";
-
 /// Applies the events among the records of one sequence number.
 ///
 /// A single column change can be repeated, but a sequence of them, such as a swap of two names,
@@ -106,9 +102,8 @@ impl<'a> EventWriter<'a> {
     }
 
     async fn empty(&self, table: &TargetTable) -> Result<(), TableError> {
-        let is_replaced = self.ledger.cx.stream == COPY_REPLACE_STREAM && !table.is_distributed;
         let result = match &table.versioning {
-            Some(versioning) if !is_replaced => {
+            Some(versioning) => {
                 check_ttl(table)?;
                 let statement = tombstone_statement(table, versioning, self.version());
                 self.catalog.client.rewrite(&statement).await
@@ -120,7 +115,7 @@ impl<'a> EventWriter<'a> {
                 );
                 return Err(TableError::Unsuitable { reason });
             }
-            _ => self.drop_rows(table).await,
+            None => self.drop_rows(table).await,
         };
         Ok(result
             .map_err(|error| error.during(&format!("cannot truncate table `{}`", table.name)))?)
@@ -134,9 +129,7 @@ impl<'a> EventWriter<'a> {
 
         // I4: the table forgets its tokens, so it would take a late insert for a new one.
         let fence = self.ledger.fence();
-        if self.ledger.cx.stream != COPY_REPLACE_STREAM
-            && self.catalog.config.on_schema_change != SchemaChangePolicy::Ignore
-        {
+        if self.catalog.config.on_schema_change != SchemaChangePolicy::Ignore {
             fence
                 .refuse_earlier_inserts(&table.name, &table.own_constraints)
                 .await?;
@@ -229,7 +222,11 @@ impl<'a> EventWriter<'a> {
 
 /// A versioned table is emptied with tombstones. Unlike `TRUNCATE`, they neither remove later rows
 /// if they land late, nor let an earlier insert that lands late bring its rows back (I4).
-fn tombstone_statement(table: &TargetTable, versioning: &Versioning, version: u128) -> String {
+pub(super) fn tombstone_statement(
+    table: &TargetTable,
+    versioning: &Versioning,
+    version: u128,
+) -> String {
     format!(
         "INSERT INTO {name} ({key}, {column}, {}) SELECT {key}, toUInt128('{version}'), 1 \
          FROM {name} FINAL WHERE {column} < toUInt128('{version}')",

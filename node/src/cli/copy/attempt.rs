@@ -245,7 +245,7 @@ impl CopyAttempt {
                 readable::rehearse(&plan, &occupied).await?;
             }
             tracing::warn!("deleting all rows of {names} in {}", request.to);
-            target::empty(&plan, occupied).await?;
+            target::empty(&plan, &occupied).await?;
         }
 
         if request.to.is_database() {

@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use hermod_connectors::internal::{COPY_REPLACE_STREAM, COPY_SINK_ID};
 use hermod_engine::WorkflowPlan;
 use hermod_sdk::{
-    Batch, BatchToken, Column, ColumnKind, ConnectorError, ErrorKind, Message, RecordOutcome,
-    SinkContext, SinkOwnership, SinkRecord, SinkWriteResult, TableEvent,
+    Column, ColumnKind, ConnectorError, ErrorKind, Message,
     scan::{KeyRange, ScannedRow, TableScan, TableTarget, TargetRequest, TargetTable},
 };
 
@@ -216,19 +214,22 @@ fn depends_on_notation(kind: ColumnKind) -> bool {
 /// Deletes all rows of the tables.
 pub(super) async fn empty(
     plan: &WorkflowPlan,
-    mut tables: Vec<OccupiedTable>,
+    tables: &[OccupiedTable],
 ) -> Result<(), CommandError> {
-    // A table that others reference may only be emptied after them, which takes another round.
-    while !tables.is_empty() {
-        let sources: Vec<_> = tables.into_iter().map(|table| table.source).collect();
-        let reasons = truncate(plan, &sources).await.at_target()?;
-        tables = occupied(plan, &sources).await?;
-        if tables.len() == sources.len() {
-            let message = format!("cannot delete the rows of {}", names(&tables));
-            return Err(failed(message).with_details(details(reasons)));
-        }
+    let failure =
+        |tables: &[OccupiedTable]| failed(format!("cannot delete the rows of {}", names(tables)));
+    let sources: Vec<_> = tables.iter().map(|table| table.source.clone()).collect();
+    let target = tables_of(plan).at_target()?;
+    let store = target.claim_store(&plan.id, &plan.sinks[0].id).await;
+    if let Err(error) = store.at_target()?.truncate(&sources).await {
+        return Err(failure(tables).with_details(details([error.report()])));
     }
-    Ok(())
+
+    // A trigger or a row policy can keep rows without an error.
+    match &occupied(plan, &sources).await?[..] {
+        [] => Ok(()),
+        remaining => Err(failure(remaining)),
+    }
 }
 
 pub(super) fn names(tables: &[OccupiedTable]) -> String {
@@ -237,58 +238,6 @@ pub(super) fn names(tables: &[OccupiedTable]) -> String {
         .map(|table| format!("`{}`", table.name))
         .collect();
     names.join(", ")
-}
-
-/// Sends the sink a truncate for each table, and returns why it rejected any.
-async fn truncate(plan: &WorkflowPlan, tables: &[Message]) -> Result<Vec<String>, ConnectorError> {
-    // A SQL sink stores an offset and an epoch, which must not be taken for the workflow's own.
-    let is_sql = plan.sinks[0].id == COPY_SINK_ID;
-    let has_foreign_keys = is_sql && plan.sinks[0].kind != "clickhouse";
-    let cx = SinkContext {
-        workflow: if is_sql {
-            format!("{}-replace-{}", plan.id, tables.len()).into()
-        } else {
-            plan.id.clone()
-        },
-        sink: plan.sinks[0].id.clone(),
-        stream: COPY_REPLACE_STREAM.into(),
-        epoch: 1,
-        tenure: SinkOwnership::Owner,
-    };
-    let records = tables.iter().zip(1..).map(|(table, seq)| {
-        let mut message = table
-            .clone()
-            .with_table_event(TableEvent::truncate_before_snapshot());
-        // Sinks suspend foreign keys only for a table that comes from a database. Otherwise, a
-        // cascade would also empty tables that the user was not told about.
-        if has_foreign_keys && message.database.is_empty() && message.schema.is_empty() {
-            message.database = "hermod".into();
-        }
-        SinkRecord { seq, message }
-    });
-    let batch = Batch {
-        records: records.collect(),
-        token: BatchToken {
-            stream: cx.stream.clone(),
-            epoch: cx.epoch,
-            first: 1,
-            last: tables.len() as u64,
-            position: None,
-        },
-    };
-
-    let mut sink = plan.sinks[0].factory.open(cx).await?;
-    let result = sink.write(&batch).await?;
-    sink.close().await?;
-
-    let SinkWriteResult::Each(outcomes) = result else {
-        return Ok(Vec::new());
-    };
-    let reasons = outcomes.into_iter().filter_map(|outcome| match outcome {
-        RecordOutcome::Written => None,
-        RecordOutcome::Rejected { reason } | RecordOutcome::Retry { reason, .. } => Some(reason),
-    });
-    Ok(reasons.collect())
 }
 
 async fn open(

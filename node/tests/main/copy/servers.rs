@@ -58,6 +58,27 @@ fn replace_does_not_cascade_to_other_tables() {
 }
 
 #[test]
+fn replace_does_not_cascade_in_postgres_or_sqlite() {
+    let tables = "CREATE TABLE parents (id int PRIMARY KEY); INSERT INTO parents VALUES (1), (9); \
+                  CREATE TABLE children (id int REFERENCES parents ON DELETE CASCADE); \
+                  INSERT INTO children VALUES (1)";
+    let postgres = PostgresTestServer::shared().database();
+    postgres.sql(tables);
+    let directory = CopyDirectory::new();
+    directory.sqlite("a.db", tables);
+    directory.write("parents.csv", "id\n1\n");
+
+    for target in [&*postgres.url(), "a.db"] {
+        directory.copy(&format!("parents.csv {target} --replace"), 0, "1 delivered");
+
+        for table in ["parents", "children"] {
+            let rows = directory.rows(&format!("{target} --tables {table}"));
+            assert_eq!(rows, "{\"id\":1}\n", "{target}: {table}");
+        }
+    }
+}
+
+#[test]
 fn i11_followed_copy_resumes_after_a_kill_and_drops_its_slot_on_request() {
     let source = PostgresTestServer::start_with(&[("wal_level", "logical")]);
     let target = PostgresTestServer::start();

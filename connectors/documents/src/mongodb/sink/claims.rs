@@ -12,10 +12,13 @@ use super::{
     change::MongodbDocumentMapper,
     origins::{is_origin_of, read_origins, read_record, update_record},
 };
-use crate::mongodb::{
-    client::MongodbClient,
-    scan::{CollectionTable, CollectionView},
-    to_json::BsonJsonMode,
+use crate::{
+    mongodb::{
+        client::MongodbClient,
+        scan::{CollectionTable, CollectionView},
+        to_json::BsonJsonMode,
+    },
+    truncates::TargetTruncates,
 };
 
 pub(super) struct MongodbClaimStore {
@@ -97,6 +100,18 @@ impl ClaimStore for MongodbClaimStore {
             .await?;
         sample.columns = Some(columns);
         Ok(sample)
+    }
+
+    async fn truncate(&mut self, sources: &[Message]) -> Result<(), ConnectorError> {
+        let truncates = TargetTruncates::new(self.workflow.as_str().into());
+        for source in sources {
+            let name = self.collection(source)?;
+            if let Some(obstacle) = truncates.truncate(&self.client, &name, source).await? {
+                let message = format!("`{name}` was not truncated, because {obstacle}");
+                return Err(ConnectorError::new(ErrorKind::Rejected, message));
+            }
+        }
+        Ok(())
     }
 
     async fn has_origin(&mut self, source: &Message) -> Result<bool, ConnectorError> {

@@ -202,6 +202,11 @@ pub trait SqlSinkConnection: Send + 'static {
         batch: &Batch,
     ) -> Result<LockedSqlOffset, ConnectorError>;
 
+    /// Starts a transaction that empties tables outside any batch, and thus has no offset.
+    async fn begin_truncate(&mut self) -> Result<(), SqlTransactionError> {
+        self.execute("BEGIN").await
+    }
+
     /// Runs steps in order in the open transaction.
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError>;
 

@@ -90,7 +90,10 @@ pub(crate) fn coalesce<'a>(
             continue;
         }
         let truncates = part.iter().filter_map(|change| match change.operation {
-            RowOperation::Truncate { restart } => Some(truncate_step(change, restart)),
+            RowOperation::Truncate { restart } => {
+                let cells = Cow::Borrowed(&*change.cells);
+                Some(truncate_step(&change.mapping.table, cells, restart))
+            }
             _ => None,
         });
         let mut truncates = truncates.collect();
@@ -101,8 +104,11 @@ pub(crate) fn coalesce<'a>(
 }
 
 /// Returns the step that truncates a table or, for a history table, closes all current versions.
-fn truncate_step<'a>(change: &'a SqlRowChange<'a>, restart: bool) -> SqlWriteStep<'a> {
-    let table: &SqlTargetTable = &change.mapping.table;
+pub(crate) fn truncate_step<'a>(
+    table: &'a SqlTargetTable,
+    cells: Cow<'a, [SqlRowCell<'a>]>,
+    restart: bool,
+) -> SqlWriteStep<'a> {
     let mut step = SqlWriteStep {
         as_replica: false,
         table,
@@ -114,7 +120,7 @@ fn truncate_step<'a>(change: &'a SqlRowChange<'a>, restart: bool) -> SqlWriteSte
     if let Some(versions) = &table.versions {
         step.action = SqlStatementKind::CloseVersion;
         step.columns.push(versions.from);
-        step.rows.push(Cow::Borrowed(&change.cells));
+        step.rows.push(cells);
     }
     step
 }
@@ -407,7 +413,7 @@ impl<'a> TableChangeGroup<'a> {
 }
 
 /// Sorts tables after the tables they reference, as far as cycles allow.
-fn sort_by_foreign_keys<T>(items: &mut Vec<T>, table: impl Fn(&T) -> &SqlTargetTable) {
+pub(crate) fn sort_by_foreign_keys<T>(items: &mut Vec<T>, table: impl Fn(&T) -> &SqlTargetTable) {
     let mut sorted = Vec::with_capacity(items.len());
     while !items.is_empty() {
         let has_unsorted_parent = |item: &T| {

@@ -21,7 +21,6 @@ use crate::{
         error::SqlTransactionError,
         offset_table::{self, SqlTextClient, SqlTextRow},
         origins::{OtherWriter, TableOriginSet},
-        replica::is_captured,
         step::{SqlStatementKind, SqlWriteStep},
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
@@ -304,7 +303,7 @@ impl SqlSinkConnection for SqliteSinkConnection {
             || !batch
                 .records
                 .iter()
-                .all(|record| is_captured(&record.message));
+                .all(|record| record.message.is_from_database_server());
         if checks != self.checks_foreign_keys {
             self.query_as_text(&format!("PRAGMA foreign_keys = {checks}"))
                 .await?;
@@ -312,6 +311,12 @@ impl SqlSinkConnection for SqliteSinkConnection {
         }
 
         offset_table::begin(self, cx, batch).await
+    }
+
+    async fn begin_truncate(&mut self) -> Result<(), SqlTransactionError> {
+        self.checks_foreign_keys = !self.is_replica;
+        let pragma = format!("PRAGMA foreign_keys = {}", self.checks_foreign_keys);
+        self.execute(&format!("{pragma}; BEGIN IMMEDIATE")).await
     }
 
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {

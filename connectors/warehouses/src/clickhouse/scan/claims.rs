@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    ConnectorError, Message,
+    ConnectorError, ErrorKind, Message,
     internal::{ClaimStore, TableSample},
 };
 
@@ -11,10 +11,13 @@ use crate::clickhouse::{
     client::parse_field,
     config::ClickHouseSinkConfig,
     error::{RequestError, ServerFault},
-    origins::{self, TargetClaims},
-    syntax::literal,
+    layout::check_ttl,
+    origins::{self, Origin, TargetClaims},
+    syntax::{identifier, literal},
     table::TargetTable,
+    table_event::tombstone_statement,
     token_table::{TokenRow, TokenTable},
+    version::{epoch_of, first_version},
 };
 
 const KIND: &str = "claim";
@@ -64,6 +67,44 @@ impl ClaimStore for ClickHouseClaimStore {
         };
         sample.name = name.to_string();
         Ok(sample)
+    }
+
+    /// The copy starts only once this is confirmed, so a local table needs no tombstones, and a
+    /// loaded file stays right without `FINAL`.
+    async fn truncate(&mut self, sources: &[Message]) -> Result<(), ConnectorError> {
+        let client = &self.tokens.client;
+        let refusal = |reason: String| ConnectorError::new(ErrorKind::Rejected, reason);
+        for source in sources {
+            let name = origins::locate(&self.tokens, &self.config, source).await?;
+            let Some(table) = TargetTable::describe(client, &name).await? else {
+                continue;
+            };
+            let mut others = TargetClaims::read(&self.tokens, &name).await?;
+            others.claims.retain(|claim| !claim.is_copy);
+            if others.is_shared(
+                &self.workflow,
+                &Origin::of(source),
+                self.config.merge_tables,
+            ) {
+                return Err(refusal(format!("`{name}` also has another table's rows")));
+            }
+
+            let quoted = name.quoted();
+            let statement = match &table.versioning {
+                _ if table.can_be_fenced() => format!("ALTER TABLE {quoted} DROP PARTITION ALL"),
+                _ if !table.is_distributed => format!("TRUNCATE TABLE {quoted}"),
+                None => return Err(refusal(format!("`{name}` is `Distributed`"))),
+                Some(versioning) => {
+                    check_ttl(&table).map_err(|error| refusal(error.to_string()))?;
+                    let version = identifier(&versioning.version);
+                    let highest = format!("SELECT max({version}) FROM {quoted}");
+                    let epoch = epoch_of(client.scan_value(&highest).await?) + 1;
+                    tombstone_statement(&table, versioning, first_version(epoch, 0))
+                }
+            };
+            client.rewrite(&statement).await?;
+        }
+        Ok(())
     }
 
     async fn has_origin(&mut self, source: &Message) -> Result<bool, ConnectorError> {
