@@ -7,8 +7,8 @@ mod embedded_schema;
 use std::sync::Arc;
 
 use hermod_sdk::{
-    ConfigProblems, ConnectorConfig, Message, Operation, Payload, TableEvent, TableEventKind,
-    TransformError,
+    CaptureMethod, ConfigProblems, ConnectorConfig, Message, Operation, Payload, RowOrigin,
+    SourceSystem, TableEvent, TableEventKind, TransformError,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -159,6 +159,7 @@ pub(crate) fn change(
         .map(Value::take)
         .unwrap_or_default();
     set_origin(&mut change, &source);
+    let origin = stated_origin(&source);
     change.event_time_ms = source["ts_ms"]
         .as_i64()
         .or_else(|| envelope["ts_ms"].as_i64())
@@ -180,7 +181,7 @@ pub(crate) fn change(
     let after = RowImage::read(envelope["after"].take(), row_type)?;
     if let Some(row_type) = row_type {
         let key = key.map(ChangeKey::names).unwrap_or_default();
-        let row = row_type.describe(&key, &after.unavailable);
+        let row = row_type.describe(&key, &after.unavailable, origin);
         let image = if after.row.is_some() { &after } else { &before };
         change.set_row(Some(row.with_json_nulls(image.json_nulls.iter().copied())));
         if key.is_empty() && after.row.is_some() {
@@ -204,6 +205,17 @@ fn set_origin(message: &mut Message, source: &Value) {
     if let Some(table) = text("table").or_else(|| text("collection")) {
         message.table = table;
     }
+}
+
+/// Returns the origin of a change, if its `source` block names a database.
+fn stated_origin(source: &Value) -> Option<RowOrigin> {
+    let system = match source["connector"].as_str()? {
+        "hermod" => return None,
+        "postgresql" => SourceSystem::Postgres,
+        "mysql" | "mariadb" => SourceSystem::Mysql,
+        _ => SourceSystem::Other,
+    };
+    Some(RowOrigin::new(system, CaptureMethod::Relayed))
 }
 
 /// The old or the new row of a change.
@@ -251,7 +263,7 @@ pub(crate) fn tombstone(
     };
     if let Some(row_type) = &key.row_type {
         row_type.convert(&mut key.fields)?;
-        deletion.set_row(Some(row_type.describe(&key.names(), &[])));
+        deletion.set_row(Some(row_type.describe(&key.names(), &[], None)));
     }
     deletion.operation = Operation::Delete;
     deletion.before = Some(Value::Object(key.fields).to_string().into());

@@ -20,7 +20,7 @@ mod union;
 use std::sync::Arc;
 
 use apache_avro::Schema;
-use hermod_sdk::RowSchema;
+use hermod_sdk::{RowOrigin, RowSchema};
 use serde_json::Value;
 
 use crate::{
@@ -56,7 +56,8 @@ impl CompiledAvroSchema {
         });
         let can_expand = types.can_expand();
         Ok(Self {
-            row_schema: columns::columns(&types, root).map(RowSchema::new),
+            row_schema: columns::columns(&types, root)
+                .map(|columns| RowSchema::with_origin(columns, RowOrigin::RECORD)),
             types,
             root,
             can_expand,

@@ -15,7 +15,7 @@ mod resolve;
 
 use std::sync::{Arc, OnceLock};
 
-use hermod_sdk::RowSchema;
+use hermod_sdk::{RowOrigin, RowSchema};
 use prost::Message as _;
 use prost_reflect::MessageDescriptor;
 use serde_json::Value;
@@ -66,7 +66,10 @@ impl CompiledProtobufSchema {
 
     /// Returns the message's fields as columns.
     pub(crate) fn row_schema(&self) -> Option<&Arc<RowSchema>> {
-        let describe = || columns::columns(&self.message).map(RowSchema::new);
+        let describe = || {
+            columns::columns(&self.message)
+                .map(|columns| RowSchema::with_origin(columns, RowOrigin::RECORD))
+        };
         self.row_schema.get_or_init(describe).as_ref()
     }
 

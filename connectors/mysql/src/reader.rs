@@ -22,7 +22,9 @@ use hermod_connectors_sql::{
     },
     tls_mode::PostgresTlsMode,
 };
-use hermod_sdk::{Column, ColumnKind, ConfigProblems, ConnectorError, Dataset, ErrorKind, Secret};
+use hermod_sdk::{
+    Column, ColumnKind, ConfigProblems, ConnectorError, Dataset, ErrorKind, Secret, SourceSystem,
+};
 
 use super::{MysqlTlsMode, error::MysqlSessionError};
 use crate::{
@@ -174,19 +176,22 @@ impl MysqlReader {
         Ok(names.collect::<Vec<_>>().join(", "))
     }
 
-    /// Returns the type and nullability of each column of a table.
+    /// Returns the type of each column of a table, whether it is nullable, and whether it ignores case.
     async fn column_types(
         &mut self,
         schema: &str,
         table: &str,
-    ) -> Result<HashMap<String, (String, bool)>, ConnectorError> {
+    ) -> Result<HashMap<String, (String, bool, bool)>, ConnectorError> {
         let rows = self
             .fetch_all(&format!(
-                "SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE = 'YES' FROM information_schema.COLUMNS WHERE {}",
+                "SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE = 'YES', COLLATION_NAME FROM information_schema.COLUMNS WHERE {}",
                 table_condition(schema, table)
             ))
             .await?;
-        let column = |row: &MysqlTextRow| (row.text(0), (row.text(1), row.text(2) == "1"));
+        let column = |row: &MysqlTextRow| {
+            let ignores_case = row.text(3).ends_with("_ci");
+            (row.text(0), (row.text(1), row.text(2) == "1", ignores_case))
+        };
         Ok(rows.iter().map(column).collect())
     }
 
@@ -258,6 +263,7 @@ impl SqlQueryReader for MysqlReader {
         let mut description = SqlResultDescription::default();
         let database = self.fetch_all("SELECT DATABASE()").await?;
         let database = database.first().map(|row| row.text(0)).unwrap_or_default();
+        description.system = SourceSystem::Mysql;
         description.database = database.clone().into();
         let mut catalogs = HashMap::new();
         if let SqlQueryOrigin::Table(SqlTableName { schema, table }) = origin {
@@ -295,15 +301,17 @@ impl SqlQueryReader for MysqlReader {
                 .get(&source_table)
                 .and_then(|catalog| catalog.get(&original_name));
             // An outer join can yield NULL for a NOT NULL column.
-            let is_nullable = catalog_entry.is_none_or(|(_, is_nullable)| *is_nullable)
+            let is_nullable = catalog_entry.is_none_or(|(_, is_nullable, _)| *is_nullable)
                 || matches!(origin, SqlQueryOrigin::Query(_));
             let described =
-                catalog_entry.and_then(|(native, _)| column(name.clone(), native, is_nullable));
+                catalog_entry.and_then(|(native, ..)| column(name.clone(), native, is_nullable));
             let described = described.or_else(|| {
                 // Computed columns are not in the catalog.
                 column(name.clone(), &native::type_name(metadata), is_nullable)
             });
-            let (column, writer) = described.ok_or_else(|| unsupported_type(&name))?;
+            let (mut column, writer) = described.ok_or_else(|| unsupported_type(&name))?;
+            // A computed string has the server's default collation.
+            column.ignores_case = catalog_entry.is_none_or(|(.., ignores_case)| *ignores_case);
             self.columns.push((column.kind, writer));
             description.columns.push(column);
         }

@@ -12,7 +12,9 @@ use hermod_connectors_sql::query::{
     rows::SqlRowEncoder,
     select::BoundSelect,
 };
-use hermod_sdk::{Column, ColumnKind, ConfigProblems, ConnectorError, Dataset, ErrorKind};
+use hermod_sdk::{
+    Column, ColumnKind, ConfigProblems, ConnectorError, Dataset, ErrorKind, SourceSystem,
+};
 use tokio::task::JoinSet;
 use tokio_postgres::{
     Error, SimpleQueryMessage, SimpleQueryRow,
@@ -25,7 +27,10 @@ use crate::{
     config::{
         PgConnectionFields, address::PgConnectSettings, default_application_name, default_port,
     },
-    source::codec::query_columns::{PgValueEncoder, column},
+    source::{
+        catalog::IGNORES_CASE,
+        codec::query_columns::{PgValueEncoder, column},
+    },
 };
 
 /// A read-only session.
@@ -163,13 +168,19 @@ impl PostgresReader {
             description.table = text(row, 1).into();
             self.relation = (text(row, 2) == "t").then_some(table);
         }
-        let required = self
-            .query_strings(&format!(
-                "SELECT attname FROM pg_attribute WHERE attrelid = {table} AND attnum > 0 AND attnotnull"
+        let attributes = self
+            .rows(&format!(
+                "SELECT attname, attnotnull, {IGNORES_CASE} FROM pg_attribute a WHERE attrelid = {table}"
             ))
             .await?;
         for column in &mut description.columns {
-            column.nullable = !required.iter().any(|name| column.name == **name);
+            if let Some(row) = attributes
+                .iter()
+                .find(|row| row.get(0) == Some(&*column.name))
+            {
+                column.nullable = text(row, 1) != "t";
+                column.ignores_case = text(row, 2) == "t";
+            }
         }
         description.key = self
             .query_strings(&format!(
@@ -241,6 +252,7 @@ impl SqlQueryReader for PostgresReader {
             .rows("SELECT current_database(), pg_is_in_recovery()")
             .await?;
         let mut description = SqlResultDescription {
+            system: SourceSystem::Postgres,
             columns,
             ..SqlResultDescription::default()
         };

@@ -3,7 +3,7 @@
 //! MySQL's binary log omits the rows that a foreign key's action changes, because a replica runs
 //! the same action itself. The source marks the changes for which that would go wrong.
 
-use hermod_sdk::{Message, Operation};
+use hermod_sdk::{CaptureMethod, Message, Operation, SourceSystem};
 
 const METADATA_KEY: &str = "_hermod_cascade";
 
@@ -39,12 +39,11 @@ impl CascadeMark {
 
 /// Returns whether a captured change may have affected rows for which no message exists.
 pub(crate) fn may_cascade(message: &Message) -> bool {
-    // MySQL's tables have no schema. A repair, which does not come from the log, has no time.
-    let is_from_binlog = message.schema.is_empty() && message.event_time_ms.is_some();
-
     match (message.operation, CascadeMark::of(message)) {
         (Operation::Create, Some(CascadeMark::KeyChange)) => true,
-        (Operation::Update | Operation::Delete, None) => is_from_binlog,
+        (Operation::Update | Operation::Delete, None) => message.origin().is_some_and(|origin| {
+            origin.system == SourceSystem::Mysql && origin.capture != CaptureMethod::Read
+        }),
         _ => false,
     }
 }

@@ -9,7 +9,6 @@
 //! - [`filter`]: the tables and columns that a CDC source captures; [`snapshot_only`]: a CDC
 //!   source that copies them once.
 //! - [`cascade`]: which captured changes a target's foreign keys must act on.
-//! - [`key_case`]: which captured keys need a case-sensitive target.
 //! - [`name`]: table names; [`tls_mode`]: libpq's TLS modes; [`hex`]: hex decoding.
 
 #![allow(
@@ -21,7 +20,6 @@ pub mod cascade;
 pub mod feedback;
 pub mod filter;
 mod hex;
-pub mod key_case;
 pub mod managed;
 pub mod name;
 pub mod query;

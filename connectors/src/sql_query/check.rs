@@ -92,6 +92,7 @@ pub(super) async fn discover(config: &SqlQueryConfig) -> Result<Vec<Dataset>, Co
 fn with_key_flags(mut description: SqlResultDescription) -> SqlResultDescription {
     for column in &mut description.columns {
         column.key = description.key.iter().any(|name| column.name == **name);
+        column.ignores_case &= column.key;
     }
     description
 }

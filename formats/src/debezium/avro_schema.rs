@@ -161,7 +161,7 @@ mod tests {
             row.to_string(),
             r#"{"day":"2026-01-05","net":null,"gross":12.34,"total":1.25}"#
         );
-        let row = row_type.describe(&[], &[]);
+        let row = row_type.describe(&[], &[], None);
         let (_, total) = row.column("total").unwrap();
         assert_eq!(
             (total.size, total.scale, total.nullable),

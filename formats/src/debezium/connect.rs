@@ -6,8 +6,8 @@ use std::sync::{Arc, OnceLock};
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use hermod_sdk::{
-    Column, ColumnKind, RowMetadata, RowSchema, TransformError, decimal_from_unscaled, parse_json,
-    parse_number, temporal,
+    Column, ColumnKind, RowMetadata, RowOrigin, RowSchema, SourceSystem, TransformError,
+    decimal_from_unscaled, parse_json, parse_number, temporal,
 };
 use serde_json::{Map, Value};
 
@@ -102,11 +102,16 @@ impl ConnectRow {
     }
 
     /// Describes a row that has these key columns and lacks these unchanged ones.
-    pub(super) fn describe(&self, key: &[String], unchanged: &[String]) -> RowMetadata {
-        let first_use = || (key.to_vec(), self.row_schema(key));
+    pub(super) fn describe(
+        &self,
+        key: &[String],
+        unchanged: &[String],
+        origin: Option<RowOrigin>,
+    ) -> RowMetadata {
+        let first_use = || (key.to_vec(), self.row_schema(key, origin));
         let row_schema = match self.described.get_or_init(first_use) {
-            (described_key, row_schema) if described_key == key => Arc::clone(row_schema),
-            _ => self.row_schema(key),
+            (first_key, first) if first_key == key && first.origin() == origin => Arc::clone(first),
+            _ => self.row_schema(key, origin),
         };
         let row = RowMetadata::new(row_schema);
         let indexes = unchanged
@@ -116,7 +121,9 @@ impl ConnectRow {
         row.with_unchanged(indexes)
     }
 
-    fn row_schema(&self, key: &[String]) -> Arc<RowSchema> {
+    fn row_schema(&self, key: &[String], origin: Option<RowOrigin>) -> Arc<RowSchema> {
+        // Events do not name collations, so each database's default applies.
+        let ignores_case = origin.is_some_and(|origin| origin.system == SourceSystem::Mysql);
         let mut columns: Vec<Column> = self.fields.iter().map(|f| f.column.clone()).collect();
         let is_key = |column: &Column| key.iter().any(|name| *name == *column.name);
         // I12: a part of a key would merge different rows.
@@ -124,9 +131,11 @@ impl ConnectRow {
             for column in &mut columns {
                 column.key = is_key(column);
                 column.nullable &= !column.key;
+                column.ignores_case = column.key && column.kind == ColumnKind::Text && ignores_case;
             }
         }
-        RowSchema::new(columns)
+        Column::set_key_order(&mut columns, key);
+        RowSchema::with_origin(columns, origin)
     }
 }
 

@@ -4,6 +4,7 @@ mod background;
 mod clickhouse;
 mod cutover;
 mod existing_tables;
+mod keys;
 mod ownership;
 mod poolers;
 mod servers;

@@ -5,7 +5,9 @@ use std::{
     sync::Arc,
 };
 
-use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind, Message, RowSchema, parse_json};
+use hermod_sdk::{
+    Column, ColumnKind, ConnectorError, ErrorKind, Message, RowOrigin, RowSchema, parse_json,
+};
 use serde_json::Value;
 
 use super::{
@@ -161,7 +163,7 @@ impl TableProfile {
 
         let declared = self.declared.clone().filter(|_| columns.is_empty());
         Ok(InferredTable {
-            schema: declared.unwrap_or_else(|| RowSchema::new(columns)),
+            schema: declared.unwrap_or_else(|| RowSchema::with_origin(columns, RowOrigin::RECORD)),
             rows: self.rows,
             warnings,
             notations,

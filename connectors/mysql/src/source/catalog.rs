@@ -39,6 +39,8 @@ pub(crate) struct MysqlCatalogTable {
     pub(crate) columns: Vec<MappedColumn>,
     /// The names of all columns, captured or not.
     pub(crate) column_names: Vec<String>,
+    /// The name and the expression of each generated column, captured or not.
+    pub(crate) generated: Vec<(String, String)>,
     /// Key column names, in key order.
     pub(crate) key: Vec<String>,
     /// Whether the key is a declared primary key, rather than a unique index.
@@ -189,6 +191,7 @@ async fn try_list_tables(
             name: row.text(1),
             columns: Vec::new(),
             column_names: Vec::new(),
+            generated: Vec::new(),
             key: Vec::new(),
             has_primary_key: false,
             key_definitions: Vec::new(),
@@ -205,8 +208,8 @@ async fn try_list_tables(
     let keys_sql = keys::unique_indexes_sql(&condition);
     let key_rows = session.rows(&keys_sql).await?;
     let sql = format!(
-        "SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, CHARACTER_SET_NAME, COLLATION_NAME, COLUMN_KEY \
-         FROM information_schema.COLUMNS WHERE {condition} ORDER BY ORDINAL_POSITION"
+        "SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, CHARACTER_SET_NAME, COLLATION_NAME, COLUMN_KEY, \
+         GENERATION_EXPRESSION FROM information_schema.COLUMNS WHERE {condition} ORDER BY ORDINAL_POSITION"
     );
     let column_rows = session.rows(&sql).await?;
     if session.rows(&keys_sql).await? != key_rows {
@@ -238,6 +241,9 @@ fn add_columns(
         };
         let (name, native, charset) = (row.text(2), row.text(3), row.text(5));
         table.column_names.push(name.clone());
+        if !row.text(8).is_empty() {
+            table.generated.push((name.clone(), row.text(8)));
+        }
         if let Some(index) = table.key.iter().position(|column| *column == name) {
             table.key_definitions.resize(table.key.len(), String::new());
             table.key_definitions[index] = format!("{name} {native} {}", row.text(6));
@@ -248,7 +254,7 @@ fn add_columns(
         match MysqlCdcType::parse(&native).filter(|_| is_charset_supported) {
             Some(kind) => table.columns.push(MappedColumn {
                 encoding: text_encoding(&kind),
-                is_key: table.key.contains(&name),
+                key_position: table.key.iter().position(|key| *key == name),
                 is_nullable: row.text(4) == "YES",
                 is_captured: true,
                 is_case_sensitive: is_case_sensitive(&row.text(6)),

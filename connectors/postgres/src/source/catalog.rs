@@ -43,6 +43,12 @@ use super::{
 use current_schema::CurrentTableNames;
 use visibility::InvisibleXids;
 
+/// The SQL condition for a column `a` that ignores case. The output function identifies both
+/// `citext` and the domains over it.
+pub(crate) const IGNORES_CASE: &str = "(EXISTS (SELECT FROM pg_type ct JOIN pg_proc cp ON cp.oid = ct.typoutput \
+    WHERE ct.oid = a.atttypid AND cp.proname = 'citextout') OR EXISTS (SELECT FROM pg_collation cl \
+    WHERE cl.oid = a.attcollation AND to_jsonb(cl)->>'collisdeterministic' = 'false'))";
+
 /// Poll interval while a transaction is waiting for a synchronous standby.
 const VISIBILITY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -221,7 +227,7 @@ impl PgCatalog {
         let key_index = key_index_join();
         let rows = self
             .query(&format!(
-                "SELECT a.attname, a.attnum, a.attnotnull, coalesce(a.attnum = ANY (k.columns), false), \
+                "SELECT a.attname, a.attnum, a.attnotnull, {IGNORES_CASE}, array_position(k.columns, a.attnum), \
                  coalesce(k.is_deferrable, false), {is_publishable} FROM pg_class c {key_index} \
                  JOIN pg_attribute a ON a.attrelid = c.oid WHERE c.oid = {id} AND a.attnum > 0 ORDER BY a.attnum"
             ))
@@ -231,7 +237,8 @@ impl PgCatalog {
                 name,
                 number,
                 is_required,
-                is_key,
+                ignores_case,
+                key_position,
                 is_deferrable,
                 is_publishable,
             ] = row.try_into().ok()?;
@@ -239,7 +246,8 @@ impl PgCatalog {
                 name: name?,
                 number: number?.parse().ok(),
                 is_required: is_required? == "t",
-                is_key: is_key? == "t",
+                ignores_case: ignores_case? == "t",
+                key_position: key_position.and_then(|position| position.parse().ok()),
                 is_deferrable: is_deferrable? == "t",
             };
             Some((column, is_publishable? == "t"))

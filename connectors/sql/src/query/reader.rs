@@ -1,7 +1,7 @@
 //! The database-specific interface of the `sql_query` source.
 
 use async_trait::async_trait;
-use hermod_sdk::{Column, ColumnKind, ConnectorError, Dataset, Text};
+use hermod_sdk::{Column, ColumnKind, ConnectorError, Dataset, SourceSystem, Text};
 
 use super::{cursor::SqlCursorValue, rows::SqlRowEncoder, select::BoundSelect};
 use crate::name::SqlTableName;
@@ -18,6 +18,8 @@ pub enum SqlQueryOrigin {
 /// Describes the rows of a table or query.
 #[derive(Clone, Debug, Default)]
 pub struct SqlResultDescription {
+    /// The kind of database.
+    pub system: SourceSystem,
     /// Name of the database.
     pub database: Text,
     /// Schema and name of the table, if the origin is one.

@@ -3,7 +3,9 @@
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use hermod_sdk::{Column, Message, Operation, RowMetadata, RowSchema, Text, fingerprint};
+use hermod_sdk::{
+    CaptureMethod, Column, Message, Operation, RowMetadata, RowOrigin, RowSchema, Text, fingerprint,
+};
 
 use super::{cursor::SqlCursorValue, reader::SqlResultDescription};
 
@@ -49,8 +51,13 @@ impl SqlRowEncoder {
         for (index, column) in columns.iter_mut().enumerate() {
             column.key = key.contains(&index);
             column.nullable &= !column.key;
+            column.ignores_case &= column.key;
         }
-        let row_schema = RowSchema::new(columns);
+        let key_names: Vec<_> = key.iter().map(|at| columns[*at].name.clone()).collect();
+        Column::set_key_order(&mut columns, &key_names);
+        let origin = RowOrigin::new(description.system, CaptureMethod::Read);
+        let row_schema = RowSchema::with_origin(columns, origin);
+
         let label = |column: &Column| {
             // Serializing a string cannot fail.
             let name = serde_json::to_vec(&*column.name).unwrap_or_default();

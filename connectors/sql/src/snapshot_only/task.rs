@@ -106,7 +106,7 @@ impl<R: SnapshotReader> SnapshotTask<R> {
         table: &OpenedTable,
     ) -> Result<(), ConnectorError> {
         let order = table.order.as_deref().unwrap_or_default();
-        let shape = extend_checksum(table.row_schema.id(), order.as_bytes());
+        let shape = extend_checksum(table.row_schema.layout_id(), order.as_bytes());
 
         if self.position.table != self.tables[index].name {
             self.position = SnapshotOnlyPosition {

@@ -2,6 +2,12 @@
 
 use hermod_sdk::{Column, ColumnKind};
 
+/// The SQL condition for a column `c` of table `?1` whose case is ignored by the primary key or, if
+/// it is not part of that, by a unique index.
+pub(crate) const IGNORES_CASE: &str = "EXISTS (SELECT 1 FROM pragma_index_list(?1) i, pragma_index_xinfo(i.name) x \
+    WHERE i.\"unique\" AND NOT i.partial AND (i.origin = 'pk' OR c.pk = 0) \
+    AND x.key AND x.name = c.name AND upper(x.coll) = 'NOCASE')";
+
 /// Returns the column kind for a declared type.
 ///
 /// Source: SQLite, "Datatypes In SQLite", section 3.1, whose rules are applied in the same order.

@@ -16,7 +16,7 @@ use std::{
 use async_trait::async_trait;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures_util::TryStreamExt as _;
-use hermod_sdk::{Column, ColumnKind, ConnectorError, Dataset, ErrorKind};
+use hermod_sdk::{Column, ColumnKind, ConnectorError, Dataset, ErrorKind, SourceSystem};
 use rustix::fs::Access;
 use sqlx::{
     AssertSqlSafe, Connection as _, Row as _, Sqlite, SqliteConnection, TypeInfo as _,
@@ -335,9 +335,11 @@ impl SqlQueryReader for SqliteReader {
             SqlQueryOrigin::Table(name) => &name.table,
             SqlQueryOrigin::Query(_) => VIEW,
         };
-        let sql =
-            "SELECT name, type, \"notnull\", pk FROM pragma_table_xinfo(?1) WHERE hidden <> 1";
-        let rows = sqlx::query(sql)
+        let sql = format!(
+            "SELECT name, type, \"notnull\", pk, {} FROM pragma_table_xinfo(?1) c WHERE hidden <> 1",
+            super::column_type::IGNORES_CASE
+        );
+        let rows = sqlx::query(AssertSqlSafe(sql))
             .bind(described)
             .fetch_all(&mut self.connection)
             .await;
@@ -355,6 +357,7 @@ impl SqlQueryReader for SqliteReader {
             // A SQLite primary key may be NULL, unless it is an alias for the rowid.
             let is_rowid = position > 0 && declared.eq_ignore_ascii_case("INTEGER");
             column.nullable = !(is_required || is_rowid);
+            column.ignores_case = row.try_get(4).map_err(query_error)?;
             if column.kind == ColumnKind::Integer {
                 column.size = Some(64);
             }
@@ -364,6 +367,7 @@ impl SqlQueryReader for SqliteReader {
             }
         }
         key.sort();
+        description.system = SourceSystem::Sqlite;
         description.key = key.into_iter().map(|(_, name)| name).collect();
         if let SqlQueryOrigin::Table(name) = origin {
             description.table = name.table.clone().into();

@@ -474,8 +474,7 @@ impl TableCheck {
 
 /// Returns whether a message can be the first of a database table's snapshot.
 fn starts_snapshot(message: &Message) -> bool {
-    let has_database = !message.database.is_empty() || !message.schema.is_empty();
-    has_database
+    message.is_from_database_server()
         && match message.table_event() {
             Some(TableEvent::SchemaChange { changes, .. }) => changes.is_empty(),
             _ => message.operation == Operation::Snapshot,

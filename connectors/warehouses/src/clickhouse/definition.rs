@@ -1,6 +1,6 @@
 //! Creates and rebuilds tables.
 
-use hermod_sdk::{RowSchema, fingerprint};
+use hermod_sdk::{Column, RowSchema, fingerprint};
 use uuid::Uuid;
 
 use super::{
@@ -52,7 +52,10 @@ impl TableDefinition {
                 .iter()
                 .map(|column| TargetColumn::new(&*column.name, type_name(column, !column.key)))
                 .collect(),
-            key: schema.key().map(|column| column.name.to_string()).collect(),
+            key: Column::ordered_key(schema.columns())
+                .iter()
+                .map(|column| column.name.to_string())
+                .collect(),
             is_versioned,
         }
     }

@@ -130,7 +130,7 @@ pub(super) fn split_at_snapshots(batch: &Batch) -> Vec<Cow<'_, Batch>> {
 
 /// The rows of a SQLite file stay together, because the target checks their foreign keys.
 fn is_server_snapshot(message: &Message) -> bool {
-    !message.database.is_empty()
+    message.is_from_database_server()
         && (message.operation == Operation::Snapshot
             || matches!(
                 message.table_event(),

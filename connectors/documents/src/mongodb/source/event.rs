@@ -9,7 +9,8 @@ use bson::{
     raw::{RawBsonRef, RawDocument, cstr},
 };
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Message, Operation, RowMetadata, RowSchema, Text, fingerprint,
+    CaptureMethod, ConnectorError, ErrorKind, Message, Operation, RowMetadata, RowOrigin,
+    RowSchema, SourceSystem, Text, fingerprint,
 };
 use serde_json::json;
 
@@ -192,11 +193,13 @@ impl MongodbMessageConverter {
         }
         let mut key = id_column(id);
         key.dynamic = document.is_some();
+        key.ignores_case = matches!(id, RawBsonRef::ObjectId(_));
         let fields = document.into_iter().flatten().filter_map(Result::ok);
         let fields = fields.filter(|(name, _)| name.as_str() != "_id");
         let columns =
             fields.filter_map(|(name, value)| column(name.as_str(), value, self.json_mode));
-        let schema = RowSchema::new([key].into_iter().chain(columns).collect());
+        let origin = RowOrigin::new(SourceSystem::Mongodb, CaptureMethod::Cdc);
+        let schema = RowSchema::with_origin([key].into_iter().chain(columns).collect(), origin);
         if self.schemas.len() >= CACHED_SCHEMAS_MAX {
             self.schemas.clear();
         }

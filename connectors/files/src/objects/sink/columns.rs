@@ -34,7 +34,9 @@ impl ObjectColumns {
     /// Returns whether a row with this schema belongs in the object.
     pub(super) fn accepts(&self, row_schema: Option<&RowSchema>) -> bool {
         match self {
-            Self::Fixed(own) => own.as_deref().map(RowSchema::id) == row_schema.map(RowSchema::id),
+            Self::Fixed(own) => {
+                own.as_deref().map(RowSchema::layout_id) == row_schema.map(RowSchema::layout_id)
+            }
             Self::Merged { .. } => row_schema.is_some_and(is_dynamic),
         }
     }

@@ -12,7 +12,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use hermod_sdk::{ConnectorError, ErrorKind, Message, RowMetadata, RowSchema};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, RowMetadata, RowOrigin, RowSchema};
 use parquet::{errors::Result, file::reader::FileReader};
 use tempfile::{SpooledData, SpooledTempFile, spooled_tempfile};
 
@@ -95,7 +95,7 @@ impl OpenParquetFile {
         };
         let row = RowPart::from_schema(reader.metadata().file_metadata().schema())?;
         Ok(Self {
-            row_schema: RowSchema::new(row.column("").fields),
+            row_schema: RowSchema::with_origin(row.column("").fields, RowOrigin::RECORD),
             reader,
             row,
             next_group: 0,

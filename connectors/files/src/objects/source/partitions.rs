@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{Column, ColumnKind, Message, RowMetadata, RowSchema};
+use hermod_sdk::{Column, ColumnKind, Message, RowMetadata, RowOrigin, RowSchema};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
@@ -66,7 +66,7 @@ impl HivePartitions {
                         columns.push(Column::new(name.clone(), ColumnKind::Text));
                     }
                 }
-                RowSchema::new(columns)
+                RowSchema::with_origin(columns, RowOrigin::RECORD)
             });
             let row =
                 RowMetadata::new(Arc::clone(schema)).with_json_nulls(row.json_nulls().to_vec());

@@ -173,7 +173,7 @@ impl MysqlTableFilter {
         table: &str,
         columns: &[MappedColumn],
     ) -> Result<(), ConnectorError> {
-        let key = columns.iter().filter(|column| column.is_key);
+        let key = columns.iter().filter(|column| column.is_key());
         let key: Vec<&str> = key.map(|column| column.name.as_str()).collect();
         let checked = self.matcher.check_key(database, table, &key);
         checked.map_err(|message| ConnectorError::new(ErrorKind::ACTION_REQUIRED, message))

@@ -2,7 +2,6 @@
 
 use std::{ops::Range, sync::Arc};
 
-use hermod_connectors_sql::key_case;
 use hermod_sdk::{Message, RowMetadata, RowSchema, Text};
 
 use super::{
@@ -51,9 +50,6 @@ impl MysqlCapturedTable {
         let key = row_schema.columns().iter().enumerate();
         let key = key.filter_map(|(index, column)| column.key.then_some(index));
         let key = key.collect();
-        let has_case_sensitive_key = columns
-            .iter()
-            .any(|column| column.is_key && column.is_case_sensitive);
 
         let columns = columns.into_iter().map(|column| {
             let mut prefix = vec![b','];
@@ -70,9 +66,6 @@ impl MysqlCapturedTable {
             .with_table(name.clone())
             .with_row(RowMetadata::new(Arc::clone(&row_schema)));
         message.database = database.clone();
-        if has_case_sensitive_key {
-            key_case::mark_sensitive(&mut message);
-        }
 
         Self {
             columns: columns.collect(),

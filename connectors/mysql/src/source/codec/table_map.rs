@@ -4,7 +4,7 @@ mod column;
 
 use std::sync::Arc;
 
-use hermod_sdk::RowSchema;
+use hermod_sdk::{CaptureMethod, RowOrigin, RowSchema, SourceSystem};
 
 use super::{
     binlog::{BinlogParseError, bytes::BinlogCursor},
@@ -17,7 +17,6 @@ use column::BinlogColumnBuilder;
 pub(crate) struct TableMap;
 
 #[derive(Clone, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "independent properties")]
 pub(crate) struct MappedColumn {
     pub(crate) name: String,
     pub(crate) kind: MysqlCdcType,
@@ -26,19 +25,34 @@ pub(crate) struct MappedColumn {
     pub(crate) charset: String,
     pub(crate) is_case_sensitive: bool,
     pub(crate) is_nullable: bool,
-    pub(crate) is_key: bool,
+    /// Its position in the key, from 0.
+    pub(crate) key_position: Option<usize>,
     /// Whether messages include the column. The binlog has values for the others too.
     pub(crate) is_captured: bool,
 }
 
+impl MappedColumn {
+    pub(crate) fn is_key(&self) -> bool {
+        self.key_position.is_some()
+    }
+}
+
 /// Returns the schema of the captured columns.
-pub(crate) fn row_schema(columns: &[MappedColumn]) -> Arc<RowSchema> {
-    let columns = columns.iter().filter(|column| column.is_captured);
-    let columns = columns.map(|column| {
-        let kind = &column.kind;
-        kind.column(&*column.name, column.is_key, column.is_nullable)
+pub(crate) fn row_schema(mapped: &[MappedColumn]) -> Arc<RowSchema> {
+    let positions = mapped.iter().filter_map(|column| column.key_position);
+    let has_own_order = !positions.is_sorted();
+
+    let columns = mapped.iter().filter(|it| it.is_captured).map(|it| {
+        let mut column = it.kind.column(&*it.name, it.is_key(), it.is_nullable);
+        column.ignores_case = column.key && !it.charset.is_empty() && !it.is_case_sensitive;
+        column.key_position = it
+            .key_position
+            .filter(|_| has_own_order)
+            .map(|at| at as u16);
+        column
     });
-    RowSchema::new(columns.collect())
+    let origin = RowOrigin::new(SourceSystem::Mysql, CaptureMethod::Cdc);
+    RowSchema::with_origin(columns.collect(), origin)
 }
 
 /// Column type codes used in binlog events.
@@ -330,7 +344,7 @@ impl TableMap {
                 is_case_sensitive,
                 is_captured: true,
                 is_nullable: nullable[index / 8] >> (index % 8) & 1 == 1,
-                is_key: metadata.key.contains(&index),
+                key_position: metadata.key.iter().position(|key| *key == index),
             });
         }
         Ok(columns)

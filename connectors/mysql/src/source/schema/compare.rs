@@ -31,7 +31,7 @@ impl TableSchema {
     }
 
     fn key(&self) -> Vec<&str> {
-        let key = self.columns.iter().filter(|column| column.is_key);
+        let key = self.columns.iter().filter(|column| column.is_key());
         key.map(|column| column.name.as_str()).collect()
     }
 }
@@ -44,6 +44,8 @@ pub(crate) struct SchemaDifference {
     pub(crate) details: Vec<String>,
     /// Why `changes` and widening are not enough.
     pub(crate) needs_snapshot: Option<String>,
+    /// The columns whose type or collation may have changed.
+    redefined: Vec<String>,
 }
 
 impl SchemaDifference {
@@ -52,6 +54,7 @@ impl SchemaDifference {
         previous: Option<&TableSchema>,
         alteration: &TableAlteration,
         current: &TableSchema,
+        generated: &[(String, String)],
     ) -> Self {
         let mut difference = Self::default();
         if let Some(reason) = &alteration.rewritten {
@@ -61,7 +64,29 @@ impl SchemaDifference {
             Some(previous) => difference.compare(previous, alteration, current),
             None => difference.infer(alteration, current),
         }
+        if generated
+            .iter()
+            .any(|(name, _)| current.find(name).is_some())
+        {
+            difference.find_recomputed(alteration, generated);
+        }
         difference
+    }
+
+    /// I12: the server recomputes a generated column, without row events, when one of its inputs is
+    /// redefined. Even a wider type can change the result: `1.50` becomes `1.5000` in a string.
+    fn find_recomputed(&mut self, alteration: &TableAlteration, generated: &[(String, String)]) {
+        self.redefined.extend_from_slice(&alteration.modified);
+        let recomputed = generated.iter().find(|(_, expression)| {
+            // The catalog quotes all names, but may distort those that are not ASCII.
+            let is_input = |name: &str| expression.split('`').any(|it| is_same_column(it, name));
+            self.redefined
+                .iter()
+                .any(|name| !name.is_ascii() || is_input(name))
+        });
+        if let Some((name, _)) = recomputed {
+            self.require_snapshot(format!("generated column `{name}` was recomputed"));
+        }
     }
 
     /// Returns whether a sink that ignores the change keeps rows that differ from the table's.
@@ -96,7 +121,7 @@ impl SchemaDifference {
             let old = old.or_else(|| previous.columns.iter().find(|old| old.name == column.name));
             key.extend(
                 column
-                    .is_key
+                    .is_key()
                     .then(|| old.map_or("", |old| old.name.as_str())),
             );
             let Some(old) = old else {
@@ -178,6 +203,11 @@ impl SchemaDifference {
 
     fn retype(&mut self, old: &MappedColumn, new: &MappedColumn, is_lenient: bool) {
         let name = &new.name;
+        if (&old.kind, &old.charset, old.is_case_sensitive)
+            != (&new.kind, &new.charset, new.is_case_sensitive)
+        {
+            self.redefined.push(name.clone());
+        }
         if old.kind != new.kind {
             let (from, to) = (old.kind.native_name(), new.kind.native_name());
             let detail = format!("column `{name}` changed from `{from}` to `{to}`");

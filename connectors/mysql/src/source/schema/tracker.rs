@@ -30,6 +30,8 @@ pub(crate) struct TrackedTable {
     /// Whether the catalog last showed a declared primary key. It is only a hint, because a
     /// statement that adds or drops the key is followed in any case.
     pub(crate) has_primary_key: bool,
+    /// The generated columns that the catalog last showed, with their expressions.
+    pub(crate) generated: Vec<(String, String)>,
     pub(crate) rows_estimated: Option<u64>,
     /// Number of rows that its latest snapshot has read since the source was opened.
     pub(crate) rows_copied: u64,
@@ -55,6 +57,7 @@ impl SchemaTracker {
     pub(crate) fn record_catalog_table(&mut self, table: &MysqlCatalogTable) {
         let entry = self.entry(&table.table_name());
         entry.has_primary_key = table.has_primary_key;
+        entry.generated.clone_from(&table.generated);
         entry.rows_estimated = Some(table.rows);
     }
 

@@ -58,7 +58,7 @@ pub(crate) async fn queue_new_tables(
     for found in catalog::list_tables(session, scope, charsets).await? {
         let (database, name) = (&found.database, &found.name);
         let was_captured = was_captured(database, name);
-        let mut columns = found.columns.iter().filter(|column| !column.is_key);
+        let mut columns = found.columns.iter().filter(|column| !column.is_key());
         if was_captured
             && columns.all(|column| patterns.includes_column(database, name, &column.name))
         {

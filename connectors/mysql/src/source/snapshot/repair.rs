@@ -5,6 +5,7 @@
 use std::collections::HashSet;
 
 use bytes::Bytes;
+use hermod_connectors_sql::cascade::CascadeMark;
 use hermod_sdk::{ConnectorError, ErrorKind, Message, Operation, RowMetadata};
 use serde_json::{Map, Value};
 use tokio::{
@@ -25,6 +26,7 @@ use crate::{
             binlog::BinlogParseError,
             change::{MessageIds, RowMessageBuilder},
             table::MysqlCapturedTable,
+            table_map::MappedColumn,
             value::charset::MysqlCharsets,
         },
         config::MysqlCdcConfig,
@@ -172,7 +174,7 @@ impl RepairRead {
         // requested one is deleted before that row is written.
         let mut seen: HashSet<Option<Bytes>> = rows.iter().map(|row| row.key.clone()).collect();
         let mut columns = reader.definition.columns.iter();
-        let has_text = columns.any(|column| column.is_key && !column.charset.is_empty());
+        let has_text = columns.any(|column| column.is_key() && !column.charset.is_empty());
         let (mut messages, mut ambiguous_keys) = (Vec::new(), Vec::new());
         let deletes = deletes(&reader, &keys, &self.id_prefix)?;
         for (delete, key) in deletes.into_iter().zip(&self.keys) {
@@ -198,7 +200,7 @@ fn deletes(
 ) -> Result<Vec<Message>, BinlogParseError> {
     let definition = &reader.definition;
     let mut columns = definition.columns.clone();
-    columns.retain(|column| column.is_key);
+    columns.retain(MappedColumn::is_key);
     // Keys are in index order, and payloads in table order.
     let order: Vec<usize> = columns
         .iter()
@@ -212,10 +214,11 @@ fn deletes(
         builder.push_text_row(&table, fields, &mut MessageIds::new(&id_prefix, &mut index))?;
     }
     let absent = definition.columns.iter().enumerate();
-    let absent = absent.filter_map(|(index, column)| (!column.is_key).then_some(index as u16));
+    let absent = absent.filter_map(|(index, column)| (!column.is_key()).then_some(index as u16));
     let row = RowMetadata::new(reader.table.row_schema.clone()).with_unchanged(absent);
     let messages = builder.finish(&table, None).map(|mut message| {
         message.operation = Operation::Delete;
+        CascadeMark::Skipped.set(&mut message);
         message.before = Some(message.payload.bytes());
         message.set_row(Some(row.clone()));
         message

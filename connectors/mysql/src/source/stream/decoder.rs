@@ -448,7 +448,7 @@ impl BinlogDecoder {
         for column in &mut columns {
             // MariaDB implements a unique index on a long value with a column that no query sees.
             let is_hidden = self.settings.is_mariadb && column.name.starts_with("DB_ROW_HASH_");
-            column.is_captured = column.is_key
+            column.is_captured = column.is_key()
                 || !is_hidden && self.scope.contains_column(database, name, &column.name);
         }
         Ok(columns)

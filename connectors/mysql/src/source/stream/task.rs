@@ -136,7 +136,8 @@ impl BinlogTaskState {
             || self.is_snapshot_due(decoder)
             || !decoder.repairs.is_empty()
             || decoder.has_reached_reading()
-            || decoder.must_check_exclusions()
+            // The next row may depend on the catalog: on excluded or generated columns.
+            || decoder.has_seen_ddl
     }
 
     /// Returns when there is work to do even if no event arrives.

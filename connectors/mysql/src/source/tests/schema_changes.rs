@@ -61,6 +61,33 @@ async fn i12_column_changes_are_followed_and_snapshot_only_if_needed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn i12_generated_column_is_read_again_when_an_input_is_redefined() {
+    let table = "CREATE TABLE t (id int PRIMARY KEY, net decimal(8,2), size enum('s','m'), \
+        word varchar(9) CHARSET latin1, other int, \
+        label varchar(40) AS (concat(net, ' ', size + 0, ' ', length(word)))); \
+        INSERT INTO t (id, net, size, word) VALUES (1, 1.5, 's', x'e4'), (2, 2.5, 'm', 'b')";
+    let mut mirror = Mirror::start(SourceServer::shared(), table).await;
+
+    for (change, needs_snapshot) in [
+        ("MODIFY other bigint", false),
+        ("MODIFY NET decimal(12,4)", true),
+        ("MODIFY size enum('xs','s','m')", true),
+        ("CONVERT TO CHARACTER SET utf8mb4", true),
+    ] {
+        let sql = format!("ALTER TABLE t {change}; UPDATE t SET net = net + 1 WHERE id = 2");
+        let messages = mirror.change(&sql).await;
+        mirror.assert_exact("t", &sql);
+        assert_eq!(has_truncate(&messages), needs_snapshot, "{sql}");
+    }
+
+    let sql = "CREATE TABLE u (id int PRIMARY KEY, n decimal(4,1), s varchar(9) AS (concat(n)) STORED); \
+        INSERT INTO u (id, n) VALUES (1, 1); ALTER TABLE u MODIFY n decimal(6,3); \
+        INSERT INTO u (id, n) VALUES (2, 2)";
+    mirror.change(sql).await;
+    mirror.assert_exact("u", sql);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn i12_changes_made_while_the_source_is_stopped_are_followed() {
     let mut mirror = Mirror::start(SourceServer::shared(), KEYED).await;
     for (sql, needs_snapshot) in [

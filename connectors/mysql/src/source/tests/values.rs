@@ -347,7 +347,7 @@ async fn i12_changes_and_snapshot_rows_tell_whether_their_key_has_case() {
         ("varchar(9) COLLATE utf8mb4_bin", true),
         ("char(9) COLLATE latin1_general_cs", true),
         ("varchar(9) COLLATE utf8mb4_general_ci", false),
-        ("int", false),
+        ("varbinary(9)", true),
     ] {
         let db = create_database(server);
         server.sql(&format!(
@@ -356,8 +356,8 @@ async fn i12_changes_and_snapshot_rows_tell_whether_their_key_has_case() {
         ));
 
         for messages in read_binlog_and_snapshot(server, &db, 1).await {
-            let mark = messages[0].metadata.get("_hermod_key_case");
-            assert_eq!(mark.is_some(), is_sensitive, "{key}");
+            let column = messages[0].row().unwrap().shape().column("k").unwrap();
+            assert_eq!(messages[0].key_ignores_case(column), !is_sensitive, "{key}");
         }
     }
 }

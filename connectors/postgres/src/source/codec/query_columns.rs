@@ -34,6 +34,7 @@ pub(crate) fn column(
     column.list = value_type.format.delimiter.is_some();
     column.size = value_type.size;
     column.scale = value_type.scale;
+    column.ignores_case = types.values().any(|info| info.is_citext);
     column.native = type_name.into();
     (column, PgValueEncoder(value_type.format))
 }

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{Column, Message, MessageMetadata, RowMetadata, RowSchema, Text};
+use hermod_sdk::{
+    CaptureMethod, Column, Message, MessageMetadata, RowMetadata, RowOrigin, RowSchema,
+    SourceSystem, Text,
+};
 use serde_json::Value;
 
 use super::{
@@ -10,6 +13,8 @@ use super::{
     pgoutput::{PgoutputParseError, RelationBody},
     value_json::{self, PgValueFormat},
 };
+
+const ORIGIN: RowOrigin = RowOrigin::new(SourceSystem::Postgres, CaptureMethod::Cdc);
 
 /// A column as described by the stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,8 +63,9 @@ pub(crate) struct PgCatalogColumn {
     /// The attribute number, which survives a rename.
     pub(crate) number: Option<u16>,
     pub(crate) is_required: bool,
-    /// Whether it is part of the primary key, or of the unique index that takes its place.
-    pub(crate) is_key: bool,
+    pub(crate) ignores_case: bool,
+    /// Its position in the primary key, or in the unique index that takes its place.
+    pub(crate) key_position: Option<u16>,
     /// Whether that key is deferrable.
     pub(crate) is_deferrable: bool,
 }
@@ -166,21 +172,18 @@ impl PgTableSchema {
         catalog_columns: &[PgCatalogColumn],
         types: &PgTypeMap,
     ) -> Self {
-        let catalog_column = |stream_column: &PgStreamColumn| {
-            catalog_columns
-                .iter()
-                .find(|candidate| candidate.name == stream_column.name)
-        };
         // The flags are as old as the rows, unlike the catalog. With REPLICA IDENTITY FULL, however,
         // the server flags every column.
         let has_flags = identity != b'f' && stream_columns.iter().any(|it| it.is_identity);
+        let catalog_key = key_names(catalog_columns);
         // I12: a part of a key would merge rows.
-        let mut catalog_key = catalog_columns.iter().filter(|it| it.is_key);
         let has_catalog_key = !has_flags
-            && catalog_key.all(|key| stream_columns.iter().any(|it| it.name == key.name));
+            && catalog_key
+                .iter()
+                .all(|key| stream_columns.iter().any(|it| it.name == *key));
         let is_key = |stream_column: &PgStreamColumn| {
             if has_catalog_key {
-                catalog_column(stream_column).is_some_and(|it| it.is_key)
+                catalog_key.contains(&&*stream_column.name)
             } else {
                 has_flags && stream_column.is_identity
             }
@@ -192,7 +195,8 @@ impl PgTableSchema {
             let mut column = Column::new(&*stream_column.name, value_type.kind);
             column.list = value_type.format.delimiter.is_some();
             column.key = is_key(stream_column);
-            let in_catalog = catalog_column(stream_column);
+            let in_catalog = catalog_columns.iter().find(|it| column.name == it.name);
+            column.ignores_case = column.key && in_catalog.is_some_and(|it| it.ignores_case);
             column.nullable = !column.key && !in_catalog.is_some_and(|it| it.is_required);
             column.size = value_type.size;
             column.scale = value_type.scale;
@@ -217,7 +221,8 @@ impl PgTableSchema {
         }
         let key = columns.iter().enumerate().filter(|(_, column)| column.key);
         let key = key.map(|(index, _)| index).collect();
-        let row_schema = RowSchema::new(columns);
+        Column::set_key_order(&mut columns, &catalog_key);
+        let row_schema = RowSchema::with_origin(columns, ORIGIN);
         Self {
             id: ident.id,
             database: ident.database.clone(),
@@ -243,7 +248,7 @@ impl PgTableSchema {
                 selected.push(column.clone());
             }
         }
-        self.row_schema = RowSchema::new(selected);
+        self.row_schema = RowSchema::with_origin(selected, ORIGIN);
         self.metadata = row_metadata(&self.row_schema);
     }
 
@@ -271,6 +276,14 @@ impl PgTableSchema {
     pub(crate) fn column(&self, name: &str) -> Option<&PgColumnEncoding> {
         self.captured().find(|encoding| encoding.name == name)
     }
+}
+
+/// Returns the names of the key columns, in key order.
+fn key_names(columns: &[PgCatalogColumn]) -> Vec<&str> {
+    let mut key: Vec<_> = columns.iter().collect();
+    key.retain(|column| column.key_position.is_some());
+    key.sort_by_key(|column| column.key_position);
+    key.into_iter().map(|column| &*column.name).collect()
 }
 
 fn row_metadata(row_schema: &Arc<RowSchema>) -> MessageMetadata {
@@ -314,11 +327,12 @@ mod tests {
     }
 
     fn catalog_columns() -> Vec<PgCatalogColumn> {
-        let column = |name: &str, is_key| PgCatalogColumn {
+        let column = |name: &str, is_key: bool| PgCatalogColumn {
             name: name.to_owned(),
             number: None,
             is_required: is_key,
-            is_key,
+            ignores_case: false,
+            key_position: is_key.then_some(1),
             is_deferrable: false,
         };
         vec![column("id", true), column("b", false)]

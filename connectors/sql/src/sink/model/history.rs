@@ -5,7 +5,9 @@
 
 mod statement;
 
-use hermod_sdk::{ColumnKind, ConfigProblems, ConnectorError, ErrorKind, Message, MessageMetadata};
+use hermod_sdk::{
+    CaptureMethod, ColumnKind, ConfigProblems, ConnectorError, ErrorKind, Message, MessageMetadata,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -16,9 +18,6 @@ use super::{
     value::SqlRowCell,
 };
 use statement::HistoryStatements;
-
-/// The metadata key that the `debezium` format sets on the changes that it decodes.
-const DEBEZIUM_SOURCE: &str = "debezium_source";
 
 /// Settings for keeping row history (slowly changing dimensions, type 2).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -181,7 +180,9 @@ pub(crate) fn change_time_ms(message: &Message) -> i64 {
 /// by time would leave a stale version current (I12). They are the typed rows that were not decoded
 /// from a Debezium event. Only the replay of a dead letter leaves that order.
 pub(crate) fn valid_to_cell(message: &Message) -> SqlRowCell<'static> {
-    let is_captured = message.row().is_some() && message.metadata.get(DEBEZIUM_SOURCE).is_none();
+    let is_captured = message
+        .origin()
+        .is_some_and(|it| it.capture != CaptureMethod::Relayed);
     let is_overtaken = message.metadata.get(MessageMetadata::OVERTAKEN).is_some();
     if (is_captured && !is_overtaken) || message.event_time_ms.is_none() {
         SqlRowCell::Absent

@@ -4,7 +4,7 @@
 //! captured too. A target with the same schema must not repeat them (I12).
 
 use hermod_connectors_kit::finding::finding;
-use hermod_sdk::{ConnectorError, ErrorKind, FindingSeverity, Message, PreflightFinding};
+use hermod_sdk::{ConnectorError, ErrorKind, FindingSeverity, PreflightFinding};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -25,12 +25,6 @@ pub enum SqlApplyMode {
     ReplicaWithTriggers,
     /// Check foreign keys and fire triggers, as for any other client.
     Client,
-}
-
-/// Returns whether a message is a row or an event of a database's table.
-pub fn is_captured(message: &Message) -> bool {
-    let has_database = !message.database.is_empty() || !message.schema.is_empty();
-    has_database && (message.row().is_some() || message.table_event().is_some())
 }
 
 /// Formats a list of bounded length.

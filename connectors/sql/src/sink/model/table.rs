@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{Dataset, RowSchema};
+use hermod_sdk::{ColumnKind, Dataset, Message, RowSchema};
 
 use super::history::HistoryColumns;
 use crate::name::SqlTableName;
@@ -58,6 +58,15 @@ impl SqlTableColumn {
     /// Returns whether an insert must supply a value.
     pub fn is_required(&self) -> bool {
         !self.spec.nullable && !self.has_default && self.writability != ColumnWritability::Never
+    }
+
+    /// Returns whether it takes two values of a source's key column for one, because of their case.
+    pub(crate) fn merges_keys_of(&self, source: &hermod_sdk::Column, message: &Message) -> bool {
+        use ColumnKind::{Bytes, Json, Other, Text};
+        self.ignores_case
+            && source.key
+            && matches!(source.kind, Text | Bytes | Json | Other)
+            && !message.key_ignores_case(source)
     }
 }
 

@@ -2,40 +2,22 @@
 
 use std::borrow::Cow;
 
-use hermod_sdk::{Batch, Column, Message, Operation, OutputFormat};
+use hermod_sdk::{Batch, Message, Operation, OutputFormat, SourceSystem};
 
 use crate::sink::model::notices::TableNotices;
 
 /// The metadata key of a MongoDB update whose document was deleted before it could be read.
 const DOCUMENT_GONE_KEY: &str = "document_gone";
 
-/// The types in the row schemas that earlier versions of the MongoDB source have buffered.
-const MONGODB_TYPES: [&str; 7] = [
-    "", "objectId", "date", "decimal", "uuid", "binData", "double",
-];
-
 /// A MongoDB resume token, which is the message ID of a change, has at least this many hex digits.
 const RESUME_TOKEN_DIGITS_MIN: usize = 32;
 
 /// Returns whether a message is a document, whose row schema describes no other message.
 pub(crate) fn is_document(message: &Message) -> bool {
-    let Some(row) = message.row() else {
-        return false;
-    };
-    let columns = row.shape().columns();
-    let has_document_id = columns
-        .first()
-        .is_some_and(|first| first.key && first.name == "_id");
-    let is_mongodb_type = |column: &Column| {
-        // Binary data may have its subtype in parentheses.
-        let name = column.native.split('(').next().unwrap_or_default();
-        MONGODB_TYPES.contains(&&*column.native) || matches!(name, "binData" | "bson")
-    };
-    columns.iter().any(|column| column.dynamic)
-        || (has_document_id
-            && message.schema.is_empty()
-            && !message.database.is_empty()
-            && columns.iter().all(is_mongodb_type))
+    let system = message.origin().map(|origin| origin.system);
+    message.row().is_some_and(|row| {
+        system == Some(SourceSystem::Mongodb) || row.shape().columns().iter().any(|it| it.dynamic)
+    })
 }
 
 /// Returns whether a document's payload has all of its fields.

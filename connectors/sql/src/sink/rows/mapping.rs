@@ -19,7 +19,6 @@ use super::{
     unmatched::{self, DroppedFieldLog},
 };
 use crate::{
-    key_case,
     name::SqlTableName,
     sink::{
         model::{
@@ -30,7 +29,6 @@ use crate::{
             configured::ConfiguredTable,
             history,
             notices::TableNotices,
-            replica::is_captured,
             table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
             value::SqlRowCell,
         },
@@ -183,10 +181,9 @@ fn column_checks(
     (expected, checks)
 }
 
-fn has_caseless_key(table: &SqlTargetTable, sources: &[Option<&Column>]) -> bool {
+fn merges_keys(table: &SqlTargetTable, sources: &[Option<&Column>], message: &Message) -> bool {
     table.key.iter().any(|index| {
-        table.columns[*index].ignores_case
-            && sources[*index].is_some_and(|source| source.key && key_case::has_case(source))
+        sources[*index].is_some_and(|source| table.columns[*index].merges_keys_of(source, message))
     })
 }
 
@@ -245,8 +242,8 @@ impl SqlTableMapping {
             has_mutable_key,
             has_caseless_key: is_auto
                 && !settings.insert_only
-                && has_caseless_key(&table, &sources),
-            is_replica: settings.is_replica() && is_captured(message),
+                && merges_keys(&table, &sources, message),
+            is_replica: settings.is_replica() && message.is_from_database_server(),
             checks_references: false,
             table,
         }

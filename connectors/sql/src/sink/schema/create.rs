@@ -51,7 +51,7 @@ pub(crate) async fn create_table_sql(
         format!("{} {type_name}{constraint}", store.quoted(&column.name))
     };
     let mut definitions: Vec<_> = columns.iter().zip(types).map(column).collect();
-    let keys = columns.iter().filter(|column| column.key);
+    let keys = Column::ordered_key(columns).into_iter();
     let keys: Vec<_> = keys.map(|column| store.quoted(&column.name)).collect();
     if keys.is_empty() {
         definitions.extend(store.surrogate_key());

@@ -12,7 +12,7 @@ use crate::sink::{
     },
     model::{
         config::SqlDialect,
-        replica::{SqlApplyMode, is_captured, skipped_triggers_warning, unset_mode_warning},
+        replica::{SqlApplyMode, skipped_triggers_warning, unset_mode_warning},
         table::SqlTargetTable,
     },
 };
@@ -25,7 +25,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         source: &Message,
     ) -> Result<(), ConnectorError> {
         if !self.settings.copies_tables()
-            || !is_captured(source)
+            || !source.is_from_database_server()
             || !table.has_triggers_or_foreign_keys()
         {
             return Ok(());
@@ -87,7 +87,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
     ) -> Result<(), ConnectorError> {
         let starts_copy = self.settings.copies_tables()
             && !self.settings.merge_tables
-            && is_captured(source)
+            && source.is_from_database_server()
             && (source.operation == Operation::Snapshot || source.table_event().is_some())
             && !follows_earlier_rows(source);
         if !starts_copy || !self.has_foreign_rows(table, source).await? {

@@ -16,7 +16,6 @@ use super::{
     target::{TableManager, is_permanent, list_names, read_committed, with_target_names},
 };
 use crate::{
-    key_case,
     name::SqlTableName,
     sink::{
         backend::{origins::origin, store::SqlSinkConnection},
@@ -81,7 +80,7 @@ fn complete_columns(state: &mut TableState, columns: Vec<Column>) {
 
 /// Returns the indexes in a table of the key columns among `columns`, or `None` if it lacks one.
 fn key_indexes(table: &SqlTargetTable, columns: &[Column]) -> Option<Vec<usize>> {
-    let key = columns.iter().filter(|column| column.key);
+    let key = Column::ordered_key(columns).into_iter();
     key.map(|column| table.position(&column.name)).collect()
 }
 
@@ -144,11 +143,10 @@ fn key_hazard(table: &SqlTargetTable, columns: &[Column], source: &Message) -> O
         ));
     }
 
-    let is_caseless =
-        |name: &str| key_columns().any(|column| column.name == name && !key_case::has_case(column));
-    let column = table_key()
-        .find(|column| column.ignores_case && !is_caseless(&column.spec.name))
-        .filter(|_| key_case::is_sensitive(source))?;
+    let column = key_columns().find_map(|key| {
+        let column = &table.columns[table.position(&key.name)?];
+        column.merges_keys_of(key, source).then_some(column)
+    })?;
     Some(format!(
         "key column `{}` of table `{}` has a case-insensitive collation, so rows whose keys differ \
          only in case overwrite each other",
@@ -455,7 +453,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         source: &Message,
         columns: &[Column],
     ) -> Result<(), TableResolveError> {
-        let key_columns: Vec<&Column> = columns.iter().filter(|column| column.key).collect();
+        let key_columns = Column::ordered_key(columns);
         let change = if key_columns.is_empty() {
             "remove the key".to_owned()
         } else {

@@ -2,11 +2,10 @@
 //!
 //! Each can be intended, so it causes a warning rather than a rejection.
 
-use hermod_sdk::{Column, ColumnKind, Message};
+use hermod_sdk::{Column, ColumnKind, Message, SourceSystem};
 
 use crate::sink::model::{
     config::SqlWriteSettings,
-    replica::is_captured,
     table::{ColumnWritability, SqlTargetTable},
 };
 
@@ -22,7 +21,7 @@ pub(super) fn table_hazards(
         .filter_map(|column| column_hazard(table, column, source))
         .collect();
 
-    if settings.is_replica() && is_captured(source) {
+    if settings.is_replica() && source.is_from_database_server() {
         hazards.extend(table.deferrable_indexes.iter().map(|index| {
             format!(
                 "the deferrable constraint `{index}` of table `{}` is not checked on a replica; \
@@ -36,8 +35,11 @@ pub(super) fn table_hazards(
 
 fn column_hazard(table: &SqlTargetTable, column: &Column, source: &Message) -> Option<String> {
     let target = &table.columns[table.position(&column.name)?];
-    // MySQL, whose tables have no schema, also sends the values of its own generated columns.
-    let is_discarded = target.writability == ColumnWritability::Never && !source.schema.is_empty();
+    // MySQL also sends the values of its own generated columns.
+    let is_discarded = target.writability == ColumnWritability::Never
+        && source
+            .origin()
+            .is_some_and(|it| it.system != SourceSystem::Mysql);
     // MariaDB's `JSON` arrives as `longtext`, and is stored as documents.
     let is_text = column.kind == ColumnKind::Text
         && !column.list

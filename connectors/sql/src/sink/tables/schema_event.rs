@@ -46,7 +46,7 @@ struct SchemaEvent<'a> {
 
 impl SchemaEvent<'_> {
     fn id(&self) -> u64 {
-        let identity = (&*self.message.id, self.shape.id(), self.changes);
+        let identity = (&*self.message.id, self.shape.layout_id(), self.changes);
         // Payload values and names always serialize.
         fingerprint(&serde_json::to_vec(&identity).unwrap_or_default())
     }

@@ -17,7 +17,7 @@ use crate::sink::{
         origins::{OtherWriter, TableOriginSet, origin},
         store::SqlSinkConnection,
     },
-    model::{config::SqlMapping, replica::is_captured},
+    model::config::SqlMapping,
     schema::table_state::KnownTable,
 };
 
@@ -88,7 +88,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         known: &KnownTable,
         source: &Message,
     ) -> Result<Option<String>, ConnectorError> {
-        let as_replica = self.settings.is_replica() && is_captured(source);
+        let as_replica = self.settings.is_replica() && source.is_from_database_server();
         if known.table.excludes_inheritors(as_replica) {
             return Ok(None);
         }

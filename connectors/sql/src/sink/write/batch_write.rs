@@ -356,8 +356,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
     ) -> SqlWriteStrategy {
         if self.state.search.is_dense() {
             SqlWriteStrategy::Bisect
-        } else if !self.state.fast_path.should_try() && !merged_keys::are_possible(batch, mappings)
-        {
+        } else if !self.state.fast_path.should_try() && !merged_keys::are_possible(mappings) {
             SqlWriteStrategy::Coalesced
         } else if self.can_stream(batch, mappings) {
             SqlWriteStrategy::Streamed

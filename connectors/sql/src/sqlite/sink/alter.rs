@@ -86,8 +86,19 @@ pub(super) async fn alter_table_sql(
             }
         }
     }
-    if changed == *table && !matches!(alteration, TableAlteration::SetKey(_)) {
-        return Ok(Vec::new());
+    if !matches!(alteration, TableAlteration::SetKey(_)) {
+        if changed == *table {
+            return Ok(Vec::new());
+        }
+
+        // The description has the key in table order, and the rebuilt table must keep its own.
+        let name = client.literal(&table.name.table);
+        let query = format!("SELECT name FROM pragma_table_info({name}) ORDER BY pk");
+        let order = client.query_as_text(&query).await?;
+        changed.key.sort_by_key(|index| {
+            let name = &table.columns[*index].spec.name;
+            order.iter().position(|row| *name == text(row, 0))
+        });
     }
     rebuild_sql(client, &changed).await
 }

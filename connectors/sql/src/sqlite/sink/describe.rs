@@ -35,12 +35,11 @@ pub(crate) async fn describe(
         return Ok(None);
     };
     let table_name: String = table_name.try_get(0)?;
-    let columns = rows(
-        connection,
-        "SELECT name, type, \"notnull\", dflt_value IS NOT NULL, pk, hidden FROM pragma_table_xinfo(?1) WHERE hidden <> 1",
-        &table_name,
-    )
-    .await?;
+    let sql = format!(
+        "SELECT name, type, \"notnull\", dflt_value IS NOT NULL, pk, hidden, {} FROM pragma_table_xinfo(?1) c WHERE hidden <> 1",
+        column_type::IGNORES_CASE
+    );
+    let columns = rows(connection, &sql, &table_name).await?;
     let mut key: Vec<(i64, String)> = Vec::new();
     let mut described = Vec::with_capacity(columns.len());
     for row in &columns {
@@ -50,15 +49,14 @@ pub(crate) async fn describe(
         spec.nullable = !row.try_get::<bool, _>(2)? && key_position == 0;
         spec.native = declared.clone().into();
         let mut column = sink::table::SqlTableColumn::new(spec, declared.clone());
+        column.ignores_case = row.try_get(6)?;
         // An INTEGER primary key is an alias for the rowid, which SQLite assigns.
         column.has_default =
             row.try_get(3)? || (key_position > 0 && declared.eq_ignore_ascii_case("INTEGER"));
         if row.try_get::<i64, _>(5)? > 1 {
             column.writability = ColumnWritability::Never;
         }
-        if key_position > 0 {
-            key.push((key_position, column.spec.name.to_string()));
-        }
+        key.extend((key_position > 0).then(|| (key_position, column.spec.name.to_string())));
         described.push(column);
     }
     key.sort();

@@ -21,12 +21,6 @@ impl BinlogDecoder {
         altered.find(|pending| pending.table == *table)
     }
 
-    /// Returns whether DDL may have added a table that `exclude_columns` must be checked against
-    /// before its first row.
-    pub(crate) fn must_check_exclusions(&self) -> bool {
-        self.has_seen_ddl && self.scope.column_filter().has_exclusions()
-    }
-
     /// Returns whether a table has appeared in the binlog only just now.
     pub(crate) fn is_new_table(&self, table: &TableName) -> bool {
         let was_listed = self
@@ -126,8 +120,10 @@ impl BinlogDecoder {
                 ..TableAlteration::default()
             };
         }
-        let previous = self.schemas.entry(table).schema.as_ref();
-        let difference = SchemaDifference::between(previous, &change.alteration, schema);
+        let tracked = self.schemas.entry(table);
+        let previous = tracked.schema.as_ref();
+        let difference =
+            SchemaDifference::between(previous, &change.alteration, schema, &tracked.generated);
         let has_changed = was_logged || !difference.details.is_empty();
         // A row creates its table at the sinks, but only the catalog has the definition.
         if !has_changed && (schema.is_from_binlog || !is_pending) {

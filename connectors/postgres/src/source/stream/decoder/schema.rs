@@ -34,7 +34,7 @@ use crate::source::{
 /// targets, which have yet to learn its columns.
 pub(super) fn announcement(table: &PgTableSchema) -> u64 {
     let name = [&*table.schema, &*table.name].join("\0");
-    fingerprint(name.as_bytes()) ^ table.row_schema.id()
+    fingerprint(name.as_bytes()) ^ table.row_schema.layout_id()
 }
 
 impl PgoutputDecoder {

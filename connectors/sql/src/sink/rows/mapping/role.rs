@@ -12,7 +12,6 @@ use crate::{
         },
         rows::{
             change::{ApplyRole, RowOperation},
-            documents::is_document,
             payload::parse_fields,
         },
     },
@@ -34,7 +33,7 @@ impl SqlTableMapping {
 
         let has_actions =
             self.on_delete == SqlDelete::Delete && !self.table.effects.cascading_columns.is_empty();
-        if has_actions && may_cascade(message) && !is_document(message) {
+        if has_actions && may_cascade(message) {
             if operation == RowOperation::Delete {
                 return ApplyRole::CascadingDelete;
             }

@@ -3,23 +3,19 @@
 //! A plain insert proves that a key is free. Any other write cannot tell a row that is sent again
 //! from one whose key differs in case, so it marks the table as diverged.
 
-use hermod_sdk::{Batch, SinkRecord, TableNoticeKind};
+use hermod_sdk::{SinkRecord, TableNoticeKind};
 
-use crate::{
-    key_case,
-    sink::{
-        model::{notices::TableNotices, value::SqlRowCell},
-        rows::change::{RowOperation, SqlRowChange},
-        tables::catalog::ResolvedTableMapping,
-    },
+use crate::sink::{
+    model::{notices::TableNotices, value::SqlRowCell},
+    rows::change::{RowOperation, SqlRowChange},
+    tables::catalog::ResolvedTableMapping,
 };
 
 /// Returns whether a batch has rows for such a table, so that a plain insert must be tried first.
-pub(super) fn are_possible(batch: &Batch, mappings: &[ResolvedTableMapping]) -> bool {
-    batch.records.iter().zip(mappings).any(|(record, mapping)| {
-        matches!(mapping, Ok(Some(mapping)) if mapping.has_caseless_key)
-            && key_case::is_sensitive(&record.message)
-    })
+pub(super) fn are_possible(mappings: &[ResolvedTableMapping]) -> bool {
+    mappings
+        .iter()
+        .any(|mapping| matches!(mapping, Ok(Some(mapping)) if mapping.has_caseless_key))
 }
 
 /// Reports each such table that gets a new row by other means than a plain insert.
@@ -35,7 +31,6 @@ pub(super) fn report(
         if let Some(change) = change
             && change.mapping.has_caseless_key
             && change.operation == (RowOperation::Write { is_new: true })
-            && key_case::is_sensitive(message)
             && !(is_direct && allows_plain_insert(change))
             && !reported
                 .iter()
