@@ -19,6 +19,7 @@ mod export;
 mod kept;
 mod key_order;
 mod marks;
+mod overtaken;
 mod pending_replays;
 mod read;
 mod record;
@@ -53,6 +54,8 @@ pub(crate) use document::{DeadLetterDocument, DeadLetterRef, ExportedLetterState
 pub use error::DeadLetterError;
 use kept::{KeptIndex, KeptLayout};
 pub(crate) use key_order::{KeyQueues, WAITS};
+pub use overtaken::NewerRowPolicy;
+pub(crate) use overtaken::OVERTAKEN;
 pub(crate) use record::DeadLetterEntry;
 pub(crate) use registry::DeadLetterRegistry;
 pub(crate) use replay_buffer::{ReplayBuffer, ensure_sinks_exist};

@@ -56,7 +56,7 @@ pub use compat::*;
 pub use dead_letter::DeadLetterChunk;
 pub use dead_letter::correction::DeadLetterCorrection;
 pub use dead_letter::{
-    DeadLetter, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState,
+    DeadLetter, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState, NewerRowPolicy,
 };
 pub use delivery::OBJECT_SINK_KIND;
 pub use graph::{StepTypeInfo, node_types};

@@ -2,6 +2,7 @@
 //! deferred confirmation, table events and row schemas.
 
 mod multi_source;
+mod newer_rows;
 mod overtaking;
 mod tables;
 

@@ -14,7 +14,7 @@ use std::{
 
 use hermod_sdk::{Message, SinkOrdering, Text};
 
-use super::{APPROVAL, DeadLetter, DeadLetterEntry};
+use super::{APPROVAL, DeadLetter, DeadLetterEntry, OVERTAKEN};
 use crate::storage::envelope::ReplayOf;
 
 /// Kind for a dead letter that is only waiting for an earlier one with the same key.
@@ -25,7 +25,7 @@ pub(crate) const WAITS: &str = "waits";
 type QueueRank = (i64, u64);
 
 impl DeadLetter {
-    pub(super) fn queue_rank(&self) -> QueueRank {
+    pub(crate) fn queue_rank(&self) -> QueueRank {
         let original_seq = self.replay_of.map_or(self.seq, |previous| previous.seq);
         (self.first_ms(), original_seq)
     }
@@ -240,8 +240,8 @@ impl KeyQueues {
         let mut state = self.lock();
         let Some(state) = &mut *state else { return };
         for (entry, seq) in entries.iter().zip(first..) {
-            if *entry.kind == *APPROVAL {
-                // An approval can take arbitrarily long.
+            if [APPROVAL, OVERTAKEN].contains(&&*entry.kind) {
+                // An approval can take arbitrarily long, and an overtaken message has lost its turn.
                 continue;
             }
             let has_failed = *entry.kind != *WAITS;

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use hermod_sdk::{Message, Text};
+use hermod_sdk::Message;
 use hermod_wal::{Batch, Log, LogReadError, LogReadLimit, Seq};
 
 use super::DeadLetterQueue;
@@ -44,19 +44,27 @@ impl DeadLetterQueue {
         range(self.log.log(), &self.workflow).map(|range| range.end)
     }
 
+    /// Returns whether no dead letter is open, and a buffer has no undelivered replay.
+    pub(crate) fn is_settled(&self, scope: &str) -> bool {
+        let (first, end) = self.bounds();
+        first == end && range(self.log.log(), scope).is_none()
+    }
+
     /// Adds the undelivered replays of a buffer to the key queues. Blocks on disk I/O.
     pub(crate) fn index_pending_replays(&self, scope: &str) -> Result<(), LogReadError> {
-        self.visit_pending_replays(scope, |origin, seq, sinks, message| {
-            self.key_queues.load_replay(origin, seq, sinks, message);
+        self.visit_pending_replays(scope, |origin, seq, target, message| {
+            if let ReplayTarget::Sinks(sinks) = target {
+                self.key_queues.load_replay(origin, seq, sinks, message);
+            }
         })
     }
 
-    /// Passes each undelivered replay to `visit`, with its sequence number and its sinks. Blocks on
+    /// Passes each undelivered replay to `visit`, with its sequence number and its target. Blocks on
     /// disk I/O.
     pub(crate) fn visit_pending_replays(
         &self,
         scope: &str,
-        mut visit: impl FnMut(ReplayOf, u64, &[Text], &Message),
+        mut visit: impl FnMut(ReplayOf, u64, &ReplayTarget, &Message),
     ) -> Result<(), LogReadError> {
         let log = self.log.log();
         let Some((range, (_, stream))) = range(log, scope).zip(orphaned::stream_of(log, scope))
@@ -81,10 +89,9 @@ impl DeadLetterQueue {
                     message,
                     replay: Some(replay),
                 }) = envelope::decode(&record.payload, &|_| None)
-                    && let (Some(origin), ReplayTarget::Sinks(sinks)) =
-                        (replay.origin, &replay.target)
+                    && let Some(origin) = replay.origin
                 {
-                    visit(origin, record.seq.0, sinks, &message);
+                    visit(origin, record.seq.0, &replay.target, &message);
                 }
             }
         }

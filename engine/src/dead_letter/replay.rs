@@ -6,8 +6,8 @@ use hermod_sdk::Message;
 use hermod_wal::Batch;
 
 use super::{
-    DeadLetter, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState, QUARANTINED,
-    UNDECODED, pending_replays, replay_buffer::ReplayBuffer,
+    DeadLetter, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState,
+    NewerRowPolicy, QUARANTINED, UNDECODED, pending_replays, replay_buffer::ReplayBuffer,
 };
 use crate::storage::{
     envelope::{self, ReplayInfo, ReplayOf, ReplayTarget, RowSchemaEncoding},
@@ -104,8 +104,21 @@ impl DeadLetterQueue {
         &self,
         overrides: &[(u64, Option<Bytes>)],
     ) -> Result<u64, DeadLetterError> {
+        self.replay_offline_with_policy(overrides, NewerRowPolicy::Keep)
+            .await
+    }
+
+    /// Like [`Self::replay_offline_with_payloads`], but says what happens to newer rows.
+    ///
+    /// # Errors
+    /// See [`Self::replay_offline`].
+    pub async fn replay_offline_with_policy(
+        &self,
+        overrides: &[(u64, Option<Bytes>)],
+        policy: NewerRowPolicy,
+    ) -> Result<u64, DeadLetterError> {
         let _guard = self.lock_updates().await;
-        self.replay_dead_letters(self.replayable_with_payloads(overrides)?)
+        self.replay_dead_letters(self.replayable_with_payloads(overrides, policy)?)
             .await
     }
 
@@ -113,11 +126,15 @@ impl DeadLetterQueue {
     pub(crate) fn replayable_with_payloads(
         &self,
         overrides: &[(u64, Option<Bytes>)],
+        policy: NewerRowPolicy,
     ) -> Result<Vec<DeadLetter>, DeadLetterError> {
         let seqs: Vec<_> = overrides.iter().map(|(seq, _)| *seq).collect();
         let dead_letters = self.replayable(&seqs)?.into_iter().zip(overrides);
         Ok(dead_letters
-            .map(|(dead_letter, (_, payload))| dead_letter.with_payload(payload.clone()))
+            .map(|(mut dead_letter, (_, payload))| {
+                self.mark_if_overtaken(&mut dead_letter, policy);
+                dead_letter.with_payload(payload.clone())
+            })
             .collect())
     }
 

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    DeadLetter, DeadLetterEntry, DeadLetterError, DeadLetterQueue, DeadLetterState,
+    DeadLetter, DeadLetterEntry, DeadLetterError, DeadLetterQueue, DeadLetterState, NewerRowPolicy,
     WRITE_CHUNK_BYTES, corrupt_error, record,
 };
 use crate::storage::keys;
@@ -124,7 +124,8 @@ impl DeadLetterQueue {
             && bytes < WRITE_CHUNK_BYTES
             && let Some(seq) = seqs.next()
         {
-            let dead_letter = self.get(seq)?;
+            let mut dead_letter = self.get(seq)?;
+            self.mark_if_overtaken(&mut dead_letter, NewerRowPolicy::Keep);
             bytes += dead_letter.message.size() + dead_letter.reason.len();
             dead_letters.push(dead_letter);
         }

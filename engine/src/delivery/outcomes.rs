@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
-use hermod_sdk::{ConnectorError, ErrorKind, RecordOutcome};
+use hermod_sdk::{ConnectorError, ErrorKind, RecordOutcome, Text};
 
 use super::{SinkDelivery, pending_batch::PendingBatch};
-use crate::{dead_letter::DeadLetterEntry, primitives::stop::StopReason};
+use crate::{
+    dead_letter::{DeadLetterEntry, NewerRowPolicy, OVERTAKEN},
+    primitives::stop::StopReason,
+};
 
 /// Summary of the per-message outcomes of one write.
 #[derive(Default)]
@@ -41,6 +44,13 @@ impl SinkDelivery {
         for (mut pending, outcome) in batch.drain().zip(outcomes) {
             match outcome {
                 RecordOutcome::Written => tally.written += 1,
+                RecordOutcome::Rejected { reason } if self.tables.take_refusal(&pending.record) => {
+                    let mut entry = self.dead_letter_entry(pending, ErrorKind::Rejected, &reason);
+                    entry.kind = Text::from_static(OVERTAKEN);
+                    NewerRowPolicy::Keep.mark(&mut entry.message);
+                    tally.rejected = true;
+                    tally.dead_letters.push(entry);
+                }
                 RecordOutcome::Rejected { reason } => {
                     tally.rejected = true;
                     self.reporter.count_failure();

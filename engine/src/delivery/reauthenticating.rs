@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, ErrorPolicy,
-    Sink, SinkContext, SinkFactory, SinkHost, SinkWriteResult, TableNotice,
+    Message, Sink, SinkContext, SinkFactory, SinkHost, SinkWriteResult, TableNotice, TargetRowId,
 };
 
 /// Kind of a sink that an embedding application passes as an object. Such a sink cannot be
@@ -88,6 +88,14 @@ impl Sink for ReauthenticatingSink {
         more: &mut dyn BlockStream,
     ) -> Result<BlockWriteResult, ConnectorError> {
         let result = self.current().await?.write_blocks(batch, more).await;
+        self.observe(result)
+    }
+
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        let result = self.current().await?.identify_rows(messages).await;
         self.observe(result)
     }
 

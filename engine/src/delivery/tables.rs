@@ -4,10 +4,12 @@
 //! sink that [`SinkTables::track`] has wrapped, and reports what it does not write.
 
 mod failed_rows;
+mod newer_rows;
 mod overtaking;
 mod screening;
 mod superseded;
 mod tracked_sink;
+mod watched_rows;
 
 use std::sync::{Arc, atomic::AtomicI64};
 
@@ -22,6 +24,7 @@ use crate::{
     tables::{SaveUrgency, is_table_change, status::DivergenceCause},
 };
 use failed_rows::FailedRows;
+use newer_rows::NewerRowGuard;
 
 const LATE_REPLAY_REASON: &str =
     "a dead letter was replayed after a later change of its row, a truncate or a schema change";
@@ -44,6 +47,7 @@ pub(super) struct SinkTables {
     progress: Arc<DeliveryProgress>,
     dead_letters: Option<DeadLetterQueue>,
     failed_rows: Arc<tokio::sync::Mutex<FailedRows>>,
+    newer_rows: Arc<NewerRowGuard>,
     /// Ingest time of the newest change that the writer has been given in its turn, or 0.
     newest_ms: Arc<AtomicI64>,
 }
@@ -67,6 +71,7 @@ impl SinkTables {
             progress: setup.progress.clone(),
             dead_letters: setup.dead_letters.clone(),
             failed_rows: Arc::default(),
+            newer_rows: Arc::default(),
             newest_ms: Arc::default(),
         }
     }

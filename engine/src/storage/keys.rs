@@ -15,6 +15,7 @@
 //! | `position/{workflow}/{source}/{part}` | register | position of one part of a source; the part's name may contain `/` |
 //! | `shape/{stream}/{number}/{part}` | register | schema of rows in a buffer stream ([`super::row_schemas`]) |
 //! | `marks/{workflow}/{chunk}` | register | status of 8,192 dead letters |
+//! | `overtaken/{workflow}/{sink}/{chunk}` | register | which of 8,192 dead letters have a newer row in a sink |
 //! | `dlq-kept/{workflow}/{side}` | stream | dead letters that were open when compaction removed the closed ones around them |
 //! | `kept/{workflow}/{part}` | register | the index of those dead letters |
 //! | `dlq-closed/{workflow}` | stream | sequence numbers of closed dead letters, until the dead-letter sink is notified |
@@ -259,4 +260,8 @@ pub(crate) fn position(workflow: &str, source: &str) -> String {
 
 pub(crate) fn marks(workflow: &str, chunk: u64) -> String {
     format!("marks/{workflow}/{chunk}")
+}
+
+pub(crate) fn overtaken(workflow: &str, sink: &str, chunk: impl std::fmt::Display) -> String {
+    format!("overtaken/{workflow}/{sink}/{chunk}")
 }

@@ -14,7 +14,7 @@ use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, ConnectorError, ConnectorLocality, ConnectorSpec,
     ConnectorStability, DeliveryGuarantee, ErrorKind, Message, Operation, ReadBack,
     ReadBackMessage, RecordOutcome, Sink, SinkCapabilities, SinkContext, SinkDurability,
-    SinkFactory, SinkWriteResult, TableNotice, TargetScan,
+    SinkFactory, SinkWriteResult, TableNotice, TargetRowId, TargetScan,
 };
 
 use super::OpenFuture;
@@ -260,6 +260,16 @@ impl Sink for OpenMemorySink {
         self.write(&rows).await?;
         *self.state.block_rows.lock().unwrap() += rows.records.len();
         Ok(BlockWriteResult::Written)
+    }
+
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        Ok(messages
+            .iter()
+            .map(|message| Some(TargetRowId::new("", message.metadata.get("target_row")?)))
+            .collect())
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

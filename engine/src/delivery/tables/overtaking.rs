@@ -5,7 +5,7 @@
 
 use std::{collections::HashMap, sync::atomic::Ordering};
 
-use hermod_sdk::{Message, RecordOutcome, SinkOrdering, SinkRecord, Text};
+use hermod_sdk::{Message, RecordOutcome, SinkOrdering, SinkRecord};
 
 use super::{
     LATE_REPLAY_REASON, SinkTables,
@@ -14,6 +14,7 @@ use super::{
 use crate::{
     dead_letter::{DeadLetterEntry, DeadLetterQueue},
     primitives::stop::StopReason,
+    storage::envelope::ReplayTarget,
     tables::status::DivergenceCause,
 };
 
@@ -43,12 +44,11 @@ impl SinkTables {
         let (queue, scope, sink) = (queue.clone(), self.scope.clone(), self.sink.clone());
         let mut loaded = std::mem::take(rows);
         let task = tokio::task::spawn_blocking(move || {
-            let result =
-                queue.visit_pending_replays(&scope, |origin, _, sinks: &[Text], message| {
-                    if sinks.contains(&sink) {
-                        loaded.add(origin.seq, message, true);
-                    }
-                });
+            let result = queue.visit_pending_replays(&scope, |origin, _, target, message| {
+                if matches!(target, ReplayTarget::Sinks(sinks) if sinks.contains(&sink)) {
+                    loaded.add(origin.seq, message, true);
+                }
+            });
             result.map(|()| loaded).map_err(|error| error.to_string())
         });
         let result = task.await.unwrap_or_else(|error| Err(error.to_string()));

@@ -147,7 +147,10 @@ impl Sink for TrackedSink {
             }
         }
 
-        let mut result = self.inner.write(marked.as_ref().unwrap_or(batch)).await;
+        let mut result = self
+            .tables
+            .write_keeping_newer_rows(&mut *self.inner, marked.as_ref().unwrap_or(batch))
+            .await;
         let notices = self.apply_notices();
         if !has_tables && notices.is_empty() {
             return result;
@@ -221,6 +224,6 @@ fn mark_overtaken(batch: &Batch, seqs: &[u64]) -> Batch {
 }
 
 /// Converts a failure of the bookkeeping to an error that stops the workflow.
-fn fatal(reason: StopReason) -> ConnectorError {
+pub(super) fn fatal(reason: StopReason) -> ConnectorError {
     ConnectorError::new(ErrorKind::Internal, "tracking its tables failed").with_source(reason)
 }

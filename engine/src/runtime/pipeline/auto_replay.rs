@@ -10,8 +10,9 @@ use tokio::time::Instant;
 use super::Workflow;
 use crate::{
     dead_letter::{
-        APPROVAL, DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState, QUARANTINED,
-        QUARANTINED_REPLAY, coordinator::RecoveredSinks, sink_sync::DeadLetterSinkSync,
+        APPROVAL, DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState, OVERTAKEN,
+        QUARANTINED, QUARANTINED_REPLAY, coordinator::RecoveredSinks,
+        sink_sync::DeadLetterSinkSync,
     },
     plan::ExecutionPlan,
     primitives::{backoff::Backoff, stop::StopReason},
@@ -263,8 +264,8 @@ impl AutoReplayer {
             dead_letters.retain(|dead_letter| {
                 let is_open = dead_letter.seq < end && dead_letter.state == DeadLetterState::Open;
                 // I13: a quarantined message would crash the process again.
-                let is_manual_only =
-                    [APPROVAL, QUARANTINED, QUARANTINED_REPLAY].contains(&&*dead_letter.kind);
+                let is_manual_only = [APPROVAL, OVERTAKEN, QUARANTINED, QUARANTINED_REPLAY]
+                    .contains(&&*dead_letter.kind);
                 is_open && !is_manual_only && !dead_letter.is_lost() && has_sink(dead_letter)
             });
             if !dead_letters.is_empty() {

@@ -17,7 +17,7 @@ use crate::{
     buffer::remote::record::RemoteBufferRecord,
     buffer::{RingBuffer, WorkflowBuffer, migration::MigrationError, table_store::TableStore},
     dead_letter::{
-        DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState,
+        DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState, NewerRowPolicy,
         coordinator::ReplayCoordinator, ensure_sinks_exist,
     },
     delivery::FlowControl,
@@ -448,6 +448,19 @@ impl Workflow {
         &self,
         overrides: &[(u64, Option<Bytes>)],
     ) -> Result<u64, DeadLetterError> {
+        self.replay_with_policy(overrides, NewerRowPolicy::Keep)
+            .await
+    }
+
+    /// Like [`Self::replay_with_payloads`], but says what happens to newer rows.
+    ///
+    /// # Errors
+    /// See [`Self::replay`].
+    pub async fn replay_with_policy(
+        &self,
+        overrides: &[(u64, Option<Bytes>)],
+        policy: NewerRowPolicy,
+    ) -> Result<u64, DeadLetterError> {
         let PipelineShared {
             dead_letters,
             buffer,
@@ -460,7 +473,7 @@ impl Workflow {
             });
         };
         let _guard = dead_letters.lock_updates().await;
-        let replayable = dead_letters.replayable_with_payloads(overrides)?;
+        let replayable = dead_letters.replayable_with_payloads(overrides, policy)?;
         ensure_sinks_exist(&replayable, |id| {
             plan.sinks.iter().any(|sink| *sink.id == *id)
         })?;

@@ -1,0 +1,239 @@
+//! Keeps the replay of a message from a webhook or a broker from overwriting a newer row (I12).
+//!
+//! While a sink has dead letters, it is asked which row each message replaces. A dead letter is
+//! recorded as overtaken before a newer message for its row is written, because a committed message
+//! is not delivered again after a crash. That is undone if the sink does not accept the message.
+//!
+//! An overtaken dead letter is never discarded, as it may have fields that the newer message lacks.
+//! Its replay becomes a dead letter again, unless the user has asked to overwrite the row.
+
+use std::{
+    borrow::Cow,
+    collections::HashSet,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use hermod_sdk::{
+    Batch, ConnectorError, ErrorKind, ErrorPolicy, RecordOutcome, Sink, SinkRecord,
+    SinkWriteResult, TargetRowId, Text,
+};
+
+use super::{
+    SinkTables,
+    watched_rows::{WatchedDeadLetter, WatchedRows, is_keyed_by_target},
+};
+use crate::dead_letter::{DeadLetterQueue, NewerRowPolicy};
+
+const REFUSAL_REASON: &str = "not replayed, because a newer message has the same key; discard \
+                              it, or replay it with the option to overwrite newer rows (`--overwrite`)";
+
+/// The state that all writers of one sink share.
+#[derive(Default)]
+pub(super) struct NewerRowGuard {
+    watched: tokio::sync::Mutex<WatchedRows>,
+    /// The sequence numbers and IDs of the refused replays that are not dead letters yet.
+    refused: Mutex<HashSet<(u64, Text)>>,
+}
+
+impl NewerRowGuard {
+    fn refused(&self) -> MutexGuard<'_, HashSet<(u64, Text)>> {
+        self.refused.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// What a batch does to the rows that have dead letters.
+#[derive(Default)]
+struct BatchConflicts {
+    overtaken: Vec<WatchedDeadLetter>,
+    /// The indexes of the replays that must not be written.
+    refused: Vec<usize>,
+}
+
+impl SinkTables {
+    /// Returns whether a record was just rejected as an overtaken replay, which no retry changes.
+    pub(in crate::delivery) fn take_refusal(&self, record: &SinkRecord) -> bool {
+        self.newer_rows
+            .refused()
+            .remove(&(record.seq, record.message.id.clone()))
+    }
+
+    /// Writes a batch, unless it has overtaken replays. Those are then rejected first.
+    pub(super) async fn write_keeping_newer_rows(
+        &self,
+        sink: &mut dyn Sink,
+        batch: &Batch,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let Some(queue) = self
+            .dead_letters
+            .as_ref()
+            .filter(|queue| queue.bounds().1 > 0)
+        else {
+            return sink.write(batch).await;
+        };
+
+        let unmarked = without_marks(batch);
+        let has_marks = matches!(unmarked, Cow::Owned(_));
+        if !has_marks && self.newer_rows.watched.lock().await.is_idle(queue) {
+            return sink.write(batch).await;
+        }
+        let rows = identify(sink, &unmarked).await?;
+        if rows.iter().all(Option::is_none) {
+            return sink.write(&unmarked).await;
+        }
+
+        let mut watched = self.newer_rows.watched.lock().await;
+        self.update_watched(&mut watched, queue, sink).await?;
+        let BatchConflicts {
+            mut overtaken,
+            refused,
+        } = self.find_conflicts(&mut watched, queue, batch, &rows);
+        if !refused.is_empty() {
+            watched.restore(overtaken);
+            return Ok(self.refuse(batch, &refused));
+        }
+        if let Err(error) = queue
+            .set_overtaken(&self.sink, &numbers(&overtaken), true)
+            .await
+        {
+            watched.restore(overtaken);
+            // I8: the write is repeated until the log has space.
+            let message = "cannot record which dead letters have newer rows";
+            return Err(ConnectorError::new(ErrorKind::Unavailable, message).with_source(error));
+        }
+        drop(watched);
+
+        let result = sink.write(&unmarked).await;
+        retain_unwritten(&mut overtaken, &rows, &result);
+        // Another lane may have written the same row in the meantime.
+        if !overtaken.is_empty() && !self.is_lane {
+            let mut watched = self.newer_rows.watched.lock().await;
+            if queue
+                .set_overtaken(&self.sink, &numbers(&overtaken), false)
+                .await
+                .is_ok()
+            {
+                watched.restore(overtaken);
+            }
+        }
+        result
+    }
+
+    fn find_conflicts(
+        &self,
+        watched: &mut WatchedRows,
+        queue: &DeadLetterQueue,
+        batch: &Batch,
+        rows: &[Option<TargetRowId>],
+    ) -> BatchConflicts {
+        let mut conflicts = BatchConflicts::default();
+        let mut overtaken_here = HashSet::new();
+        for (index, SinkRecord { seq, message }) in batch.records.iter().enumerate() {
+            let Some(row) = rows[index] else { continue };
+
+            // Recognizing a replay reads the log.
+            let replay_of = watched
+                .may_be_replay(row, message)
+                .then(|| self.buffer.replay_of(*seq))
+                .flatten();
+            let is_refused = match NewerRowPolicy::of(message) {
+                Some(policy) => policy == NewerRowPolicy::Keep,
+                None => replay_of.is_some_and(|origin| {
+                    overtaken_here.contains(&origin.seq)
+                        || queue.is_overtaken(&self.sink, origin.seq)
+                }),
+            };
+            if is_refused {
+                conflicts.refused.push(index);
+                continue;
+            }
+
+            for older in watched.take_overtaken(row, message, replay_of) {
+                overtaken_here.insert(older.seq);
+                conflicts.overtaken.push(older);
+            }
+        }
+        conflicts
+    }
+
+    /// I3: the sink's offset must not pass a replay before it is a dead letter again, so the other
+    /// records wait for the next attempt.
+    fn refuse(&self, batch: &Batch, indexes: &[usize]) -> SinkWriteResult {
+        let retry = RecordOutcome::Retry {
+            reason: "another message of the batch was rejected".to_owned(),
+            after: None,
+        };
+        let mut outcomes = vec![retry; batch.records.len()];
+
+        let mut refused = self.newer_rows.refused();
+        for index in indexes {
+            let record = &batch.records[*index];
+            refused.insert((record.seq, record.message.id.clone()));
+            outcomes[*index] = RecordOutcome::Rejected {
+                reason: REFUSAL_REASON.to_owned(),
+            };
+        }
+        SinkWriteResult::Each(outcomes)
+    }
+}
+
+/// Removes the marks of overtaken messages, which are not meant for the target.
+fn without_marks(batch: &Batch) -> Cow<'_, Batch> {
+    let mut unmarked = Cow::Borrowed(batch);
+    for (index, record) in batch.records.iter().enumerate() {
+        if NewerRowPolicy::of(&record.message).is_some() {
+            NewerRowPolicy::unmark(&mut unmarked.to_mut().records[index].message);
+        }
+    }
+    unmarked
+}
+
+/// Returns the row of each record whose key only the target knows.
+async fn identify(
+    sink: &mut dyn Sink,
+    batch: &Batch,
+) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+    let (indexes, messages): (Vec<_>, Vec<_>) = batch
+        .records
+        .iter()
+        .map(|record| &record.message)
+        .enumerate()
+        .filter(|(_, message)| is_keyed_by_target(message))
+        .unzip();
+
+    let mut rows = vec![None; batch.records.len()];
+    if !messages.is_empty() {
+        let identified = sink.identify_rows(&messages).await?;
+        for (index, row) in indexes.into_iter().zip(identified) {
+            rows[index] = row;
+        }
+    }
+    Ok(rows)
+}
+
+/// Keeps the dead letters whose rows a write has certainly left unchanged.
+fn retain_unwritten(
+    overtaken: &mut Vec<WatchedDeadLetter>,
+    rows: &[Option<TargetRowId>],
+    result: &Result<SinkWriteResult, ConnectorError>,
+) {
+    match result {
+        Ok(SinkWriteResult::Each(outcomes)) => {
+            let written: HashSet<_> = rows
+                .iter()
+                .zip(outcomes)
+                .filter_map(|(row, outcome)| row.filter(|_| *outcome == RecordOutcome::Written))
+                .collect();
+            overtaken.retain(|dead_letter| !written.contains(&dead_letter.row));
+        }
+        Err(error) if error.kind().policy() == ErrorPolicy::DeadLetter => {}
+        // A write that timed out may still have been committed.
+        Ok(SinkWriteResult::All) | Err(_) => overtaken.clear(),
+    }
+}
+
+fn numbers(dead_letters: &[WatchedDeadLetter]) -> Vec<u64> {
+    dead_letters
+        .iter()
+        .map(|dead_letter| dead_letter.seq)
+        .collect()
+}

@@ -1,0 +1,138 @@
+//! Tests that a replay keeps a newer row whose key only the target knows.
+
+use hermod_engine::{DeadLetter, DeadLetterState, NewerRowPolicy, Workflow};
+
+use super::{
+    tables::{crash, reject},
+    *,
+};
+
+fn event(id: &'static str, row: &'static str) -> Message {
+    let mut message = Message::new(id, id);
+    message.metadata.set("target_row", row);
+    message
+}
+
+fn open(workflow: &Workflow) -> Vec<DeadLetter> {
+    let mut dead_letters = workflow.dead_letters().unwrap().list(0, 100).unwrap();
+    dead_letters.retain(|dead_letter| dead_letter.state == DeadLetterState::Open);
+    dead_letters
+}
+
+async fn start(
+    log: &hermod_wal::Log,
+    sink: &MemorySink,
+    is_ring: bool,
+    first: u64,
+    messages: Vec<Message>,
+) -> Workflow {
+    let batches = (first..)
+        .zip(messages)
+        .map(|(at, message)| source_batch(vec![message], position_at(at)));
+    let mut plan = scripted_plan(&ScriptedSource::new(batches), sink);
+    plan.sinks[0].delivery.batch.messages = 1;
+    if is_ring {
+        plan.buffer = crate::kit::RING;
+    }
+    engine(Some(log)).start(plan).await.unwrap()
+}
+
+async fn wait_for_refusal(workflow: &Workflow) {
+    wait_until(
+        "the replay is refused",
+        || matches!(&open(workflow)[..], [only] if only.kind == "overtaken"),
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_replay_after_a_restart_overwrites_a_newer_row_only_on_request() {
+    for is_ring in [false, true] {
+        let dir = tempfile::tempdir().unwrap();
+        let log = open_log(dir.path());
+        let sink = MemorySink::new().with_responder(reject("old"));
+        let messages = vec![event("old", "1"), event("old", "2"), event("new", "1")];
+        let first = start(&log, &sink, is_ring, 1, messages).await;
+        wait_until("the newer row is written", || sink.ids() == ["new"]).await;
+        first.drain(Duration::from_mins(1)).await;
+
+        sink.set_responder(|_| WriteAction::Write);
+        let second = start(&log, &sink, is_ring, 4, Vec::new()).await;
+        for _ in 0..2 {
+            let seqs: Vec<_> = open(&second).iter().map(|one| one.seq).collect();
+            second.replay(&seqs).await.unwrap();
+            wait_for_refusal(&second).await;
+        }
+        assert_eq!(sink.ids(), ["new", "old"]);
+
+        let refused = [(open(&second)[0].seq, None)];
+        second
+            .replay_with_policy(&refused, NewerRowPolicy::Overwrite)
+            .await
+            .unwrap();
+        wait_until("it is overwritten", || sink.ids().len() == 3).await;
+        assert_eq!(
+            sink.state.written.lock().unwrap()[2].metadata,
+            event("old", "1").metadata
+        );
+        crash(second).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_dead_letters_of_one_row_are_written_only_in_their_order() {
+    for is_reversed in [false, true] {
+        let dir = tempfile::tempdir().unwrap();
+        let log = open_log(dir.path());
+        let sink = MemorySink::new().with_responder(|_| WriteAction::Reject);
+        let workflow = start(
+            &log,
+            &sink,
+            false,
+            1,
+            vec![event("old", "1"), event("new", "1")],
+        )
+        .await;
+        wait_until("both are rejected", || open(&workflow).len() == 2).await;
+
+        sink.set_responder(|_| WriteAction::Write);
+        if is_reversed {
+            workflow.replay(&[1, 0]).await.unwrap();
+            wait_for_refusal(&workflow).await;
+            assert_eq!(sink.ids(), ["new"]);
+        } else {
+            workflow.replay(&[0, 1]).await.unwrap();
+            wait_until("both are written", || sink.ids() == ["old", "new"]).await;
+        }
+        crash(workflow).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_replay_behind_a_newer_row_in_the_backlog_is_refused_after_a_crash() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let sink = MemorySink::new().with_responder(reject("old"));
+    let first = start(&log, &sink, false, 1, vec![event("old", "1")]).await;
+    wait_until("it is rejected", || open(&first).len() == 1).await;
+    first.drain(Duration::from_mins(1)).await;
+
+    sink.set_responder(|_| WriteAction::Retry);
+    let second = start(
+        &log,
+        &sink,
+        false,
+        2,
+        vec![event("other", "2"), event("new", "1")],
+    )
+    .await;
+    wait_until("both are buffered", || second.status().buffered == 2).await;
+    second.replay(&[0]).await.unwrap();
+    crash(second).await;
+
+    sink.set_responder(|_| WriteAction::Write);
+    let third = start(&log, &sink, false, 4, Vec::new()).await;
+    wait_for_refusal(&third).await;
+    assert_eq!(sink.ids(), ["other", "new"]);
+    crash(third).await;
+}
