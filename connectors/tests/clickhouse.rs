@@ -6,6 +6,7 @@ mod contract;
 mod events;
 mod late_requests;
 mod schema;
+mod untyped;
 mod values;
 
 use std::sync::Arc;

@@ -122,3 +122,16 @@ fn rejection_reason(outcome: &RecordOutcome) -> &str {
         other => panic!("{other:?}"),
     }
 }
+
+#[tokio::test]
+async fn i12_invalid_event_is_identified_by_its_document_id() {
+    let messages = [r#"{"_id": 1, "$bad": 1}"#, r#"{"_id": 1}"#, r#"{"_id": 2}"#]
+        .map(|payload| Message::new(payload, payload));
+    for overrides in [json!({}), json!({"id": "{payload._id}"})] {
+        // This needs no connection.
+        let mut sink = open(&*factory("127.0.0.1:1", "orders", &overrides)).await;
+        let rows = sink.identify_rows(&messages.each_ref()).await.unwrap();
+        assert_eq!(rows[0].unwrap(), rows[1].unwrap());
+        assert_ne!(rows[0].unwrap(), rows[2].unwrap());
+    }
+}

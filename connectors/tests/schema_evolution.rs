@@ -6,6 +6,7 @@ mod rejections;
 mod replica;
 mod sharing;
 mod snapshots;
+mod untyped;
 
 use hermod_sdk::{
     Column, ColumnChange, ColumnDefault, ColumnKind, IndexDefinition, Message, Operation,

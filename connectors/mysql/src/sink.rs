@@ -28,8 +28,9 @@ use hermod_connectors_sql::{
 };
 use hermod_sdk::{
     Batch, BatchSize, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec,
-    ConnectorStability, Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink,
+    ConnectorStability, Dataset, DeliveryGuarantee, Message, PreflightFinding, ReadBack, Sink,
     SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice,
+    TargetRowId,
     internal::{OutputLocator, OutputRole, SinkOutput},
 };
 
@@ -53,6 +54,13 @@ pub struct MysqlSink(SqlTableSink<MysqlSinkTarget>);
 impl Sink for MysqlSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
+    }
+
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        self.0.identify_rows(messages).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

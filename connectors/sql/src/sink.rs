@@ -30,6 +30,7 @@ pub use model::{
 };
 pub use replica::SqlApplyMode;
 pub use rows::documents::is_complete as is_complete_document;
+pub use rows::inference::{INFERRED_COLUMNS_MAX, SchemaInference};
 pub use schema::naming;
 pub use write::table_sink;
 pub(crate) use write::truncate::truncate_tables;

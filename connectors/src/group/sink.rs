@@ -6,9 +6,9 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind,
-    ErrorPolicy, FindingSeverity, PreflightFinding, RecordOutcome, RequestFailure, Sink,
+    ErrorPolicy, FindingSeverity, Message, PreflightFinding, RecordOutcome, RequestFailure, Sink,
     SinkCapabilities, SinkContext, SinkDurability, SinkFactory, SinkGroupMember, SinkHost,
-    SinkOrdering, SinkWriteResult, TableNotice,
+    SinkOrdering, SinkWriteResult, TableNotice, TargetRowId,
     internal::{FeedbackGuard, OutputRole},
 };
 
@@ -279,6 +279,21 @@ impl Sink for GroupSink {
                 .with_request_failure(arrival.unwrap_or(RequestFailure::NotSent)));
         }
         Ok(pending.into_write_result())
+    }
+
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        // Members name their rows differently, so the first one speaks for all.
+        let member = &mut self.members[0];
+        if member.is_healthy(self.interval) {
+            match async { member.open().await?.identify_rows(messages).await }.await {
+                Ok(rows) => return Ok(rows),
+                Err(error) => member.mark_failed(&error.report()),
+            }
+        }
+        Ok(vec![None; messages.len()])
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

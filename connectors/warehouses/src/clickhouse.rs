@@ -51,6 +51,7 @@ mod table;
 mod table_event;
 mod token_table;
 mod unchanged;
+mod untyped;
 mod value;
 mod version;
 

@@ -5,7 +5,7 @@ use hermod_connectors_kit::text::{
     event_time,
     interpolation::{MessageTextTemplate, TemplateMessageContext, key},
 };
-use hermod_sdk::{Message, Operation, OutputFormat, Text};
+use hermod_sdk::{Message, Operation, OutputFormat, TargetRowId, Text};
 use serde_json::{Map, Value};
 
 use super::{
@@ -134,6 +134,15 @@ impl DocumentMapper {
             unchanged: unchanged.collect(),
             version: None,
         })
+    }
+
+    /// Returns the document that a message would replace or delete.
+    pub(super) fn identify(&self, message: &Message) -> Option<TargetRowId> {
+        if self.is_append_only() {
+            return None;
+        }
+        let change = self.to_change(message).ok()?;
+        Some(TargetRowId::new(change.index, change.id))
     }
 
     /// Returns the default document ID: the key for table rows, and the message ID otherwise.

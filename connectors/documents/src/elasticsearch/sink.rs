@@ -5,7 +5,7 @@ use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, ErrorKind, Message, OutputFormat, PreflightFinding, RecordOutcome,
     Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
-    TableNotice, TargetScan,
+    TableNotice, TargetRowId, TargetScan,
 };
 
 use super::{
@@ -75,6 +75,16 @@ impl Sink for ElasticsearchSink {
         } else {
             SinkWriteResult::Each(outcomes)
         })
+    }
+
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        Ok(messages
+            .iter()
+            .map(|message| self.mapper.identify(message))
+            .collect())
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

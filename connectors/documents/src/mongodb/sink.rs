@@ -19,7 +19,7 @@ use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, ErrorKind, Message, PreflightFinding, ReadBack, RecordOutcome,
     Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
-    TableNotice,
+    TableNotice, TargetRowId,
     internal::{OutputLocator, OutputRole, SinkOutput},
 };
 
@@ -101,6 +101,16 @@ impl Sink for MongodbSink {
         } else {
             SinkWriteResult::Each(outcomes)
         })
+    }
+
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        Ok(messages
+            .iter()
+            .map(|message| self.mapper.identify(message))
+            .collect())
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

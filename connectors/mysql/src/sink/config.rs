@@ -11,7 +11,7 @@ use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{
         SqlApplyMode, SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
-        config::{SqlDialect, SqlWriteSettings},
+        config::{SqlDialect, SqlWriteSettings, infer_columns_edition},
         history::check_history,
     },
 };
@@ -93,10 +93,21 @@ pub struct MysqlOptions {
     /// table `hermod_tokens`.
     #[serde(default = "default_create_table")]
     pub create_table: bool,
+    /// Whether messages without column types, such as webhook payloads, create a missing table with a
+    /// typed column for each field. That table then gets new and wider columns as the messages change.
+    /// Only applies with `mapping: auto`. On by default in edition 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true, "x-edition" = infer_columns_edition()))]
+    pub infer_columns: Option<bool>,
+    /// The fields that form the primary key of a table that `infer_columns` creates. Messages with the
+    /// same key update one row. Defaults to `id` if the first message has it; `[]` appends every message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub primary_key: Option<Vec<String>>,
     /// How to handle a column that is missing from the target table: `add` adds the column,
     /// `ignore` drops its values, and `refuse` waits until it is added manually.
-    /// For messages without a row schema, such as webhook payloads, `add` only logs a warning, and
-    /// `refuse` makes the message a dead letter.
+    /// For messages without a row schema, such as webhook payloads, `add` only logs a warning unless
+    /// `infer_columns` has created the table, and `refuse` makes the message a dead letter.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
     /// How to handle schema changes at the source: `follow` alters the target table, `stop` pauses
@@ -175,6 +186,8 @@ impl MysqlOptions {
             mapping: None,
             format: OutputFormat::default(),
             create_table: default_create_table(),
+            infer_columns: None,
+            primary_key: None,
             on_new_column: SqlNewColumn::default(),
             on_schema_change: SchemaChangePolicy::default(),
             on_unsupported_value: SqlUnsupportedValue::default(),
@@ -219,6 +232,8 @@ impl MysqlOptions {
             format: self.format,
             document_columns,
             create_table: self.create_table,
+            infers_columns: self.infer_columns.unwrap_or_default(),
+            primary_key: self.primary_key.clone(),
             new_column: self.on_new_column,
             on_schema_change: self.on_schema_change,
             on_unsupported_value: self.on_unsupported_value,

@@ -9,7 +9,9 @@ use hermod_connectors_sql::{
         table::{ColumnWritability, SqlTargetTable},
     },
 };
-use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind, IndexDefinition, Text};
+use hermod_sdk::{
+    Column, ColumnKind, ConnectorError, ErrorKind, IndexDefinition, Text, fingerprint,
+};
 
 use super::{column_type, side_effects::side_effects};
 use crate::{
@@ -61,14 +63,56 @@ pub(crate) async fn describe(
         quote_literal(&schema),
         quote_literal(&table)
     );
-    let columns = load_columns(session, &condition).await?;
     let name = SqlTableName {
         schema: Some(schema.clone()),
         table,
     };
+    let hash = definition_hashes(session, &[&name]).await?.pop();
+    let columns = load_columns(session, &condition).await?;
     let mut table = SqlTargetTable::new(name, sql, columns);
+    table.definition_hash = hash.unwrap_or_default();
     table.effects = side_effects(session, &table).await?;
     Ok(Some(with_keys(session, table, &condition).await?))
+}
+
+/// Hashes the name and the columns of each table. The names must be those in the catalog.
+pub(super) async fn definition_hashes(
+    session: &mut MysqlSession,
+    names: &[&SqlTableName],
+) -> Result<Vec<u64>, MysqlSessionError> {
+    let mut by_schema: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for name in names {
+        by_schema
+            .entry(name.schema.as_deref().unwrap_or_default())
+            .or_default()
+            .push(quote_literal(&name.table));
+    }
+
+    // MariaDB reads every database unless the schema is a single constant. `GROUP_CONCAT` would cut
+    // off a wide table, and `HEX` avoids a conflict of collations.
+    let queries: Vec<_> = by_schema
+        .iter()
+        .map(|(schema, tables)| {
+            format!(
+                "SELECT MIN(TABLE_SCHEMA), MIN(TABLE_NAME), SUM(CRC32(CONCAT_WS(',', HEX(COLUMN_NAME), HEX(COLUMN_TYPE), \
+                 HEX(IS_NULLABLE), HEX(COLUMN_DEFAULT), HEX(EXTRA), HEX(COLLATION_NAME), HEX(COLUMN_KEY)))) \
+                 FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = {} AND TABLE_NAME IN ({}) GROUP BY HEX(TABLE_NAME)",
+                quote_literal(schema),
+                tables.join(", ")
+            )
+        })
+        .collect();
+    let rows = session.rows(&queries.join(" UNION ALL ")).await?;
+    Ok(rows
+        .iter()
+        .map(|row| {
+            fingerprint(
+                [row.text(0), row.text(1), row.text(2)]
+                    .join("\0")
+                    .as_bytes(),
+            )
+        })
+        .collect())
 }
 
 async fn load_columns(

@@ -261,6 +261,18 @@ impl SqlSinkConnection for MysqlSinkConnection {
         quote_identifier(name)
     }
 
+    async fn definition_hashes(
+        &mut self,
+        tables: &[&SqlTargetTable],
+    ) -> Result<Vec<u64>, SqlTransactionError> {
+        self.end_stream().await?;
+
+        let names: Vec<_> = tables.iter().map(|table| &table.name).collect();
+        Ok(describe::definition_hashes(&mut self.session, &names)
+            .await
+            .map_err(with_hint)?)
+    }
+
     async fn describe(
         &mut self,
         name: &SqlTableName,
@@ -485,7 +497,6 @@ impl SqlSinkConnection for MysqlSinkConnection {
         last: u64,
         position: Option<&Position>,
     ) -> Result<(), SqlTransactionError> {
-        self.end_stream().await?;
         let update = offset_table::update_offset_sql(self, cx, batch, last, position)?;
         self.write(&update, None).await?;
         self.write("COMMIT", None).await

@@ -11,8 +11,8 @@ use hermod_connectors_sql::{
 };
 use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, CommittedOffset, ConfigProblems, ConnectorConfig,
-    ConnectorError, ConnectorSpec, OutputFormat, ReadBack, Secret, Sink, SinkCapabilities,
-    SinkConnector, SinkContext, SinkWriteResult,
+    ConnectorError, ConnectorSpec, Message, OutputFormat, ReadBack, Secret, Sink, SinkCapabilities,
+    SinkConnector, SinkContext, SinkWriteResult, TargetRowId,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -192,6 +192,13 @@ impl Sink for PostgresSink {
         more: &mut dyn BlockStream,
     ) -> Result<BlockWriteResult, ConnectorError> {
         self.0.write_blocks(batch, more).await
+    }
+
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        self.0.identify_rows(messages).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

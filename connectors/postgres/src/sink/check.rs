@@ -123,6 +123,7 @@ async fn inspect(
                 findings.extend(check_privileges(&client, &table, &user).await?);
                 if name.table != "hermod_tokens" {
                     findings.extend(check_columns(&table, options));
+                    findings.extend(configured::check_types(&client, &table, options).await);
                 }
             }
             Ok(None) => {

@@ -53,7 +53,7 @@ pub struct PostgresColumn {
     /// Whether the column is part of the key used to replace and delete rows.
     #[serde(default)]
     pub is_primary_key: bool,
-    /// SQL type of the column when the table is created.
+    /// SQL type of the column when the table is created. It does not alter an existing table.
     #[serde(default = "default_column_type")]
     pub data_type: String,
 }

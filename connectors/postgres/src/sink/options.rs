@@ -9,7 +9,7 @@ use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{
         SqlApplyMode, SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
-        config::{SqlDialect, SqlWriteSettings},
+        config::{SqlDialect, SqlWriteSettings, infer_columns_edition},
         history::check_history,
     },
     tls_mode::PostgresTlsMode,
@@ -126,8 +126,8 @@ pub struct PostgresOptions {
     /// How to handle a column that the target table lacks: `add` adds it, `ignore` drops its
     /// values, and `refuse` pauses the sink until a user adds it. Only applies with
     /// `mapping: auto`.
-    /// For messages without a row schema, such as webhook payloads, `add` only logs a warning, and
-    /// `refuse` makes the message a dead letter.
+    /// For messages without a row schema, such as webhook payloads, `add` only logs a warning unless
+    /// `infer_columns` has created the table, and `refuse` makes the message a dead letter.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
     /// How to handle schema changes at the source: `follow` alters the target table, `stop` pauses
@@ -179,6 +179,17 @@ pub struct PostgresOptions {
     /// created in the same schema.
     #[serde(default = "default_create_table")]
     pub create_table: bool,
+    /// Whether messages without column types, such as webhook payloads, create a missing table with a
+    /// typed column for each field. That table then gets new and wider columns as the messages change.
+    /// Only applies with `mapping: auto`. On by default in edition 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true, "x-edition" = infer_columns_edition()))]
+    pub infer_columns: Option<bool>,
+    /// The fields that form the primary key of a table that `infer_columns` creates. Messages with the
+    /// same key update one row. Defaults to `id` if the first message has it; `[]` appends every message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub primary_key: Option<Vec<String>>,
     /// Columns to write. If empty, the table has two columns: `id`, which holds the message ID and
     /// is the key, and `data`.
     #[serde(default)]
@@ -250,6 +261,8 @@ impl PostgresOptions {
             format: OutputFormat::default(),
             data_type: PostgresDataType::default(),
             create_table: default_create_table(),
+            infer_columns: None,
+            primary_key: None,
             columns: Vec::new(),
             missing: PostgresMissing::Default,
             operation_mode: PostgresOperationMode::default(),
@@ -286,6 +299,8 @@ impl PostgresOptions {
                 self.data_type.name(),
             ),
             create_table: self.create_table,
+            infers_columns: self.infer_columns.unwrap_or_default(),
+            primary_key: self.primary_key.clone(),
             new_column: self.on_new_column,
             on_schema_change: self.on_schema_change,
             on_unsupported_value: self.on_unsupported_value,

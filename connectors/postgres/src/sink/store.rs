@@ -125,10 +125,13 @@ pub(crate) struct PgStoreConnection {
     timeout: Duration,
     offset_table: String,
     offset_statements: PgOffsetStatements,
+    /// Queries the hashes of tables' definitions.
+    definitions: Statement,
     statements: HashMap<String, Statement>,
     open_copy: Option<OpenCopy>,
     wal_writer: WalWriterWaker,
     configured: Option<Arc<ConfiguredTable>>,
+    configured_options: Option<PostgresOptions>,
     driver: JoinSet<()>,
     /// Whether the sink acts as a replica, and its user is allowed to.
     sets_role: bool,
@@ -178,6 +181,7 @@ impl PgSinkBackend {
         let offset_table = format!("{}.hermod_tokens", quoted(&schema));
         ensure_offset_table(&client, &schema, &offset_table, self).await?;
         let offset_statements = PgOffsetStatements::prepare(&client, &offset_table).await;
+        let definitions = describe::prepare_definition_hashes(&client).await?;
         let sets_role = self.is_replica
             && replica::may_set_role(&client)
                 .await
@@ -187,6 +191,7 @@ impl PgSinkBackend {
             checked_keys: CheckedForeignKeys::default(),
             warns_of_triggers: self.warns_of_triggers,
             offset_statements: offset_statements.map_err(connector_error)?,
+            definitions,
             client,
             user: row.try_get(1).map_err(connector_error)?,
             timeout: self.timeout,
@@ -195,6 +200,7 @@ impl PgSinkBackend {
             open_copy: None,
             wal_writer: WalWriterWaker::new(self.settings.clone(), self.timeout),
             configured,
+            configured_options: self.configured.clone(),
             driver,
             is_yugabyte: self.is_yugabyte,
         })
@@ -257,6 +263,28 @@ impl SqlSinkConnection for PgStoreConnection {
 
     fn configured_table(&self) -> Option<Arc<ConfiguredTable>> {
         self.configured.clone()
+    }
+
+    async fn reload_configured_table(&mut self) -> Result<(), ConnectorError> {
+        if let Some(options) = &self.configured_options {
+            self.configured = Some(Arc::new(configured::ensure(&self.client, options).await?));
+        }
+        Ok(())
+    }
+
+    async fn definition_hashes(
+        &mut self,
+        tables: &[&SqlTargetTable],
+    ) -> Result<Vec<u64>, SqlTransactionError> {
+        let query = describe::definition_hashes(&self.client, &self.definitions, tables);
+        let Some(copy) = self.open_copy.take() else {
+            return Ok(query.await?);
+        };
+
+        // Pipelined. If the COPY fails, so does the query.
+        let (copied, hashes) = tokio::join!(biased; copy.finish(), query);
+        copied.map_err(transaction_error)?;
+        Ok(hashes?)
     }
 
     async fn describe(
@@ -492,17 +520,9 @@ impl SqlSinkConnection for PgStoreConnection {
         position: Option<&Position>,
     ) -> Result<(), SqlTransactionError> {
         let owner = (&*cx.workflow, &*cx.sink);
-        let commit = self
-            .offset_statements
-            .commit(&self.client, owner, batch, last, position);
-        let Some(copy) = self.open_copy.take() else {
-            return commit.await;
-        };
-
-        // Pipelined. If the COPY fails, the commit becomes a rollback.
-        let (copied, committed) = tokio::join!(biased; copy.finish(), commit);
-        copied.map_err(transaction_error)?;
-        committed
+        self.offset_statements
+            .commit(&self.client, owner, batch, last, position)
+            .await
     }
 
     fn is_closed(&self) -> bool {

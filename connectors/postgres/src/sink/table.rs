@@ -8,9 +8,9 @@ use hermod_connectors_sql::sink::{
 };
 use hermod_sdk::{
     Batch, BatchSize, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError,
-    ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset, DeliveryGuarantee,
+    ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset, DeliveryGuarantee, Message,
     PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability,
-    SinkWriteResult, TableNotice,
+    SinkWriteResult, TableNotice, TargetRowId,
     internal::{OutputLocator, OutputRole},
 };
 
@@ -41,6 +41,13 @@ impl Sink for PostgresTable {
         more: &mut dyn BlockStream,
     ) -> Result<BlockWriteResult, ConnectorError> {
         self.0.write_blocks(batch, more).await
+    }
+
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        self.0.identify_rows(messages).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

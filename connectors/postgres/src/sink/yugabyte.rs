@@ -13,15 +13,15 @@ use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{
         SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
-        config::SqlWriteSettings, table_sink::SqlTableSink,
+        config::SqlWriteSettings, config::infer_columns_edition, table_sink::SqlTableSink,
     },
     tls_mode::PostgresTlsMode,
 };
 use hermod_sdk::{
     Batch, CommittedOffset, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality,
-    ConnectorSpec, ConnectorStability, DeliveryGuarantee, OutputFormat, SchemaChangePolicy, Secret,
-    Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
-    TableNotice,
+    ConnectorSpec, ConnectorStability, DeliveryGuarantee, Message, OutputFormat,
+    SchemaChangePolicy, Secret, Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability,
+    SinkWriteResult, TableNotice, TargetRowId,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -98,10 +98,21 @@ pub struct YugabyteOptions {
     /// `hermod_tokens`.
     #[serde(default = "default_create_table")]
     pub create_table: bool,
+    /// Whether messages without column types, such as webhook payloads, create a missing table with a
+    /// typed column for each field. That table then gets new and wider columns as the messages change.
+    /// Only applies with `mapping: auto`. On by default in edition 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true, "x-edition" = infer_columns_edition()))]
+    pub infer_columns: Option<bool>,
+    /// The fields that form the primary key of a table that `infer_columns` creates. Messages with the
+    /// same key update one row. Defaults to `id` if the first message has it; `[]` appends every message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub primary_key: Option<Vec<String>>,
     /// How to handle a column that the target table lacks: `add` adds it, `ignore` drops its
     /// values, and `refuse` pauses the sink until a user adds it.
-    /// For messages without a row schema, such as webhook payloads, `add` only logs a warning, and
-    /// `refuse` makes the message a dead letter.
+    /// For messages without a row schema, such as webhook payloads, `add` only logs a warning unless
+    /// `infer_columns` has created the table, and `refuse` makes the message a dead letter.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
     /// How to handle schema changes at the source: `follow` alters the target table, `stop` pauses
@@ -168,6 +179,8 @@ impl YugabyteOptions {
             format: self.format,
             data_type: self.data_type,
             create_table: self.create_table,
+            infer_columns: self.infer_columns,
+            primary_key: self.primary_key.clone(),
             on_new_column: self.on_new_column,
             on_schema_change: self.on_schema_change,
             on_unsupported_value: self.on_unsupported_value,
@@ -216,6 +229,13 @@ pub struct YugabyteTables(SqlTableSink<PgSinkBackend>);
 impl Sink for YugabyteTables {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
+    }
+
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        self.0.identify_rows(messages).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

@@ -4,6 +4,8 @@ pub(crate) mod apply;
 pub(crate) mod change;
 pub(crate) mod coalesce;
 pub(crate) mod documents;
+pub(crate) mod identity;
+pub(crate) mod inference;
 pub(crate) mod key_change;
 mod key_normalization;
 pub(crate) mod mapping;

@@ -6,6 +6,7 @@ pub(crate) mod deadline;
 mod definition;
 pub(crate) mod evolution;
 mod hazards;
+mod inferred;
 pub(crate) mod isolation;
 mod schema_event;
 mod sharing;

@@ -3,5 +3,6 @@
 mod batch_limit;
 mod batch_write;
 mod fast_path;
+mod row_ids;
 pub mod table_sink;
 pub(super) mod truncate;

@@ -13,8 +13,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
-    Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector,
-    SinkContext, SinkDurability, SinkWriteResult, TableNotice,
+    Dataset, DeliveryGuarantee, Message, PreflightFinding, ReadBack, Sink, SinkCapabilities,
+    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice, TargetRowId,
 };
 
 use crate::sink::{read_back::DocumentTableReader, table_sink::SqlTableSink};
@@ -36,6 +36,13 @@ pub struct SqliteSink(SqlTableSink<SqliteDatabaseFile>);
 impl Sink for SqliteSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
+    }
+
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        self.0.identify_rows(messages).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

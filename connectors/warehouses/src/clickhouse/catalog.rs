@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use hermod_connectors_sql::sink::{SqlMapping, notices::TableNotices};
+use hermod_connectors_sql::sink::{SchemaInference, SqlMapping, notices::TableNotices};
 use hermod_sdk::{ConnectorError, ErrorKind, Message, Operation, TableEvent, TableNoticeKind};
 
 use super::{
@@ -180,6 +180,24 @@ impl Catalog {
             .tables
             .insert(table.name.clone(), Arc::clone(&table));
         table
+    }
+
+    /// Returns a message's table if it exists, without creating, claiming or caching anything.
+    pub(super) async fn peek(
+        &self,
+        message: &Message,
+    ) -> Result<Option<Arc<TargetTable>>, RequestError> {
+        let located = self.cache.names.get(&Origin::of(message)).cloned();
+        let Some(name) = located.or_else(|| origins::render(&self.config, message).ok()) else {
+            return Ok(None);
+        };
+
+        match self.cache.tables.get(&name) {
+            Some(known) => Ok(Some(Arc::clone(known))),
+            None => Ok(TargetTable::describe(&self.client, &name)
+                .await?
+                .map(Arc::new)),
+        }
     }
 
     /// Makes the next message examine a table again.
@@ -419,6 +437,14 @@ impl Catalog {
     ) -> Result<String, ConnectorError> {
         match error {
             TableError::Sink(error) => Err(error),
+            // I13: the next message may have the fields to create the table from.
+            TableError::Unsuitable { reason }
+                if self.config.infers_columns()
+                    && source_schema(message).is_none()
+                    && !SchemaInference::default().apply(&mut message.clone(), &[]) =>
+            {
+                Ok(reason)
+            }
             // No other table is held up, so waiting for a fix loses nothing.
             TableError::Unsuitable { reason } if self.config.route()?.is_fixed() => {
                 Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, reason))

@@ -7,7 +7,7 @@ use hermod_connectors_kit::connection::{
 };
 use hermod_connectors_sql::{
     name::TableNameTemplate,
-    sink::{SqlMapping, SqlNewColumn},
+    sink::{SqlMapping, SqlNewColumn, config::infer_columns_edition},
 };
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, OutputFormat, SchemaChangePolicy,
@@ -66,6 +66,12 @@ pub struct ClickHouseSinkConfig {
     #[serde(default = "default_create_table")]
     #[schemars(title = "Create missing tables", extend("x-advanced" = true))]
     pub create_table: bool,
+    /// Whether messages without column types, such as webhook payloads, create a missing table with a
+    /// typed column for each field. That table then gets new and wider columns as the messages change.
+    /// Only applies with `mapping: auto`. On by default in edition 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true, "x-edition" = infer_columns_edition()))]
+    pub infer_columns: Option<bool>,
     /// How to handle a column that the target table lacks: `add` adds it, `ignore` drops its values,
     /// and `refuse` pauses the sink until a user adds it. For messages without column types, such as
     /// webhook payloads, `add` only logs a warning, and `refuse` makes the message a dead letter.
@@ -154,6 +160,10 @@ impl ClickHouseSinkConfig {
             .filter(|database| !database.is_empty())
             .or_else(|| self.route().ok()?.schema().map(str::to_owned))
             .unwrap_or_else(|| "default".to_owned())
+    }
+
+    pub(super) fn infers_columns(&self) -> bool {
+        self.infer_columns == Some(true) && self.mapping == Some(SqlMapping::Auto)
     }
 
     /// Returns whether each source table is meant to have a target of its own.

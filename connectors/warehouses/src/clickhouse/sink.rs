@@ -6,14 +6,14 @@ use async_trait::async_trait;
 use hermod_connectors_sql::sink::SqlMapping;
 use hermod_sdk::{
     Batch, BatchSize, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec,
-    ConnectorStability, Dataset, DeliveryGuarantee, ErrorKind, PreflightFinding, Sink,
+    ConnectorStability, Dataset, DeliveryGuarantee, ErrorKind, Message, PreflightFinding, Sink,
     SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableEventKind,
-    TableNotice,
+    TableNotice, TargetRowId,
 };
 
 use super::{
     batch_write, catalog::Catalog, client::ClickHouseClient, config::ClickHouseSinkConfig,
-    fence::query_id, inspect, ledger::Ledger, token_table::TokenTable,
+    fence::query_id, inspect, ledger::Ledger, token_table::TokenTable, untyped,
 };
 
 /// Appends events to ClickHouse, and keeps copies of changing tables in it.
@@ -55,6 +55,8 @@ impl ClickHouseSink {
 impl Sink for ClickHouseSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let mut ledger = self.take_ledger().await?;
+        let typed = untyped::with_inferred_schemas(&self.catalog, batch).await?;
+        let batch = typed.as_ref().unwrap_or(batch);
         let result = batch_write::write(&mut self.catalog, &mut ledger, batch).await;
 
         if result
@@ -66,6 +68,13 @@ impl Sink for ClickHouseSink {
             self.ledger = Some(ledger);
         }
         result
+    }
+
+    async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        untyped::identify_rows(&self.catalog, messages).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

@@ -8,7 +8,9 @@ use bson::{
 use hermod_connectors_kit::text::interpolation::{
     MessageTextTemplate, TemplateMessageContext, key,
 };
-use hermod_sdk::{Message, Operation, OutputFormat, Payload, RowSchema, SinkRecord, Text};
+use hermod_sdk::{
+    Message, Operation, OutputFormat, Payload, RowSchema, SinkRecord, TargetRowId, Text,
+};
 use serde_json::{Map, Value};
 
 use super::{
@@ -149,6 +151,33 @@ impl MongodbDocumentMapper {
             action,
             unchanged: unchanged.collect(),
         })
+    }
+
+    /// Returns the document that a message would replace or delete, even if its fields are invalid.
+    pub(crate) fn identify(&self, message: &Message) -> Option<TargetRowId> {
+        if self.is_insert_only() {
+            return None;
+        }
+
+        let mut record = SinkRecord {
+            seq: 0,
+            message: message.clone(),
+        };
+        let has_fields =
+            self.layout == MongodbDocumentLayout::Fields && self.format == OutputFormat::Payload;
+        let payload = record.message.payload.value().ok().filter(|_| has_fields);
+        let payload_id = payload.and_then(|payload| payload.get("_id")).cloned();
+
+        let context = TemplateMessageContext::new(message, None);
+        let mut key = RawDocumentBuf::new();
+        key.append(
+            cstr!("_id"),
+            self.id("", &record, &context, payload_id).ok()?,
+        );
+        Some(TargetRowId::new(
+            name::render(&self.collection, &context).ok()?,
+            key.as_bytes(),
+        ))
     }
 
     /// Returns the fields of the document.

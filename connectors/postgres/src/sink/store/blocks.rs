@@ -39,7 +39,7 @@ fn reads_binary(target: &str, source: BlockColumn) -> bool {
 }
 
 impl PgStoreConnection {
-    /// Adds blocks to the transaction's COPY, which the commit ends. Fails with `NeedsFallback` if a
+    /// Adds blocks to the transaction's COPY, and leaves it open. Fails with `NeedsFallback` if a
     /// column's type has changed.
     pub(super) async fn copy_blocks(
         &mut self,

@@ -9,7 +9,7 @@ use hermod_connectors_sql::{
         table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
     },
 };
-use hermod_sdk::{ColumnKind, ConnectorError, ErrorKind};
+use hermod_sdk::{ColumnKind, ConnectorError, ErrorKind, FindingSeverity, PreflightFinding};
 use tokio_postgres::Client;
 
 use super::{ddl::run_ddl, describe::describe, statement::empty_upsert_sql};
@@ -70,7 +70,58 @@ pub(super) async fn ensure(
             );
         }
     }
+    for finding in check_types(client, table, options).await {
+        tracing::warn!(
+            "{}; to fix it: {}",
+            finding.text,
+            finding.mend.unwrap_or_default()
+        );
+    }
     Ok(configured)
+}
+
+/// Returns a finding for each column that does not have its `data_type`, which only a new table gets.
+/// The default, `text`, says nothing about what the user expects.
+pub(crate) async fn check_types(
+    client: &Client,
+    table: &SqlTargetTable,
+    options: &PostgresOptions,
+) -> Vec<PreflightFinding> {
+    let mut findings = Vec::new();
+    for PostgresColumn {
+        target_column,
+        data_type,
+        ..
+    } in &options.columns
+    {
+        let Some(index) = table.position(target_column) else {
+            continue;
+        };
+        let actual = &table.columns[index].spec.native;
+        if data_type == "text" || data_type == &**actual {
+            continue;
+        }
+
+        // The server resolves aliases and domains. It knows `serial` only in `CREATE TABLE`.
+        let query = format!("SELECT CAST(NULL AS {data_type}), CAST(NULL AS {actual})");
+        if let Ok(statement) = client.prepare(&query).await
+            && let [wanted, found] = statement.columns()
+            && (wanted.type_() != found.type_() || wanted.type_modifier() != found.type_modifier())
+        {
+            let text = format!(
+                "the column `{target_column}` has the type `{actual}`, not `{data_type}`, because \
+                 `data_type` does not alter an existing table"
+            );
+            let name = quoted(target_column);
+            let remedy = format!(
+                "ALTER TABLE {} ALTER COLUMN {name} TYPE {data_type} USING {name}::{data_type}",
+                table.sql
+            );
+            findings
+                .push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(remedy));
+        }
+    }
+    findings
 }
 
 /// Describes the table without creating anything. Returns `None` if it is yet to be created.
@@ -107,6 +158,7 @@ pub(crate) async fn find(
         .collect::<Result<_, _>>()?;
     let mut table = SqlTargetTable::new(whole.name, whole.sql, columns).with_key(&key(&listed));
     table.allows_bulk_load = whole.allows_bulk_load;
+    table.definition_hash = whole.definition_hash;
 
     let has_documents = options.columns.is_empty();
     let sources = if has_documents {

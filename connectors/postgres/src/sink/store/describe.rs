@@ -7,8 +7,8 @@ use hermod_connectors_sql::{
         table::{ColumnWritability, SqlTargetTable},
     },
 };
-use hermod_sdk::{Column, ConnectorError, ErrorKind, IndexDefinition, Text, nearest};
-use tokio_postgres::{Client, Row};
+use hermod_sdk::{Column, ConnectorError, ErrorKind, IndexDefinition, Text, fingerprint, nearest};
+use tokio_postgres::{Client, Row, Statement};
 
 use super::{column_type, replica::describe_side_effects};
 use crate::{error::connector_error, name::quoted};
@@ -50,6 +50,14 @@ const KEYS: &str = "\
     AND k.at <= COALESCE((to_jsonb(i)->>'indnkeyatts')::int, i.indnatts) \
     GROUP BY i.indexrelid, c.relname, i.indisprimary, i.indimmediate ORDER BY i.indimmediate DESC, i.indisprimary DESC, i.indexrelid";
 
+/// An expression over the table `c` that changes with its columns, defaults and unique indexes.
+const DEFINITION: &str = "\
+    concat_ws(' ', c.oid, \
+    ARRAY(SELECT concat_ws(' ', attnum, attname, atttypid, atttypmod, attnotnull, attcollation) \
+        FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum), \
+    ARRAY(SELECT oid FROM pg_attrdef WHERE adrelid = c.oid ORDER BY 1), \
+    ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = c.oid AND indisunique AND indisvalid ORDER BY 1)) AS definition";
+
 const PARENTS: &str = "\
     SELECT n.nspname::text, c.relname::text FROM pg_constraint f JOIN pg_class c ON c.oid = f.confrelid \
     JOIN pg_namespace n ON n.oid = c.relnamespace WHERE f.contype = 'f' AND f.conrelid = $1::oid";
@@ -72,15 +80,44 @@ pub(super) async fn similar_table(client: &Client, name: &SqlTableName) -> Optio
         .map(str::to_owned)
 }
 
+pub(super) async fn prepare_definition_hashes(
+    client: &Client,
+) -> Result<Statement, ConnectorError> {
+    let query = format!(
+        "SELECT {DEFINITION} FROM (SELECT to_regclass(name)::oid AS oid FROM unnest($1::text[]) name OFFSET 0) c"
+    );
+    client.prepare(&query).await.map_err(connector_error)
+}
+
+/// Hashes the definitions of tables, with the statement from [`prepare_definition_hashes`].
+pub(super) async fn definition_hashes(
+    client: &Client,
+    statement: &Statement,
+    tables: &[&SqlTargetTable],
+) -> Result<Vec<u64>, ConnectorError> {
+    let names: Vec<_> = tables.iter().map(|table| &table.sql).collect();
+    let rows = client
+        .query(statement, &[&names])
+        .await
+        .map_err(connector_error)?;
+    Ok(rows.iter().map(definition_hash).collect())
+}
+
+fn definition_hash(row: &Row) -> u64 {
+    fingerprint(row.get::<_, &str>("definition").as_bytes())
+}
+
 /// Describes a table. Returns `None` if it does not exist.
 pub(crate) async fn describe(
     client: &Client,
     name: &SqlTableName,
 ) -> Result<Option<SqlTargetTable>, ConnectorError> {
-    let query = "SELECT c.oid, n.nspname::text, c.relkind::text, c.relpersistence::text, \
-                 row_security_active(c.oid) OR NOT has_any_column_privilege(c.oid, 'INSERT') \
-                 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = to_regclass($1)";
-    let table_row = client.query_opt(query, &[&name.quoted(quoted)]).await;
+    let query = format!(
+        "SELECT c.oid, n.nspname::text, c.relkind::text, c.relpersistence::text, \
+                 row_security_active(c.oid) OR NOT has_any_column_privilege(c.oid, 'INSERT'), {DEFINITION} \
+                 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = to_regclass($1)"
+    );
+    let table_row = client.query_opt(&query, &[&name.quoted(quoted)]).await;
     let Some(table_row) = table_row.map_err(connector_error)? else {
         return Ok(None);
     };
@@ -113,6 +150,7 @@ pub(crate) async fn describe(
         table: name.table.clone(),
     };
     let mut table = SqlTargetTable::new(name, sql, columns.map_err(connector_error)?);
+    table.definition_hash = definition_hash(&table_row);
     describe_money(client, &mut table)
         .await
         .map_err(connector_error)?;

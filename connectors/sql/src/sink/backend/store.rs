@@ -35,10 +35,23 @@ pub trait SqlSinkConnection: Send + 'static {
     /// Quotes an identifier.
     fn quoted(&self, name: &str) -> String;
 
-    /// Returns the sink's only table, as it was on connecting, if its columns are configured.
+    /// Returns the sink's only table, as it was last described, if its columns are configured.
     fn configured_table(&self) -> Option<Arc<ConfiguredTable>> {
         None
     }
+
+    /// Describes the configured table again.
+    async fn reload_configured_table(&mut self) -> Result<(), ConnectorError> {
+        Ok(())
+    }
+
+    /// Returns the current [`definition_hash`](SqlTargetTable::definition_hash) of those tables that
+    /// exist, in any order and with one statement. It ends a streamed insert or a load of blocks, and
+    /// reports their rejection.
+    async fn definition_hashes(
+        &mut self,
+        tables: &[&SqlTargetTable],
+    ) -> Result<Vec<u64>, SqlTransactionError>;
 
     /// Describes a table. Returns `None` if it does not exist.
     async fn describe(
@@ -216,7 +229,7 @@ pub trait SqlSinkConnection: Send + 'static {
     }
 
     /// Sends one part of a plain insert; all parts have the same table and columns. A rejection may
-    /// be reported with any later part, or by the commit that must follow the last.
+    /// be reported with any later part, or by the check of definitions that must follow the last.
     async fn stream_insert(&mut self, part: &SqlWriteStep<'_>) -> Result<(), SqlTransactionError> {
         self.apply(std::slice::from_ref(part)).await
     }
@@ -229,8 +242,8 @@ pub trait SqlSinkConnection: Send + 'static {
         false
     }
 
-    /// Inserts blocks in the open transaction. Only more blocks of the same kind, the commit or
-    /// [`abort_stream`](Self::abort_stream) may follow. A rejection may be reported by the commit.
+    /// Inserts blocks in the open transaction. Only more blocks of the same kind, the check of
+    /// definitions or [`abort_stream`](Self::abort_stream) may follow. That check may report a rejection.
     async fn load_blocks(&mut self, _load: &SqlBlockLoad<'_>) -> Result<(), SqlTransactionError> {
         Err(SqlTransactionError::NeedsFallback)
     }

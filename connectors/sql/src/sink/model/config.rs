@@ -12,6 +12,16 @@ use crate::name::TableNameTemplate;
 /// Name of the soft-delete column.
 pub(crate) const SOFT_DELETE_COLUMN: &str = "_deleted";
 
+/// Returns the `x-edition` rule of the sinks' `infer_columns`.
+pub fn infer_columns_edition() -> serde_json::Value {
+    serde_json::json!({
+        "since": 2,
+        "default": true,
+        "without": "columns",
+        "effect": "with `mapping: auto`, messages without column types create a missing table instead of pausing the sink",
+    })
+}
+
 /// How messages are mapped to table rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
@@ -117,6 +127,10 @@ pub struct SqlWriteSettings {
     pub document_columns: Vec<Column>,
     /// Whether missing tables are created.
     pub create_table: bool,
+    /// Whether messages without a row schema create a missing table, which then follows them.
+    pub infers_columns: bool,
+    /// The key fields of such a table. `None` selects `id`, if the first message has it.
+    pub primary_key: Option<Vec<String>>,
     /// What to do with a field that has no column.
     pub new_column: SqlNewColumn,
     /// What to do with a delete.
@@ -185,6 +199,15 @@ impl SqlWriteSettings {
     /// Returns whether captured rows must fire no trigger.
     pub fn forbids_triggers(&self) -> bool {
         self.copies_tables() && self.apply_as == Some(SqlApplyMode::Replica)
+    }
+
+    /// Returns the fields that become the key of a table that is created from messages.
+    pub(crate) fn inferred_key(&self) -> Vec<&str> {
+        match &self.primary_key {
+            Some(fields) => fields.iter().map(String::as_str).collect(),
+            None if self.insert_only => Vec::new(),
+            None => vec!["id"],
+        }
     }
 
     /// Returns whether existing tables are left as they are.

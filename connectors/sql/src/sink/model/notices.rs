@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use hermod_sdk::{Message, TableNotice, TableNoticeKind, Text, fingerprint};
+use hermod_sdk::{Message, SinkRecord, TableNotice, TableNoticeKind, Text, fingerprint};
 
 /// I9: maximum number of notices that wait for the engine, and of problems that are remembered.
 const NOTICES_MAX: usize = 10_000;
@@ -70,6 +70,16 @@ impl TableNotices {
             .entry((source.qualified_table(), detail))
             .or_default()
             .insert(fingerprint(source.id.as_bytes()));
+    }
+
+    /// Stops counting the replaced values of rows that are about to be decoded for other columns.
+    pub(crate) fn retract_replaced(&mut self, records: &[SinkRecord]) {
+        self.replaced.retain(|_, rows| {
+            for record in records {
+                rows.remove(&fingerprint(record.message.id.as_bytes()));
+            }
+            !rows.is_empty()
+        });
     }
 
     /// Reports a change in the state of a message's table.

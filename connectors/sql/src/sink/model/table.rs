@@ -77,6 +77,10 @@ pub struct SqlTargetTable {
     pub name: SqlTableName,
     /// The quoted name, for use in SQL.
     pub sql: String,
+    /// A hash of its name, columns and keys, as [`definition_hashes`] returned it before they were read.
+    ///
+    /// [`definition_hashes`]: crate::sink::store::SqlSinkConnection::definition_hashes
+    pub definition_hash: u64,
     /// The columns, in table order.
     pub columns: Vec<SqlTableColumn>,
     /// Indexes of the columns that identify a row: the primary key, or else a unique index on
@@ -122,6 +126,7 @@ impl SqlTargetTable {
         Self {
             name,
             sql,
+            definition_hash: 0,
             columns,
             key: Vec::new(),
             key_index: None,

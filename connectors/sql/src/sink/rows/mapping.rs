@@ -6,7 +6,7 @@ mod configured;
 mod conform;
 mod role;
 
-use std::{borrow::Cow, sync::Arc};
+use std::{borrow::Cow, collections::HashSet, sync::Arc};
 
 use hermod_sdk::{
     Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, TableEvent, Text,
@@ -15,6 +15,7 @@ use hermod_sdk::{
 use super::{
     change::{RowOperation, SqlRowChange},
     documents,
+    inference::is_inferred,
     payload::{ExtraFields, MappedField, parse_fields},
     unmatched::{self, DroppedFieldLog},
 };
@@ -53,6 +54,8 @@ pub(crate) struct SqlTableMapping {
     pub(crate) target_name: SqlTableName,
     /// Set if the configuration says which part of a message fills each column.
     pub(crate) configured: Option<Arc<ConfiguredTable>>,
+    /// The names in the paths of the configured columns, if other fields are to be reported.
+    selected_names: Option<HashSet<String>>,
     fields: Vec<MappedField>,
     /// For each table column, whether a complete row has a value for it.
     pub(crate) expected: Vec<bool>,
@@ -219,10 +222,12 @@ impl SqlTableMapping {
         Self {
             target_name: known.name.clone(),
             configured: None,
+            selected_names: None,
             fields,
             expected,
             checks,
-            cleared_columns: if is_auto && documents::is_document(message) {
+            cleared_columns: if is_auto && documents::is_document(message) && !is_inferred(message)
+            {
                 cleared_columns(known, settings)
             } else {
                 Vec::new()

@@ -21,22 +21,51 @@ const NAME_CHARS_MAX: usize = 64;
 pub(crate) struct DroppedFieldLog {
     /// Hashes of the table and field names, since the sender chooses a field name's length.
     warned: HashSet<u64>,
+    /// The warnings that are yet to be logged, each with its hash.
+    pending: Vec<(u64, String)>,
 }
 
 impl DroppedFieldLog {
+    /// Notes a field for which a table has no column.
     pub(crate) fn warn_once(&mut self, table: &SqlTargetTable, field: &str) {
-        if !self.insert(&table.sql, field) {
-            return;
-        }
-        tracing::warn!(
-            "field {} is not written, because table `{}` has no column for it and columns are \
-             added only for messages with a row schema; add the column and restart the workflow, \
-             or set `on_new_column` to `refuse` or `ignore`",
-            list([field]),
-            table.name
+        self.note(table, field, "the table has no column for it; add the column, or set `on_new_column` to `refuse` or `ignore`");
+    }
+
+    /// Notes a field that none of the configured columns selects.
+    pub(crate) fn warn_unselected(&mut self, table: &SqlTargetTable, field: &str) {
+        self.note(
+            table,
+            field,
+            "`columns` has no column for it; add one, or set `on_new_column: ignore`",
         );
-        if self.warned.len() == WARNED_FIELDS_MAX {
+    }
+
+    fn note(&mut self, table: &SqlTargetTable, field: &str, cause: &str) {
+        if self.insert(&table.sql, field) {
+            let warning = format!(
+                "field {} is not written to table `{}`, because {cause}",
+                list([field]),
+                table.name
+            );
+            self.pending.push((self.hash(&table.sql, field), warning));
+        }
+    }
+
+    /// Logs the noted fields, once the descriptions of their tables are known to be current.
+    pub(crate) fn report(&mut self) {
+        let has_reached_limit = !self.pending.is_empty() && self.warned.len() == WARNED_FIELDS_MAX;
+        for (_, warning) in self.pending.drain(..) {
+            tracing::warn!("{warning}");
+        }
+        if has_reached_limit {
             tracing::warn!("{WARNED_FIELDS_MAX} fields have no column; no more will be reported");
+        }
+    }
+
+    /// Forgets the noted fields, whose columns may just have been added.
+    pub(crate) fn retract(&mut self) {
+        for (hash, _) in self.pending.drain(..) {
+            self.warned.remove(&hash);
         }
     }
 
@@ -52,9 +81,13 @@ impl DroppedFieldLog {
         }
     }
 
+    fn hash(&self, table: &str, field: &str) -> u64 {
+        self.warned.hasher().hash_one((table, field))
+    }
+
     /// Returns whether the field is new and within the limit.
     fn insert(&mut self, table: &str, field: &str) -> bool {
-        let hash = self.warned.hasher().hash_one((table, field));
+        let hash = self.hash(table, field);
         self.warned.len() < WARNED_FIELDS_MAX && self.warned.insert(hash)
     }
 }
@@ -85,8 +118,8 @@ pub(crate) fn refusal_reason<'a>(
     fields: impl Iterator<Item = &'a str>,
 ) -> String {
     format!(
-        "table `{}` has no column for {}, and `on_new_column` is `refuse`; add the columns and \
-         restart the workflow, or rename the fields in a step, then replay the message",
+        "table `{}` has no column for {}, and `on_new_column` is `refuse`; add the columns, \
+         or rename the fields in a step, then replay the message",
         table.name,
         list(fields)
     )

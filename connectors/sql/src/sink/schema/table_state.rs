@@ -44,6 +44,8 @@ pub(crate) struct TableState {
     pub(crate) dropped: Vec<Column>,
     /// Columns whose type was inferred from a value.
     pub(crate) inferred: Vec<String>,
+    /// Whether the table was created from messages without a row schema, which may thus alter it.
+    pub(crate) follows_messages: bool,
     /// Columns whose sequence was copied from the source.
     pub(crate) sequences: Vec<String>,
     /// Unique indexes that were copied from the source.

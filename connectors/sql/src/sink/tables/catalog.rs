@@ -98,6 +98,10 @@ impl SqlTableCatalog {
         if self.forget(&known.name) {
             self.version += 1;
         }
+        if known.state.follows_messages {
+            // Messages that could not create the table may fit it.
+            self.mappings.retain(|_, resolved| resolved.is_ok());
+        }
         self.tables.insert(known.name.clone(), known.clone());
     }
 
@@ -318,6 +322,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         if let Some(reason) = self.catalog.unwritable.reason(&name) {
             return Err(TableResolveError::Message(reason.clone()));
         }
+        self.check_inferred(&name, known.as_ref(), message)?;
         let mut known = match (known, columns) {
             (Some(known), _) => known,
             (None, Some(columns)) => self.create(&name, message, columns, None).await?,

@@ -23,7 +23,7 @@ use crate::{
             notices::TableNotices,
             table::SqlTargetTable,
         },
-        rows::documents::is_document,
+        rows::{documents::is_document, inference::is_inferred},
         schema::{
             create::{create_table_sql, is_bookkeeping, required_columns},
             naming::column_names,
@@ -216,6 +216,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         let (mut columns, mut state) = (required_columns(&named, settings), TableState::default());
         if settings.mapping == SqlMapping::Auto && is_document(source) {
             mark_inferred(&mut columns, &mut state, settings);
+            state.follows_messages = is_inferred(source);
         } else {
             state.columns = named;
         }
@@ -454,12 +455,12 @@ pub(crate) async fn no_row_schema_error(
     let missing = describe_missing_table(store, name).await;
     let message = format!("{missing}, and the messages have no row schema to create it from");
     let remedy = if settings.route.has_table() {
-        "set `table` to an existing table (this name comes from the message's source), or create \
-         this one with a column for each field"
+        "set `table` to an existing table (this name comes from the message's source), create \
+         this one with a column for each field, or set `infer_columns: true`"
             .to_owned()
     } else {
         format!(
-            "correct `table`, or create the table with a column for each field: CREATE TABLE {} (...)",
+            "correct `table`, set `infer_columns: true`, or create the table with a column for each field: CREATE TABLE {} (...)",
             name.quoted(|name| store.quoted(name))
         )
     };

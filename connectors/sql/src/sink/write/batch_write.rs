@@ -4,6 +4,7 @@
 //! messages before the change must be committed before the table is altered.
 
 mod alike;
+mod altered;
 mod blocks;
 mod decoding;
 mod merged_keys;
@@ -132,14 +133,12 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
 
     async fn write_all(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let total = batch.records.len();
-        if let Some(mapping) = self.catalog.configured.clone() {
-            // There is no table to look up or alter, so the batch is a single segment.
-            let result = self
-                .write_rows(batch, &vec![Ok(Some(mapping)); total])
-                .await?;
-            return result.ok_or_else(|| unavailable("the table changed during the write"));
+        if self.catalog.configured.is_some() {
+            return self.write_configured(batch).await;
         }
 
+        let typed = self.tables(batch).with_inferred_schemas().await?;
+        let batch = typed.as_ref().unwrap_or(batch);
         let mut start = self.count_committed(batch).await?;
         loop {
             let notice_position = self.state.notices.position();
@@ -181,6 +180,20 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 return Ok(SinkWriteResult::All);
             }
         }
+    }
+
+    /// Writes to a configured table. Messages never alter it, so the batch is a single segment.
+    async fn write_configured(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        for _ in 0..ALTERATION_ROUNDS_MAX {
+            let mappings = vec![Ok(self.catalog.configured.clone()); batch.records.len()];
+            if let Some(result) = self.write_rows(batch, &mappings).await? {
+                return Ok(result);
+            }
+
+            self.store.reload_configured_table().await?;
+            *self.catalog = SqlTableCatalog::new(&*self.store, self.settings);
+        }
+        Err(unavailable("the table keeps changing during the write"))
     }
 
     /// Returns the number of records that are committed already. Their schemas may be outdated, so
@@ -226,7 +239,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         }
     }
 
-    fn tables<'b>(&'b mut self, batch: &'b Batch) -> TableManager<'b, S> {
+    pub(super) fn tables<'b>(&'b mut self, batch: &'b Batch) -> TableManager<'b, S> {
         TableManager {
             store: &mut *self.store,
             catalog: &mut *self.catalog,
@@ -311,6 +324,9 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 Err(SqlTransactionError::Rejected(rejection)) => Some(rejection),
             };
             end_transaction(&mut *self.store, "ROLLBACK").await?;
+            if self.catalog.version == version {
+                self.forget_altered_tables(batch, mappings).await?;
+            }
             if !self.needs.is_empty() || self.catalog.version != version {
                 return Ok(None);
             }
@@ -442,11 +458,13 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             )
             .await?
         };
+        self.check_definitions(batch, mappings).await?;
+
         let written = &changes[..progress.count];
         merged_keys::report(&unwritten, written, is_direct, &mut self.state.notices);
         match offset_to_commit(batch, offset.last, &unwritten, &progress) {
-            Some((last, position)) => store.commit(self.cx, batch, last, position).await?,
-            None => store.execute("ROLLBACK").await?,
+            Some((last, position)) => self.store.commit(self.cx, batch, last, position).await?,
+            None => self.store.execute("ROLLBACK").await?,
         }
         if written.iter().any(Option::is_some) {
             self.state.failing_tables.record_success();

@@ -3,8 +3,8 @@
 use std::{borrow::Cow, time::Duration};
 
 use hermod_sdk::{
-    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, SinkContext,
-    SinkWriteResult, TableNotice,
+    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, Message,
+    SinkContext, SinkWriteResult, TableNotice, TargetRowId,
 };
 use tokio::time::{Instant, timeout};
 
@@ -168,6 +168,30 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
 
         self.keep_session(session, started);
         Ok(result)
+    }
+
+    /// Returns the row that each message would replace or delete.
+    pub async fn identify_rows(
+        &mut self,
+        messages: &[&Message],
+    ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
+        if self.settings.insert_only {
+            return Ok(vec![None; messages.len()]);
+        }
+
+        let mut session = self.take_session().await?;
+        let deadline = WriteDeadline::default();
+        let limit = self.timeout;
+        let lookup = Box::pin(
+            self.start_write(&mut session, &deadline)
+                .identify_rows(messages),
+        );
+        let rows = timeout(limit, lookup)
+            .await
+            .map_err(|_| timed_out("inspecting the target tables", limit))??;
+
+        self.session = Some(session);
+        Ok(rows)
     }
 
     fn start_write<'a>(

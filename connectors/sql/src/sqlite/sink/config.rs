@@ -14,7 +14,7 @@ use crate::{
     name::TableNameTemplate,
     sink::{
         SqlApplyMode, SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
-        config::{SqlDialect, SqlWriteSettings},
+        config::{SqlDialect, SqlWriteSettings, infer_columns_edition},
         history::check_history,
     },
 };
@@ -46,10 +46,21 @@ pub struct SqliteSinkOptions {
     /// exist. Target tables are created from the messages' row schemas.
     #[serde(default = "default_create_table")]
     pub create_table: bool,
+    /// Whether messages without column types, such as webhook payloads, create a missing table with a
+    /// typed column for each field. That table then gets new and wider columns as the messages change.
+    /// Only applies with `mapping: auto`. On by default in edition 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true, "x-edition" = infer_columns_edition()))]
+    pub infer_columns: Option<bool>,
+    /// The fields that form the primary key of a table that `infer_columns` creates. Messages with the
+    /// same key update one row. Defaults to `id` if the first message has it; `[]` appends every message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub primary_key: Option<Vec<String>>,
     /// What to do when a row has a column that its table lacks: `add` adds the column, `ignore`
     /// discards its values, and `refuse` pauses the sink until the column is added manually.
-    /// For messages without a row schema, such as webhook payloads, `add` only logs a warning, and
-    /// `refuse` makes the message a dead letter.
+    /// For messages without a row schema, such as webhook payloads, `add` only logs a warning unless
+    /// `infer_columns` has created the table, and `refuse` makes the message a dead letter.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
     /// How to handle schema changes at the source: `follow` alters the target table, `stop` pauses
@@ -110,6 +121,8 @@ impl SqliteSinkOptions {
             mapping: None,
             format: OutputFormat::default(),
             create_table: default_create_table(),
+            infer_columns: None,
+            primary_key: None,
             on_new_column: SqlNewColumn::default(),
             on_schema_change: SchemaChangePolicy::default(),
             on_unsupported_value: SqlUnsupportedValue::default(),
@@ -131,6 +144,8 @@ impl SqliteSinkOptions {
             format: self.format,
             document_columns: SqlWriteSettings::document_table_columns(ColumnKind::Text, ""),
             create_table: self.create_table,
+            infers_columns: self.infer_columns.unwrap_or_default(),
+            primary_key: self.primary_key.clone(),
             new_column: self.on_new_column,
             on_schema_change: self.on_schema_change,
             on_unsupported_value: self.on_unsupported_value,

@@ -1,6 +1,6 @@
 //! Reads table metadata from a SQLite file.
 
-use hermod_sdk::Column;
+use hermod_sdk::{Column, fingerprint};
 use sqlx::{AssertSqlSafe, Row as _, SqliteConnection, sqlite::SqliteRow};
 
 use crate::{
@@ -23,6 +23,21 @@ async fn rows(
         .await
 }
 
+/// Hashes the statements that define each of the tables and its indexes.
+pub(super) async fn definition_hashes(
+    connection: &mut SqliteConnection,
+    tables: &[&str],
+) -> sqlx::Result<Vec<u64>> {
+    let query = "SELECT group_concat(sql) FROM sqlite_schema WHERE type IN ('table', 'index') \
+                 AND tbl_name IN (SELECT value FROM json_each(?1)) GROUP BY tbl_name";
+    let names = serde_json::Value::from(tables).to_string();
+    rows(connection, query, &names)
+        .await?
+        .iter()
+        .map(|row| Ok(fingerprint(row.try_get::<&str, _>(0)?.as_bytes())))
+        .collect()
+}
+
 /// Describes a table. Returns `None` if it does not exist.
 pub(crate) async fn describe(
     connection: &mut SqliteConnection,
@@ -35,6 +50,7 @@ pub(crate) async fn describe(
         return Ok(None);
     };
     let table_name: String = table_name.try_get(0)?;
+    let hash = definition_hashes(connection, &[&table_name]).await?.pop();
     let sql = format!(
         "SELECT name, type, \"notnull\", dflt_value IS NOT NULL, pk, hidden, {} FROM pragma_table_xinfo(?1) c WHERE hidden <> 1",
         column_type::IGNORES_CASE
@@ -93,6 +109,7 @@ pub(crate) async fn describe(
     };
     let mut table =
         SqlTargetTable::new(name, quote_identifier(&table_name), described).with_key(&key);
+    table.definition_hash = hash.unwrap_or_default();
     (table.unique_indexes, table.parents) = (unique_indexes, parents);
     table.effects.has_triggers = triggered_tables(connection).await?.contains(&table.name);
     Ok(Some(table))

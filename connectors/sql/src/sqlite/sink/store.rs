@@ -169,6 +169,16 @@ impl SqlSinkConnection for SqliteSinkConnection {
         quote_identifier(name)
     }
 
+    async fn definition_hashes(
+        &mut self,
+        tables: &[&SqlTargetTable],
+    ) -> Result<Vec<u64>, SqlTransactionError> {
+        let names: Vec<_> = tables.iter().map(|table| &*table.name.table).collect();
+        Ok(describe::definition_hashes(&mut self.connection, &names)
+            .await
+            .map_err(connector_error)?)
+    }
+
     async fn describe(
         &mut self,
         name: &SqlTableName,

@@ -47,7 +47,10 @@ impl SqlTableMapping {
     ) -> Result<Option<SqlRowChange<'a>>, String> {
         match body {
             RowBody::Encoded(bytes) => self.parse_change(message, bytes, findings),
-            RowBody::Selected(Ok(values)) => Ok(Some(self.selected_change(message, values))),
+            RowBody::Selected(Ok(values)) => {
+                self.note_unselected(message, findings.dropped_fields);
+                Ok(Some(self.selected_change(message, values)))
+            }
             RowBody::Selected(Err(error)) => Err(error.to_string()),
         }
     }

@@ -1,15 +1,19 @@
 //! Maps messages to a table whose columns are configured.
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
-use hermod_sdk::{ColumnKind, Message, Operation};
+use hermod_sdk::{ColumnKind, Message, Operation, internal::for_each_field};
 
 use super::{SqlTableMapping, mapped_fields};
 use crate::sink::{
-    model::{config::SqlWriteSettings, configured::ConfiguredTable},
+    model::{
+        config::{SqlNewColumn, SqlWriteSettings},
+        configured::{ColumnSource, ConfiguredTable},
+    },
     rows::{
         change::{ApplyRole, RowOperation, SqlRowChange},
         selection::SelectedValue,
+        unmatched::DroppedFieldLog,
     },
 };
 
@@ -22,6 +26,8 @@ impl SqlTableMapping {
         let table = configured.table.clone();
         Self {
             target_name: table.name.clone(),
+            selected_names: selected_names(&configured)
+                .filter(|_| settings.new_column != SqlNewColumn::Ignore),
             configured: Some(configured),
             fields: mapped_fields(&table, None, settings.dialect),
             expected: vec![true; table.columns.len()],
@@ -69,6 +75,20 @@ impl SqlTableMapping {
             })
     }
 
+    /// I12: notes the top-level fields that no configured column selects.
+    pub(super) fn note_unselected(&self, message: &Message, log: &mut DroppedFieldLog) {
+        let Some(selected) = &self.selected_names else {
+            return;
+        };
+
+        // A payload that is not an object has no fields.
+        drop(for_each_field(&message.payload.bytes(), |name, json| {
+            if json != "null" && !selected.contains(&*name) {
+                log.warn_unselected(&self.table, &name);
+            }
+        }));
+    }
+
     pub(super) fn selected_change<'a>(
         &'a self,
         message: &Message,
@@ -89,4 +109,23 @@ impl SqlTableMapping {
             old_row: None,
         }
     }
+}
+
+/// Returns each path and its parts, or `None` if a column stores the whole payload.
+fn selected_names(configured: &ConfiguredTable) -> Option<HashSet<String>> {
+    let mut names = HashSet::new();
+    for source in &configured.sources {
+        match source {
+            ColumnSource::Path(path) if !path.is_empty() => {
+                names.extend(
+                    path.split(['.', '/', '[', ']', '\'', '"'])
+                        .map(str::to_owned),
+                );
+                names.insert(path.trim_start_matches('/').to_owned());
+            }
+            ColumnSource::Path(_) | ColumnSource::Body(_) => return None,
+            _ => {}
+        }
+    }
+    Some(names)
 }

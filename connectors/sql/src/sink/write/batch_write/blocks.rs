@@ -3,6 +3,8 @@
 //! Declined blocks come back as rows, so existing keys, rejected rows and columns that need altering
 //! are all left to the ordinary write.
 
+use std::sync::Arc;
+
 use hermod_sdk::{Batch, BlockStream, BlockWriteResult, ConnectorError, SinkWriteResult};
 
 use super::{SqlBatchWrite, segment::resolve_tables};
@@ -61,7 +63,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         batch: &Batch,
         load: &SqlBlockLoad<'_>,
         more: &mut dyn BlockStream,
-        mapping: &SqlTableMapping,
+        mapping: &Arc<SqlTableMapping>,
     ) -> Result<u64, SqlTransactionError> {
         // I5: this fails for a fenced writer, and no other can commit until the transaction ends.
         let offset = self.store.begin(self.cx, batch).await?;
@@ -79,6 +81,8 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             self.store.load_blocks(&load).await?;
             token = next.token;
         }
+        self.check_definitions(batch, &[Ok(Some(mapping.clone()))])
+            .await?;
 
         // Beforehand, because a commit can succeed without its response arriving.
         *self.highest_seq = (*self.highest_seq).max(Some(token.last));

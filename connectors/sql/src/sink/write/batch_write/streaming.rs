@@ -56,6 +56,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         };
         let mappings = &mappings[batch.records.len() - unwritten.len()..];
         self.stream_rows(&unwritten, mappings).await?;
+        self.check_definitions(batch, mappings).await?;
         self.store.commit(self.cx, batch, last, position).await?;
         self.state.failing_tables.record_success();
         Ok(batch_outcome(batch, offset.last, &progress))

@@ -1,0 +1,138 @@
+//! Identifies the row that a message would replace, even if its other values would be rejected.
+
+use std::sync::Arc;
+
+use hermod_sdk::{Column, ColumnKind, Message, Operation, TargetRowId, internal::for_each_field};
+
+use super::{
+    key_normalization::append_normalized,
+    selection::{SelectedValue, select_values},
+};
+use crate::{
+    name::SqlTableName,
+    sink::model::{
+        config::{SqlMapping, SqlWriteSettings},
+        configured::ConfiguredTable,
+        table::{SqlTableColumn, SqlTargetTable},
+        value::{SqlRowCell, unquoted},
+    },
+};
+
+/// Where the messages for one table have their key.
+pub(crate) enum RowKeySource {
+    /// In the message ID.
+    MessageId(SqlTableName),
+    /// In the fields with the names of these columns.
+    Fields(SqlTableName, Vec<SqlTableColumn>),
+    /// In the sources of a configured table that is reduced to its key.
+    Configured(ConfiguredTable),
+}
+
+impl RowKeySource {
+    /// `table` is `None` if it is yet to be created.
+    pub(crate) fn of_table(
+        name: SqlTableName,
+        table: Option<&SqlTargetTable>,
+        settings: &SqlWriteSettings,
+    ) -> Self {
+        if settings.mapping == SqlMapping::Document {
+            return Self::MessageId(name);
+        }
+
+        let columns = match table {
+            Some(table) => key_columns(table),
+            None if settings.infers_columns => settings
+                .inferred_key()
+                .into_iter()
+                .map(|field| {
+                    SqlTableColumn::new(Column::new(field, ColumnKind::Text), String::new())
+                })
+                .collect(),
+            None => Vec::new(),
+        };
+        Self::Fields(name, columns)
+    }
+
+    pub(crate) fn of_configured(configured: &ConfiguredTable) -> Self {
+        let whole = &configured.table;
+        let table = SqlTargetTable::new(whole.name.clone(), whole.sql.clone(), key_columns(whole));
+        Self::Configured(ConfiguredTable {
+            table: Arc::new(table),
+            sources: whole
+                .key
+                .iter()
+                .map(|index| configured.sources[*index].clone())
+                .collect(),
+            ..*configured
+        })
+    }
+
+    /// Returns `None` if the table has no key, or the message lacks a part of it.
+    pub(crate) fn identify(&self, message: &Message) -> Option<TargetRowId> {
+        match self {
+            Self::MessageId(name) => Some(TargetRowId::new(name, &message.id)),
+            Self::Configured(configured) => {
+                let values = select_values(configured, message, false).ok()?;
+                let cells: Vec<_> = values.iter().map(SelectedValue::cell).collect();
+                row_id(&configured.table.name, &configured.table.columns, &cells)
+            }
+            Self::Fields(name, columns) => {
+                let body = match &message.before {
+                    Some(before)
+                        if message.operation == Operation::Delete && message.payload.is_empty() =>
+                    {
+                        before.clone()
+                    }
+                    _ => message.payload.bytes(),
+                };
+                row_id(name, columns, &key_cells(columns, &body)?)
+            }
+        }
+    }
+}
+
+fn key_columns(table: &SqlTargetTable) -> Vec<SqlTableColumn> {
+    table
+        .key
+        .iter()
+        .map(|index| table.columns[*index].clone())
+        .collect()
+}
+
+/// Finds each column's field, preferring the one whose name also has the same case.
+fn key_cells<'a>(columns: &[SqlTableColumn], body: &'a [u8]) -> Option<Vec<SqlRowCell<'a>>> {
+    let mut cells = vec![SqlRowCell::Absent; columns.len()];
+    for_each_field(body, |name, json| {
+        for (cell, column) in cells.iter_mut().zip(columns) {
+            let own = &*column.spec.name;
+            if own == name || (*cell == SqlRowCell::Absent && own.eq_ignore_ascii_case(&name)) {
+                *cell = SqlRowCell::from_json(json, ColumnKind::Other);
+            }
+        }
+    })
+    .ok()?;
+    Some(cells)
+}
+
+fn row_id(
+    table: &SqlTableName,
+    columns: &[SqlTableColumn],
+    cells: &[SqlRowCell<'_>],
+) -> Option<TargetRowId> {
+    let mut key = Vec::new();
+    for (cell, column) in cells.iter().zip(columns) {
+        let is_exact = column.spec.kind == ColumnKind::Text && !column.ignores_case;
+        let text = match *cell {
+            SqlRowCell::Absent | SqlRowCell::Null => return None,
+            SqlRowCell::Json(json) if is_exact && json.starts_with('"') => unquoted(json),
+            SqlRowCell::Json(text) | SqlRowCell::Text(text) if is_exact => text.into(),
+            cell => {
+                append_normalized(cell, column, &mut key);
+                continue;
+            }
+        };
+        key.extend_from_slice(text.as_bytes());
+        key.push(0);
+    }
+    (!key.is_empty()).then(|| TargetRowId::new(table, key))
+}

@@ -1,0 +1,51 @@
+//! Messages without a row schema.
+
+use hermod_sdk::Message;
+use serde_json::json;
+
+use super::Target;
+
+fn event(payload: &'static str) -> Message {
+    Message::new("m", payload)
+}
+
+#[tokio::test]
+async fn i12_inferred_table_is_widened_for_later_messages() {
+    let target = Target::new(json!({"table": "t", "mapping": "auto", "infer_columns": true}));
+    let mut writer = target.open().await;
+    assert_eq!(writer.try_write(&[event("[]")]).await.unwrap().len(), 1);
+
+    writer
+        .write(&[event(
+            r#"{"id": 1, "total": 20, "zip": 501, "at": "2026-03-02T17:45:10Z"}"#,
+        )])
+        .await;
+    writer
+        .write(&[event(
+            r#"{"id": 2, "total": 19.99, "zip": "00501", "note": "x"}"#,
+        )])
+        .await;
+    assert_eq!(
+        target.query("SELECT sum(total), min(zip), max(note), max(toMinute(at)) FROM $.t"),
+        "39.99,00501,x,45"
+    );
+}
+
+#[tokio::test]
+async fn i12_replacing_table_identifies_rows_and_may_be_altered() {
+    let target = Target::with_table("(id Int32, v Int32) ENGINE = ReplacingMergeTree ORDER BY id");
+    let mut writer = target.open().await;
+    let messages = [r#"{"id": 1, "v": 19.99}"#, r#"{"id": "1"}"#, r#"{"id": 2}"#].map(event);
+    let rows = writer
+        .sink
+        .identify_rows(&messages.each_ref())
+        .await
+        .unwrap();
+    assert_eq!(rows[0].unwrap(), rows[1].unwrap());
+    assert_ne!(rows[0].unwrap(), rows[2].unwrap());
+
+    assert_eq!(writer.try_write(&messages[..1]).await.unwrap().len(), 1);
+    target.query("ALTER TABLE $.t MODIFY COLUMN v Decimal(10, 2)");
+    writer.write(&messages[..1]).await;
+    assert_eq!(target.current("v"), "19.99");
+}
