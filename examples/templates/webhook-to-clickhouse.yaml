@@ -1,5 +1,5 @@
-# Appends requests posted to /api/webhooks/events to a ClickHouse table, exactly once. Create the table first to get a
-# column per field; otherwise each request is stored as JSON. Edit `url`, and set CLICKHOUSE_PASSWORD.
+# Appends requests posted to /api/webhooks/events to a ClickHouse table, exactly once. A missing table is created
+# with a typed column for each field. Edit `url`, and set CLICKHOUSE_PASSWORD.
 edition: 2
 id: webhook-to-clickhouse
 name: Webhook to ClickHouse
@@ -13,3 +13,4 @@ sink:
   password: "${env:CLICKHOUSE_PASSWORD}"
   database: shop
   table: events
+  mapping: auto

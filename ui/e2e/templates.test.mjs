@@ -139,7 +139,8 @@ test("loads webhook messages into a table", async () => {
   await fillPostgresSink();
   await start("webhook-to-database");
   await button("Send test message").click();
-  assert.equal(await deliveredRows("webhook-to-database", 1, "note"), "hello");
+  await waitForStatus(page, "webhook-to-database", (status) => status.sinks[0]?.delivered === 1);
+  assert.equal(server.sql("SELECT note FROM webhook_to_database").trim(), "hello");
 });
 
 test("routes large orders to an HTTP API and small ones to a file", async (t) => {

@@ -66,12 +66,19 @@ pub struct DeadLetterJobOptions {
     /// Only dead letters whose ID, key or payload contains this string.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contains: Option<String>,
+    /// Whether a replay overwrites a row that a newer message has written.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub overwrite: bool,
 }
 
 impl DeadLetterJobOptions {
     /// Creates options from a correction program and a substring filter.
     pub fn new(correct: Option<String>, contains: Option<String>) -> Self {
-        Self { correct, contains }
+        Self {
+            correct,
+            contains,
+            overwrite: false,
+        }
     }
 }
 

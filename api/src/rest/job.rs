@@ -62,6 +62,10 @@ pub(crate) struct JobRequest {
     #[serde(default)]
     #[schemars(length(min = 1, max = 65_536))]
     correct: Option<String>,
+    /// Whether a replay overwrites a row that a newer message with the same key has written. Otherwise
+    /// the message becomes a dead letter of the kind `overtaken`.
+    #[serde(default)]
+    overwrite: Option<bool>,
     /// Maximum number of dead letters per second. Unlimited if omitted.
     #[serde(default)]
     #[schemars(range(min = 1, max = 100_000))]
@@ -85,7 +89,8 @@ pub(crate) async fn start(
         let message = "cannot be used when discarding dead letters";
         return Err(invalid_at("/correct", message));
     }
-    let options = DeadLetterJobOptions::new(body.correct, body.contains);
+    let mut options = DeadLetterJobOptions::new(body.correct, body.contains);
+    options.overwrite = body.overwrite == Some(true) && body.action == JobAction::Replay;
     let job_request = DeadLetterJobRequest {
         action: body.action,
         which: body.which,
@@ -109,6 +114,7 @@ pub(crate) async fn start(
         .with("dry_run", job.dry_run)
         .with("rate_per_second", job.rate_per_second)
         .with("contains", options.contains.clone())
+        .with("overwrite", options.overwrite)
         .with("correct", options.correct.clone());
     let entry = with_selection(audit, &job.which).draft_of("workflow", call.id());
     context

@@ -94,6 +94,9 @@ enum DlqCommand {
         filter: DlqFilterArgs,
         #[command(flatten)]
         pace: DlqJobArgs,
+        /// Overwrite rows that a newer message with the same key has written
+        #[arg(long)]
+        overwrite: bool,
     },
     /// Permanently discard dead letters
     Discard {
@@ -375,12 +378,14 @@ fn invocation(action: &DlqCommand) -> Option<DlqInvocation<'_>> {
             chosen: selection,
             filter,
             pace: job_options,
+            overwrite,
         } => DlqInvocation {
             common,
             filter,
             job_options,
             operation: DlqOperation::Replay {
                 selection: selection.into(),
+                overwrite: *overwrite,
             },
         },
         DlqCommand::Discard {

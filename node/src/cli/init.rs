@@ -54,6 +54,7 @@ const TEMPLATES: &[WorkflowTemplate] = templates![
     "webhook-route",
     "webhook-to-clickhouse",
     "webhook-to-nats",
+    "webhook-to-postgres",
     "webhook-to-rabbitmq",
     "webhook-to-redis",
     "webhook-to-s3",

@@ -115,3 +115,4 @@ mod unsorted_input;
 mod values;
 #[cfg(test)]
 mod verify;
+mod webhook_rows;

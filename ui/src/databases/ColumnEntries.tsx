@@ -1,4 +1,4 @@
-import { Checkbox, CloseButton, Table, TextInput } from "@mantine/core";
+import { Checkbox, CloseButton, Table, Text, TextInput } from "@mantine/core";
 import { useContext, useId } from "react";
 import { ServerMessage } from "../components/ServerMessage";
 import { scalar, type Json, type JsonObject } from "../format/exact";
@@ -84,6 +84,9 @@ export function ColumnEntries({ pointer, entries, onChange }: Props) {
         </Table.Thead>
         <Table.Tbody>{entries.map(row)}</Table.Tbody>
       </Table>
+      <Text size="xs" c="dimmed">
+        {text.typeHint}
+      </Text>
       <datalist id={typeList}>
         {Object.values(SQL_TYPES).map((type) => (
           <option key={type} value={type} />

@@ -52,6 +52,7 @@ export const databaseText = {
     target_column: "Column",
     data_type: "Type",
     defaultType: "text, if new",
+    typeHint: "Types apply only to a new table. To change an existing column, alter it in the database.",
     key: "Key",
     remove: (name: string) => `Remove column ${name}`,
   },

@@ -65,6 +65,9 @@ export const deadLetterText = {
   replayEffect: (version: string) =>
     `Each message goes through the live workflow (version ${version}) to the sinks that did not receive it. Messages that fail again return here with their history.`,
   discardEffect: "Discarded messages are never delivered and cannot be replayed. This cannot be undone.",
+  overwrite: "Overwrite newer rows",
+  overwriteHint: "Otherwise, a message whose row was written again since it failed returns here.",
+  overtaken: "To overwrite the newer row, select this dead letter in the list and choose Replay.",
   rate: "Rate limit",
   rates: [
     { value: "", label: "Unlimited" },

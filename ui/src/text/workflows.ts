@@ -72,7 +72,7 @@ export const workflowText = {
       },
       webhookDatabase: {
         title: "Webhook → database",
-        hint: "Insert each JSON POST request as a row. The table is created if it does not exist.",
+        hint: "Write each JSON POST request as a row, keyed by its id. A new table gets typed columns.",
       },
       webhookClickhouse: {
         title: "Webhook → ClickHouse",

@@ -21,15 +21,16 @@ pub(crate) async fn handle_request(
     audit_log: &LocalAuditLog<'_>,
     request: LocalDeadLetterRequest,
 ) -> Result<Value, CommandError> {
-    let (workflow, selection, action_kind) = match request {
+    let (workflow, selection, action_kind, overwrite) = match request {
         LocalDeadLetterRequest::Replay {
             workflow,
             selection,
-        } => (workflow, selection, DeadLetterChange::Replay),
+            overwrite,
+        } => (workflow, selection, DeadLetterChange::Replay, overwrite),
         LocalDeadLetterRequest::Discard {
             workflow,
             selection,
-        } => (workflow, selection, DeadLetterChange::Discard),
+        } => (workflow, selection, DeadLetterChange::Discard, false),
         request => {
             prepare_request(store, audit_log, &request).await?;
             let response = store.handle(request, is_owned_elsewhere).await;
@@ -44,11 +45,16 @@ pub(crate) async fn handle_request(
         DeadLetterChange::Replay => "dead_letter.replay",
         DeadLetterChange::Discard => "dead_letter.discard",
     };
-    let details = audit_details(&selection, count_selected(&queue, &selection)?);
+    let mut details = audit_details(&selection, count_selected(&queue, &selection)?);
+    if overwrite {
+        details["overwrite"] = true.into();
+    }
     audit_log
         .record(action, AuditObject::workflow(&workflow), details)
         .await?;
-    Ok(json!(apply_change(&queue, &selection, action_kind).await?))
+    Ok(json!(
+        apply_change(&queue.overwriting(overwrite), &selection, action_kind).await?
+    ))
 }
 
 /// Runs the checks and audit logging that a local request needs before it is handled.

@@ -5,7 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use hermod_api::platform::{PlatformError, PlatformErrorKind};
 use hermod_engine::{
-    BufferPlan, DeadLetter, DeadLetterError, DeadLetterQueue, Engine, Workflow, WorkflowRunState,
+    BufferPlan, DeadLetter, DeadLetterError, DeadLetterQueue, Engine, NewerRowPolicy, Workflow,
+    WorkflowRunState,
 };
 use hermod_wal::Log;
 
@@ -35,6 +36,7 @@ pub(crate) struct WorkflowDeadLetters {
     pub(super) id: String,
     pub(super) dead_letters: DeadLetterQueue,
     running: Option<Workflow>,
+    newer_rows: NewerRowPolicy,
 }
 
 impl WorkflowDeadLetters {
@@ -56,6 +58,7 @@ impl WorkflowDeadLetters {
             id: id.to_owned(),
             dead_letters,
             running,
+            newer_rows: NewerRowPolicy::Keep,
         })
     }
 
@@ -65,6 +68,14 @@ impl WorkflowDeadLetters {
             dead_letters: self.dead_letters.elsewhere(),
             ..self
         }
+    }
+
+    /// Lets [`Self::change`] overwrite newer rows, if the user has asked for that.
+    pub(super) fn overwriting(mut self, overwrite: bool) -> Self {
+        if overwrite {
+            self.newer_rows = NewerRowPolicy::Overwrite;
+        }
+        self
     }
 
     /// Returns whether a replay waits for the sinks to accept the message, because it is only
@@ -167,11 +178,11 @@ impl WorkflowDeadLetters {
                     self.dead_letters.discard(&seqs).await
                 }
                 (DeadLetterChange::Replay, Some(workflow)) => {
-                    workflow.replay_with_payloads(&entries).await
+                    workflow.replay_with_policy(&entries, self.newer_rows).await
                 }
                 (DeadLetterChange::Replay, None) => {
                     self.dead_letters
-                        .replay_offline_with_payloads(&entries)
+                        .replay_offline_with_policy(&entries, self.newer_rows)
                         .await
                 }
             };

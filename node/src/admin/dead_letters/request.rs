@@ -28,6 +28,9 @@ pub(crate) enum LocalDeadLetterRequest {
         workflow: String,
         #[serde(rename = "which")]
         selection: DeadLetterSelection,
+        /// Whether to overwrite newer rows.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        overwrite: bool,
     },
     /// Discards the selected dead letters.
     Discard {

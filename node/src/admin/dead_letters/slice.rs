@@ -71,7 +71,7 @@ pub(crate) async fn process_slice(
     bounds: SliceBounds,
 ) -> Result<SliceOutcome, PlatformError> {
     let mut outcome = SliceOutcome::default();
-    let Some(queue) = queue else {
+    let Some(queue) = queue.map(|queue| queue.overwriting(options.overwrite)) else {
         outcome.skipped = selection.seqs.as_ref().map_or(0, |seqs| seqs.len() as u64);
         return Ok(outcome);
     };

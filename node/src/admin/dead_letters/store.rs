@@ -114,9 +114,10 @@ impl LocalDeadLetters {
             LocalDeadLetterRequest::Replay {
                 workflow,
                 selection,
+                overwrite,
             } => to_json(
                 &apply_to_selection(
-                    queue_for_change(&workflow),
+                    queue_for_change(&workflow).map(|queue| queue.overwriting(overwrite)),
                     &selection,
                     DeadLetterChange::Replay,
                 )

@@ -203,14 +203,13 @@ impl LocalDlq {
             DlqOperation::Groups => self.groups(workflow),
             DlqOperation::Show { seq } => self.show(workflow, *seq),
             DlqOperation::Replay {
-                selection: selected,
-            } => {
-                let selected = to_api_selection(selected)?;
-                self.request(LocalDeadLetterRequest::Replay {
-                    workflow,
-                    selection: selected,
-                })
-            }
+                selection,
+                overwrite,
+            } => self.request(LocalDeadLetterRequest::Replay {
+                workflow,
+                selection: to_api_selection(selection)?,
+                overwrite: *overwrite,
+            }),
             DlqOperation::Discard {
                 selection: selected,
             } => {

@@ -39,6 +39,8 @@ pub(super) enum DlqOperation {
     Replay {
         /// The dead letters to replay.
         selection: DlqSelection,
+        /// Whether to overwrite newer rows.
+        overwrite: bool,
     },
     /// Discards dead letters.
     Discard {
@@ -58,8 +60,12 @@ impl DlqOperation {
             Self::List { .. } => "hermod dlq list".to_owned(),
             Self::Groups => "hermod dlq groups".to_owned(),
             Self::Show { seq } => format!("hermod dlq show {seq}"),
-            Self::Replay { selection } => {
-                format!("hermod dlq replay {}", format_selection(selection))
+            Self::Replay {
+                selection,
+                overwrite,
+            } => {
+                let option = if *overwrite { " --overwrite" } else { "" };
+                format!("hermod dlq replay {}{option}", format_selection(selection))
             }
             Self::Discard { selection } => {
                 format!("hermod dlq discard {}", format_selection(selection))
@@ -152,7 +158,10 @@ mod tests {
     fn operation_formats_as_command_line() {
         let selection =
             DlqSelection::Ranges(["17", "20-35"].map(|range| range.parse().unwrap()).to_vec());
-        let operation = DlqOperation::Replay { selection };
+        let operation = DlqOperation::Replay {
+            selection,
+            overwrite: false,
+        };
         assert_eq!(operation.command(), "hermod dlq replay 17 20-35");
         let selection = DlqSelection::AllOpen;
         assert_eq!(

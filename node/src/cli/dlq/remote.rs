@@ -103,10 +103,13 @@ pub(super) fn run(
         }
         DlqOperation::Replay {
             selection: selected,
-        } => context.replay_or_discard(&workflow, JobAction::Replay, selected, format)?,
+            overwrite,
+        } => {
+            context.replay_or_discard(&workflow, JobAction::Replay, selected, *overwrite, format)?
+        }
         DlqOperation::Discard {
             selection: selected,
-        } => context.replay_or_discard(&workflow, JobAction::Discard, selected, format)?,
+        } => context.replay_or_discard(&workflow, JobAction::Discard, selected, false, format)?,
     }
     Ok(())
 }
@@ -259,6 +262,7 @@ impl RemoteDlq<'_> {
         workflow: &str,
         action: JobAction,
         selected: &DlqSelection,
+        overwrite: bool,
         format: CliOutputFormat,
     ) -> Result<(), CommandError> {
         let selection = match selected {
@@ -278,11 +282,15 @@ impl RemoteDlq<'_> {
             },
         };
         // Selecting all may match many dead letters, so the server runs it as a job.
-        if selection.all || !self.job_options.is_none() {
-            let operation = json!({
+        if selection.all || overwrite || !self.job_options.is_none() {
+            let mut operation = json!({
                 "action": action, "which": selection,
                 "rate_per_second": self.job_options.rate, "dry_run": self.job_options.dry_run,
             });
+            // Older servers refuse the field.
+            if overwrite {
+                operation["overwrite"] = true.into();
+            }
             return job::start(self.client, workflow, &operation, format);
         }
         let (action, past_tense) = match action {

@@ -1,4 +1,4 @@
-import { Button, Group, NativeSelect, Text } from "@mantine/core";
+import { Button, Checkbox, Group, NativeSelect, Text } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { startJob, type Action, type DeadLetterFilter } from "../../api/deadLetters";
@@ -38,6 +38,7 @@ export function BulkActionDialog(props: Props) {
   const version = useRunningVersion(workflow);
   const [rate, setRate] = useState("");
   const [correct, setCorrect] = useState("");
+  const [overwrite, setOverwrite] = useState(false);
   // If a later job is rejected, do not restart the ones already started.
   const [remaining, setRemaining] = useState(() => selections(selected, filter));
   const isAllMatching = selected.size === 0;
@@ -46,6 +47,7 @@ export function BulkActionDialog(props: Props) {
     dry_run,
     ...(rate === "" ? {} : { rate_per_second: Number(rate) }),
     ...(correct === "" ? {} : { correct }),
+    ...(overwrite ? { overwrite } : {}),
     ...(isAllMatching && filter.contains !== undefined ? { contains: filter.contains } : {}),
   });
   const start = useMutation({
@@ -72,7 +74,7 @@ export function BulkActionDialog(props: Props) {
     <Confirm
       title={strings.confirmTitle[action](strings.subject(count), workflow)}
       submit={strings.actions[action]}
-      danger={action === "discard"}
+      danger={action === "discard" || overwrite}
       requiredText={action === "discard" && isAllMatching ? workflow : undefined}
       pending={start.isPending}
       error={start.error ?? dryRun.error}
@@ -111,6 +113,14 @@ export function BulkActionDialog(props: Props) {
             {strings.dryRun}
           </Button>
         </Group>
+      )}
+      {action === "replay" && (
+        <Checkbox
+          label={strings.overwrite}
+          description={strings.overwriteHint}
+          checked={overwrite}
+          onChange={(event) => setOverwrite(event.currentTarget.checked)}
+        />
       )}
       {dryRun.data && <DryRun action={action} jobs={dryRun.data} />}
     </Confirm>

@@ -77,6 +77,7 @@ export function PayloadEditor({ workflow, deadLetter }: { workflow: string; dead
       />
       {draft && <EditSummary before={initial} after={edited} />}
       {replay.error && <ErrorAlert error={replay.error} />}
+      {isOpen && deadLetter.kind === "overtaken" && <Text size="sm">{strings.overtaken}</Text>}
       {isOpen && (
         <Group gap="xs" className="deed">
           <ActionButton

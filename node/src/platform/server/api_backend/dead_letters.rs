@@ -92,6 +92,7 @@ impl DeadLetterService for ApiBackend {
         let request = LocalDeadLetterRequest::Replay {
             workflow: workflow.to_owned(),
             selection: selection.clone(),
+            overwrite: false,
         };
         self.change_dead_letters(selection, request).await
     }

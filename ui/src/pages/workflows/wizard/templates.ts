@@ -48,6 +48,8 @@ const TABLE: ConnectorOptions = {
   defaults: (id) => ({ table: id.replaceAll("-", "_") }),
   extraFields: ["table", "mapping"],
 };
+/** Creates the table with a typed column for each field. */
+const typedTable = (id: string) => ({ ...TABLE.defaults?.(id), mapping: "auto" });
 const CLICKHOUSE_TABLE: ConnectorOptions = {
   ...TABLE,
   types: ["clickhouse"],
@@ -106,8 +108,11 @@ export const WIZARD_TEMPLATES: readonly WizardTemplate[] = [
     types: ["mongodb"],
     defaults: () => ({ collection: "{table}" }),
   }),
-  wizardTemplate("webhookDatabase", "webhook-to-database", WEBHOOK, TABLE),
-  wizardTemplate("webhookClickhouse", "webhook-to-clickhouse", WEBHOOK, CLICKHOUSE_TABLE),
+  wizardTemplate("webhookDatabase", "webhook-to-database", WEBHOOK, { ...TABLE, defaults: typedTable }),
+  wizardTemplate("webhookClickhouse", "webhook-to-clickhouse", WEBHOOK, {
+    ...CLICKHOUSE_TABLE,
+    defaults: typedTable,
+  }),
   wizardTemplate("webhookBroker", "webhook-to-broker", WEBHOOK, BROKER),
   wizardTemplate("webhookBucket", "webhook-to-bucket", WEBHOOK, {
     types: ["s3", "gcs", "azure_blob"],

@@ -1,0 +1,13 @@
+# Writes requests posted to /api/webhooks/orders to a PostgreSQL table, with a typed column for each field. The table is
+# created and widened as needed, and requests with the same `id` update one row. Set SHOP_DB.
+edition: 2
+id: webhook-to-postgres
+name: Webhook to PostgreSQL
+source:
+  type: webhook
+  path: orders
+sink:
+  type: postgres
+  connection_string: "${env:SHOP_DB}"
+  table: orders
+  mapping: auto
