@@ -10,7 +10,8 @@ use std::{
 };
 
 use hermod_sdk::{
-    Column, ColumnKind, Message, RowMetadata, RowSchema, internal::for_each_field, temporal,
+    Column, ColumnKind, Message, RowMetadata, RowOrigin, RowSchema, internal::for_each_field,
+    temporal,
 };
 
 use crate::sink::schema::fit::infer_kind;
@@ -89,7 +90,7 @@ fn row_schema(fields: &[InferredField]) -> Arc<RowSchema> {
     }
 
     columns.reverse();
-    RowSchema::new(columns)
+    RowSchema::with_origin(columns, RowOrigin::RECORD)
 }
 
 /// Recognizes an ISO 8601 date, or a timestamp with an offset that databases store exactly.
