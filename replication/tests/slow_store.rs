@@ -153,7 +153,9 @@ fn i14_the_store_recovers_from_syncs_of_five_seconds() {
 
 #[test]
 fn i14_a_slow_store_leader_hands_over_for_good() {
-    for slow_millis in [4000, 4300, 4700] {
+    // The handover starts at various points of a sync.
+    let offset = hermod_testkit::sweep_seeds(1).start % 40 * 10;
+    for slow_millis in [4000, 4300, 4700].map(|start| start + offset) {
         let mut cluster = busy_cluster();
         let [leader, successor, third] = cluster.roles();
         cluster.slow_down(leader, Slowness::syncs(1000));
@@ -171,7 +173,20 @@ fn i14_a_slow_store_leader_hands_over_for_good() {
 
         let term = cluster.term();
         cluster.run_for(secs(8));
-        assert_ne!(cluster.roles()[0], leader);
+        assert_eq!(cluster.roles()[0], successor);
         assert_eq!(cluster.term(), term);
     }
+}
+
+#[test]
+fn i14_a_slow_follower_completes_its_writes_before_it_closes() {
+    let mut cluster = StoreCluster::ready();
+    let [_, follower, _] = cluster.roles();
+    cluster.slow_down(follower, Slowness::syncs(300));
+
+    let store = Arc::clone(&cluster.stores[follower]);
+    let (written, ()) = cluster.run_on(follower, async move {
+        tokio::join!(store.submit(report(follower)), store.close())
+    });
+    written.unwrap();
 }

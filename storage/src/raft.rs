@@ -143,8 +143,7 @@ impl RaftStore {
 
     /// Starts a member that does not campaign or join a cluster yet.
     async fn start_core(options: RaftOptions, wants_vote: bool) -> Result<Arc<Self>, RaftError> {
-        let disk = RaftDiskState::open(options.clone());
-        let disk = tokio::task::spawn_blocking(disk);
+        let disk = tokio::task::spawn_blocking(RaftDiskState::open(options.clone()));
         let RaftDiskState {
             identity,
             log,
@@ -192,8 +191,9 @@ impl RaftStore {
             established_vote: watch::Sender::new(None),
             queue,
             renewed_index: AtomicU64::new(0),
+            forwarded_index: AtomicU64::new(0),
             barrier,
-            paused: watch::Sender::new(false),
+            transfer: watch::Sender::new(None),
             clock: StoreClock::new(),
             peer_list_mismatch: watch::Sender::new(None),
             formed: watch::Sender::new(None),

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     APPEND_TIMEOUT, RaftStore,
-    node::RaftNode,
+    node::{RaftNode, TransferPhase},
     probe::{self, PROBE_TIMEOUT, ProbeRequest},
     rpc::RaftPingResult,
     type_config::{Group, RaftPeer, RaftVote},
@@ -104,7 +104,7 @@ impl Elector for RaftNode {
     }
 
     fn is_yielding(&self) -> bool {
-        *self.paused.borrow() || self.is_disk_hung()
+        *self.transfer.borrow() == Some(TransferPhase::Yielding) || self.is_disk_hung()
     }
 
     fn is_leader_overdue(&self) -> bool {

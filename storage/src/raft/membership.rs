@@ -9,7 +9,7 @@ use openraft::{
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{
-    node::{KnownLeader, RaftNode},
+    node::{KnownLeader, RaftNode, TransferPhase},
     probe::PROBE_TIMEOUT,
     rpc::{RaftMembershipRequest, RaftMembershipResponse},
     type_config::{Group, RaftPeer, next_index},
@@ -273,7 +273,8 @@ async fn pass_leadership(
 ) -> RaftMembershipResponse {
     let _pause_guard = LeaderPauseGuard::new(node);
     let timings = &node.options.timings;
-    let time_limit = timings.election_max * 3 + node.log.sync_times().typical() * 6;
+    let syncs = node.log.sync_times();
+    let time_limit = timings.election_max * 3 + syncs.typical().max(syncs.latest()) * 6;
 
     // The successor cannot win without the entries that are still on their way through the disks.
     let mut metrics = node.raft.metrics();
@@ -285,17 +286,22 @@ async fn pass_leadership(
     });
     drop(timeout_at(deadline.min(Instant::now() + time_limit / 3), caught_up).await);
 
-    // Until then, the followers stay loyal to this leader.
+    // The followers stay loyal to a silent leader for this long.
+    node.transfer.send_replace(Some(TransferPhase::Yielding));
     sleep(timings.election_min + RETRY_INTERVAL).await;
-    let pending = node.request::<_, RaftMembershipResponse>(
-        id,
-        &peer.address,
-        RpcTopic::Membership,
-        &RaftMembershipRequest::Elect,
-        PROBE_TIMEOUT,
-    );
-    if let Err(error) = pending.await {
-        return busy(&error.to_string());
+
+    // If an election has begun meanwhile, a second one would only disturb it.
+    if node.leader() == KnownLeader::Local {
+        let pending = node.request::<_, RaftMembershipResponse>(
+            id,
+            &peer.address,
+            RpcTopic::Membership,
+            &RaftMembershipRequest::Elect,
+            PROBE_TIMEOUT,
+        );
+        if let Err(error) = pending.await {
+            return busy(&error.to_string());
+        }
     }
 
     let election_deadline = deadline.min(Instant::now() + time_limit);
@@ -310,21 +316,21 @@ async fn pass_leadership(
     }
 }
 
-/// Pauses proposals and heartbeats until dropped.
+/// Pauses proposals until dropped.
 struct LeaderPauseGuard<'a> {
     node: &'a RaftNode,
 }
 
 impl<'a> LeaderPauseGuard<'a> {
     fn new(node: &'a RaftNode) -> Self {
-        node.paused.send_replace(true);
+        node.transfer.send_replace(Some(TransferPhase::Draining));
         Self { node }
     }
 }
 
 impl Drop for LeaderPauseGuard<'_> {
     fn drop(&mut self) {
-        self.node.paused.send_replace(false);
+        self.node.transfer.send_replace(None);
     }
 }
 

@@ -61,9 +61,11 @@ pub(crate) struct RaftNode {
     pub(crate) queue: ProposalQueue,
     /// The index after the entry with this node's last lease renewal.
     pub(crate) renewed_index: AtomicU64,
+    /// The index after the last entry that the leader has committed for this node.
+    pub(crate) forwarded_index: AtomicU64,
     pub(crate) barrier: ReadBarrier,
-    /// Whether proposals and heartbeats are paused for a leadership transfer.
-    pub(crate) paused: watch::Sender<bool>,
+    /// The leadership transfer in progress, during which nothing is proposed.
+    pub(crate) transfer: watch::Sender<Option<TransferPhase>>,
     /// The clock that entries are timestamped with.
     pub(crate) clock: StoreClock,
     /// A peer that was started with a different list of founding members.
@@ -79,6 +81,16 @@ pub(crate) struct RaftNode {
     pub(crate) membership_lock: Mutex<()>,
     pub(crate) tasks: TaskTracker,
     pub(crate) cancel: CancellationToken,
+}
+
+/// How far a leader has come in handing over to a successor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TransferPhase {
+    /// Its last entries are on their way to the successor. Heartbeats continue, because a follower
+    /// that campaigned now would refuse those entries, and then lose to the one that has them.
+    Draining,
+    /// It keeps silent, so that its followers may vote.
+    Yielding,
 }
 
 /// The current leader, as far as this node knows.

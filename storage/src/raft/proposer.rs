@@ -5,7 +5,11 @@
 
 mod queue;
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::VecDeque,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use openraft::error::{ClientWriteError, RaftError as CoreError};
 use tokio::{
@@ -43,7 +47,7 @@ pub(crate) async fn run(node: Arc<RaftNode>, mut jobs: QueuedJobs) {
     let in_flight = Arc::new(Semaphore::new(
         (IN_FLIGHT_MAX * FORWARDS_PER_ENTRY) as usize,
     ));
-    let mut paused = node.paused.subscribe();
+    let mut transfer = node.transfer.subscribe();
     let mut carried_over = VecDeque::new();
     loop {
         let weight = batch_weight(&node);
@@ -61,7 +65,7 @@ pub(crate) async fn run(node: Arc<RaftNode>, mut jobs: QueuedJobs) {
                 () = node.cancel.cancelled() => return,
             }
         };
-        if paused.wait_for(|paused| !paused).await.is_err() {
+        if transfer.wait_for(Option::is_none).await.is_err() {
             return;
         }
         for _ in 0..BATCH_YIELDS {
@@ -240,6 +244,7 @@ async fn forward_to_leader(
     };
     match response {
         Ok(RaftSubmitResponse::Done { next, outcomes }) => {
+            node.forwarded_index.fetch_max(next, Ordering::Relaxed);
             respond_all(jobs, next, outcomes);
             Vec::new()
         }

@@ -170,7 +170,18 @@ impl Store for RaftStore {
             return;
         }
         self.transfer_before_shutdown().await;
+
+        let deadline = Instant::now() + node.options.write_timeout;
         node.queue.drain(node.options.write_timeout).await;
+        // The callers of forwarded writes still wait for this member to apply them.
+        let forwarded = node.forwarded_index.load(Ordering::Relaxed);
+        if node.stop_reason().is_none() {
+            tokio::select! {
+                _ = node.wait_applied(forwarded, deadline) => {}
+                () = node.partitioned() => {}
+            }
+        }
+
         node.closing.store(true, Ordering::Release);
         node.cancel.cancel();
         node.machine.close();
