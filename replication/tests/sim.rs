@@ -4,9 +4,9 @@
 //! Time advances only while every runtime and every thread is idle, so a busy machine makes a test
 //! slower but causes no timeout in it.
 //!
-//! A seed fixes the faults, the load, the replica IDs and the generators of the network, the disks
-//! and the thread scheduler. It does not fix the order of hash maps or the branch that `select!`
-//! polls first. A failing seed therefore fails often, but not always.
+//! A seed fixes the faults, the load, the thread scheduler and the nodes' random numbers. The branch
+//! that `select!` polls first also depends on how many runtimes the process has created before. So a
+//! test that failed among others may need another seed to fail alone.
 //!
 //! `HERMOD_SWEEP_SEED` also changes the seed of the directed tests.
 //! `HERMOD_LOG=hermod=info` prints the nodes' logs with simulated timestamps.

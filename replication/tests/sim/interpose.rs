@@ -7,7 +7,7 @@
 )]
 
 use std::{
-    ffi::{c_int, c_long, c_void},
+    ffi::{c_int, c_long, c_uint, c_void},
     io, mem, ptr,
     sync::atomic::{AtomicPtr, AtomicU32, Ordering},
     time::Duration,
@@ -187,6 +187,29 @@ extern "C" fn fdatasync(file: c_int) -> c_int {
     }
     super::store::wait_for_sync(file);
     0
+}
+
+/// Seeds `rand`'s thread-local generators and the keys of hash maps.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: c_uint) -> isize {
+    if !is_simulated() {
+        // SAFETY: the caller's arguments are passed on unchanged.
+        return unsafe {
+            real!(
+                c"getrandom",
+                fn(*mut u8, usize, c_uint) -> isize,
+                buffer,
+                length,
+                flags
+            )
+        };
+    }
+
+    for index in 0..length {
+        // SAFETY: the caller provides a buffer of this length.
+        unsafe { buffer.add(index).write(scheduler::random_byte()) };
+    }
+    length.cast_signed()
 }
 
 type ThreadMain = extern "C" fn(*mut c_void) -> *mut c_void;

@@ -179,6 +179,10 @@ pub(super) fn advance(time: Duration) {
     schedule(|mut scheduler| scheduler.advance(time));
 }
 
+pub(super) fn random_byte() -> u8 {
+    schedule(|mut scheduler| scheduler.roll(256) as u8)
+}
+
 /// Makes the calling thread the driver.
 pub(super) fn start_driver(seed: u64) {
     schedule(|mut scheduler| {
