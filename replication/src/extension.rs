@@ -7,6 +7,7 @@
 use std::{
     convert::Infallible,
     io,
+    panic::AssertUnwindSafe,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -14,6 +15,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::FutureExt as _;
 use hermod_storage::internal::Strain;
 use hermod_wal::{Batch, Log};
 use tokio::time::{Instant, sleep};
@@ -25,6 +27,9 @@ const REGISTER: &str = "extensions";
 
 /// How long there must be no strain before the record is removed.
 const CALM_TIME: Duration = Duration::from_secs(2);
+
+/// Keeps a repeated panic from flooding the log.
+const RESTART_DELAY: Duration = Duration::from_secs(10);
 
 /// The extensions that all replicas of a node grant.
 pub(crate) struct LeaseExtensions {
@@ -60,22 +65,35 @@ impl LeaseExtensions {
 
     /// Measures the strain, and keeps the record in line with it.
     pub(crate) async fn run(&self, wal: &Arc<SharedWal>) -> Infallible {
-        tokio::select! {
-            never = self.strain.measure() => never,
-            never = self.keep_record(wal) => never,
+        loop {
+            let work = async {
+                tokio::select! {
+                    never = self.strain.measure() => never,
+                    never = self.keep_record(wal) => never,
+                }
+            };
+            let Err(_panic) = AssertUnwindSafe(work).catch_unwind().await;
+            tracing::error!("the task that extends leases panicked; restarting it");
+            sleep(RESTART_DELAY).await;
         }
     }
 
     async fn keep_record(&self, wal: &Arc<SharedWal>) -> Infallible {
         // An earlier process may have left the record behind.
         let mut strained_at = Some(Instant::now());
+        let mut has_failed = false;
         loop {
             sleep(HEARTBEAT_INTERVAL / 2).await;
             let calm = strained_at.map(|time| time.elapsed());
 
             if !self.strain.allowance().is_zero() {
-                if !self.is_recorded.load(Ordering::Acquire) && record(wal, true).await.is_ok() {
-                    self.is_recorded.store(true, Ordering::Release);
+                if !self.is_recorded.load(Ordering::Acquire) {
+                    let recorded = record(wal, true).await;
+                    if !has_failed && let Err(error) = &recorded {
+                        tracing::warn!(%error, "cannot write to the replicas' log, so leases are not extended for a node that is short of CPU; retrying");
+                    }
+                    has_failed = recorded.is_err();
+                    self.is_recorded.store(recorded.is_ok(), Ordering::Release);
                 }
                 strained_at = Some(Instant::now());
             } else if calm >= Some(CALM_TIME) && self.is_recorded.swap(false, Ordering::AcqRel) {

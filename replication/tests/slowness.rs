@@ -98,6 +98,23 @@ fn i14_a_slow_leader_abdicates_whether_busy_or_quiet() {
     }
 }
 
+#[test]
+fn i14_a_busy_host_does_not_delay_a_failover() {
+    let mut cluster = distant_cluster();
+    for _ in 0..10 {
+        for (is_paused, time) in [(true, millis(90)), (false, millis(500))] {
+            for node in cluster.all() {
+                cluster.set_paused(node, is_paused);
+            }
+            cluster.run_for(time);
+        }
+    }
+
+    cluster.stop(0, Shutdown::Kill);
+    let failover = cluster.run_until("another node leads", |cluster| cluster.leader().is_some());
+    assert!(failover <= secs(2), "{failover:?}");
+}
+
 /// Starts a cluster whose followers have extended their leader's lease.
 fn starved_cluster() -> Cluster {
     let mut cluster = distant_cluster();
