@@ -20,6 +20,11 @@ CONCURRENT_SUITES = 2
 # About three times the longest suite, so that a hung test fails with its log.
 SUITE_TIMEOUT_SECONDS = 30 * 60
 TEST_TIME = re.compile(r"^test (\S+) .*<([\d.]+)s>$", re.MULTILINE)
+FAILED_TEST = re.compile(r"^---- (.+?) stdout ----$", re.MULTILINE)
+BACKTRACE_LINE = re.compile(r"\s+(\d+: |at )|stack backtrace:|note: .*RUST_BACKTRACE")
+# Small enough for the causes of several failures to fit in the tail of a log.
+EXCERPT_LINES = 12
+EXCERPT_COLUMNS = 300
 
 
 @dataclass(frozen=True)
@@ -97,6 +102,30 @@ def format_times(results: list[SuiteResult]) -> str:
     return text
 
 
+def excerpt(output: str) -> str:
+    """Shortens a test's output to its first panic, which is usually the cause, and its end."""
+    lines = [line[:EXCERPT_COLUMNS] for line in output.splitlines() if line and not BACKTRACE_LINE.match(line)]
+    start = next((index for index, line in enumerate(lines) if " panicked at " in line), -EXCERPT_LINES)
+    lines = lines[start:]
+    if len(lines) > EXCERPT_LINES:
+        half = EXCERPT_LINES // 2
+        lines = [*lines[:half], "...", *lines[-half:]]
+    return "".join(f"{line}\n" for line in lines)
+
+
+def format_failures(result: SuiteResult) -> str:
+    _, *sections = FAILED_TEST.split(result.output)
+    if not sections:
+        # The suite crashed or timed out.
+        return f"=== FAILED: {result.name}\n{excerpt(result.output)}"
+
+    text = ""
+    for name, section in zip(sections[::2], sections[1::2], strict=True):
+        output, _, _ = section.partition("\nfailures:\n")
+        text += f"=== FAILED: {result.name} {name}\n{excerpt(output)}"
+    return text
+
+
 def run_suites(suites: list[Suite]) -> bool:
     """Starts the suites in order, and returns whether all passed."""
     LOGS.mkdir(parents=True, exist_ok=True)
@@ -109,7 +138,7 @@ def run_suites(suites: list[Suite]) -> bool:
     print(times, end="")
 
     failed = [result for result in results if not result.passed]
-    for result in failed:
-        _, _, failures = result.output.partition("\nfailures:\n")
-        print(f"=== FAILED: {result.name}\n{failures}")
+    failures = "".join(map(format_failures, failed))
+    (LOGS / "rust.failures").write_text(failures)
+    print(failures, end="")
     return not failed
