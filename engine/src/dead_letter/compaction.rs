@@ -9,13 +9,13 @@
 //! A step writes the copies, and then, in one atomic batch, the index and the trim. After a crash in
 //! between, the copies are outside the index and are overwritten by the next step (I3).
 
-use hermod_wal::{Batch, LogReadError, LogReadLimit, LogWriteState, Seq, StreamId};
+use hermod_wal::{Batch, LogReadLimit, LogWriteState, Seq, StreamId};
 
 use super::{
     DeadLetterError, DeadLetterQueue, DeadLetterState, corrupt_error,
     kept::KeptIndex,
     marks::{self, MARKS_PER_CHUNK, MarkReader},
-    read::{DAMAGE_NOTE, StoredDeadLetter, StoredReadError},
+    read::{StoredDeadLetter, StoredReadError},
 };
 use crate::storage::{keys, log::LogError};
 
@@ -221,18 +221,8 @@ impl DeadLetterQueue {
             self.read_kept(&step.index, number, limit)
         };
 
-        match result {
-            // I6: the dead letter stays open, and reading it keeps reporting the damage.
-            Err(StoredReadError::Log(damage @ LogReadError::Damaged { .. })) => {
-                let mut record = vec![DAMAGE_NOTE];
-                record.extend_from_slice(damage.to_string().as_bytes());
-                Ok(vec![StoredDeadLetter {
-                    number,
-                    record: record.into(),
-                }])
-            }
-            result => result.map_err(|error| corrupt_error(number, &error)),
-        }
+        // I6: damage stops the compaction, because another replica may yet repair the original.
+        result.map_err(|error| corrupt_error(number, &error))
     }
 
     async fn write_copies(&self, step: &CompactionStep) -> Result<(), LogError> {

@@ -9,9 +9,6 @@ use super::{
 };
 use crate::storage::{keys, wire::WireError};
 
-/// Starts a record that stands for one lost to damage. A description of the damage follows.
-pub(super) const DAMAGE_NOTE: u8 = 0;
-
 /// An encoded dead letter.
 pub(super) struct StoredDeadLetter {
     pub(super) number: u64,
@@ -37,17 +34,11 @@ impl DeadLetterQueue {
         let mut states = MarkReader::new(self.log.log(), &self.workflow);
         let mut dead_letters = Vec::new();
         for StoredDeadLetter { number, record } in self.read_stored(from, limit)? {
-            let entry = match record.split_first() {
-                Some((&DAMAGE_NOTE, note)) => {
-                    Err(corrupt_error(number, &String::from_utf8_lossy(note)))
-                }
-                _ => decode(&record).map_err(|error| corrupt_error(number, &error)),
-            };
-            match entry {
+            match decode(&record) {
                 Ok(entry) => {
                     dead_letters.push(entry.into_dead_letter(number, states.state(number)));
                 }
-                Err(error) if dead_letters.is_empty() => return Err(error),
+                Err(error) if dead_letters.is_empty() => return Err(corrupt_error(number, &error)),
                 Err(_) => break,
             }
         }

@@ -144,28 +144,42 @@ async fn i3_open_dead_letters_keep_their_numbers_across_a_restart_after_every_wr
     assert_eq!(queue.log.log().registers("marks/").len(), 1);
 }
 
-#[tokio::test]
-async fn i6_a_damaged_dead_letter_is_still_reported_after_compaction() {
-    let dir = tempfile::tempdir().unwrap();
-    let queue = open_queue(dir.path());
-    add(&queue, 20, 40_000).await;
-    queue.log.log().close().unwrap();
+/// Damages the first dead letter, or repairs it again.
+fn flip_bit(queue: &DeadLetterQueue) -> DeadLetterQueue {
+    let log = queue.log.log();
+    log.close().unwrap();
 
-    let path = dir.path().join("segment-0000000000000001.wal");
+    let path = log.dir().join("segment-0000000000000001.wal");
     let mut bytes = std::fs::read(&path).unwrap();
-    let offset = memchr::memmem::find(&bytes, b"reason 0;").unwrap();
-    bytes[offset] ^= 1;
+    let offset = memchr::memmem::find(&bytes, b"eason 0;").unwrap();
+    bytes[offset - 1] ^= 1;
     std::fs::write(path, bytes).unwrap();
+    open_queue(log.dir())
+}
 
-    let queue = open_queue(dir.path());
-    let closed: Vec<_> = (1..19).collect();
-    queue.discard(&closed).await.unwrap();
-    compact(&queue).await;
+#[tokio::test]
+async fn i6_compaction_waits_until_a_damaged_dead_letter_is_repaired_or_discarded() {
+    for is_repaired in [true, false] {
+        let dir = tempfile::tempdir().unwrap();
+        let mut queue = open_queue(dir.path());
+        add(&queue, 20, 40_000).await;
+        let closed: Vec<_> = (1..19).collect();
+        queue.discard(&closed).await.unwrap();
+        let mut open = list_open(&queue);
 
-    assert!(used_bytes(&queue) < 50_000);
-    assert!(matches!(
-        queue.get(0),
-        Err(DeadLetterError::Damaged { seq: 0, .. })
-    ));
-    assert_eq!(&*queue.get(19).unwrap().message.id, "19");
+        queue = flip_bit(&queue);
+        assert!(matches!(
+            queue.compact_step().await,
+            Err(DeadLetterError::Damaged { seq: 0, .. })
+        ));
+
+        if is_repaired {
+            queue = flip_bit(&queue);
+        } else {
+            queue.discard(&[open.remove(0).seq]).await.unwrap();
+        }
+        compact(&queue).await;
+        assert_open(&queue, &open);
+        assert!(used_bytes(&queue) < 200_000);
+    }
 }

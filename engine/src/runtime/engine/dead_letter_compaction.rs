@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::{Engine, EngineInner};
 use crate::{
     dead_letter::{DeadLetterError, DeadLetterQueue},
-    primitives::tasks::TaskGroup,
+    primitives::{panics, tasks::TaskGroup},
     storage::keys,
 };
 
@@ -102,6 +102,13 @@ fn workflows_to_compact(log: &Log) -> BTreeSet<String> {
 }
 
 async fn run(engine: Weak<EngineInner>) {
+    while let Err(panic) = panics::catch_async(Box::pin(compact_in_rounds(&engine))).await {
+        tracing::error!("restarting the compaction of dead letters, which {panic}");
+        sleep(FAILURE_BACKOFF).await;
+    }
+}
+
+async fn compact_in_rounds(engine: &Weak<EngineInner>) {
     let mut failed_at = HashMap::<String, Instant>::new();
     loop {
         sleep(INTERVAL).await;
