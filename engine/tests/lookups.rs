@@ -237,6 +237,11 @@ async fn i14_only_the_failing_key_is_asked_for_again() {
     submit(&workflow, (200..300).map(Value::from)).await;
     wait_until("the earlier messages have moved on", || sink.count() == 50).await;
     wait_until("the cause is shown", || workflow.status().reason.is_some()).await;
+    assert_eq!(
+        workflow.status().reason.unwrap(),
+        "step `once` cannot get a response from source `doubles` yet: the database is away; \
+         message `50` and all later ones wait for it"
+    );
     *doubles.0.failing_key.lock().unwrap() = Value::Null;
     wait_until("all are delivered", || sink.count() == 100).await;
 

@@ -1,14 +1,15 @@
 //! The lookups that an evaluator has in progress. They continue while it passes messages on.
 
 use std::{
-    collections::HashSet,
+    collections::{HashMap, HashSet},
     ops::Range,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use hermod_sdk::{ConnectorError, LookupResult, Text, fingerprint};
 use tokio::{
+    sync::watch,
     task::JoinSet,
     time::{Instant, timeout_at},
 };
@@ -22,14 +23,22 @@ use crate::{
 /// How long a message that has its results waits for those of the following messages.
 const LINGER: Duration = Duration::from_millis(250);
 
+/// How often the status says why a message is waiting. A shorter wait is routine.
+const REPORT_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A step, and one of its keys.
+type KeyId = (usize, Box<[u8]>);
+
 /// Missing keys, grouped by step.
 type KeysByStep = [(usize, Vec<MissingLookupKey>)];
 
 pub(super) struct LookupFetches {
     tasks: JoinSet<Result<FetchedKeys, StopReason>>,
-    /// The step and key of each result that is awaited.
-    pending: HashSet<(usize, Box<[u8]>)>,
-    status: Arc<FetchStatus>,
+    /// Each awaited result, with the latest failure of its request.
+    pending: HashMap<KeyId, watch::Receiver<Option<String>>>,
+    status: WorkflowStatusReporter,
+    workflow: Text,
+    retry_log: Arc<RetryLog>,
     /// Results are fetched and kept for these messages, which have one graph version.
     pub(super) seqs: Range<u64>,
 }
@@ -44,13 +53,10 @@ impl LookupFetches {
     pub(super) fn new(status: WorkflowStatusReporter, workflow: Text) -> Self {
         Self {
             tasks: JoinSet::new(),
-            pending: HashSet::new(),
-            status: Arc::new(FetchStatus {
-                reporter: status,
-                workflow,
-                retry_log: RetryLog::default(),
-                failing: Mutex::new(0),
-            }),
+            pending: HashMap::new(),
+            status,
+            workflow,
+            retry_log: Arc::default(),
             seqs: 0..0,
         }
     }
@@ -69,7 +75,7 @@ impl LookupFetches {
     }
 
     pub(super) fn has_requested(&self, keys: &KeysByStep) -> bool {
-        ids_of(keys).all(|id| self.pending.contains(&id))
+        ids_of(keys).all(|id| self.pending.contains_key(&id))
     }
 
     /// Requests the keys that have not been requested yet.
@@ -94,16 +100,27 @@ impl LookupFetches {
         ));
         let component = Text::from(format!("the lookup in step `{id}`"));
 
-        keys.retain(|missing| self.pending.insert((step, missing.key.clone())));
+        let mut seen = HashSet::new();
+        keys.retain(|missing| {
+            let id = (step, missing.key.clone());
+            !self.pending.contains_key(&id) && seen.insert(id)
+        });
         for keys in keys.chunks(client.keys_per_request()) {
+            let failure = watch::Sender::new(None);
+            for missing in keys {
+                self.pending
+                    .insert((step, missing.key.clone()), failure.subscribe());
+            }
+
             let keys = keys.to_vec();
             let client = client.clone();
             let source = source.clone();
             let component = component.clone();
             let mut observer = FetchObserver {
-                status: self.status.clone(),
+                workflow: self.workflow.clone(),
+                retry_log: self.retry_log.clone(),
                 context: context.clone(),
-                has_failed: false,
+                failure,
             };
 
             let fetch = Box::pin(async move {
@@ -137,20 +154,32 @@ impl LookupFetches {
     /// have had their time.
     pub(super) async fn wait_for(
         &mut self,
+        message_id: &str,
         needed: &KeysByStep,
         graph: &CompiledGraph,
         results: &mut LookupResults,
     ) -> Result<(), StopReason> {
         let mut needed: HashSet<_> = ids_of(needed).collect();
         let deadline = Instant::now() + LINGER;
+        let mut report = WaitReport {
+            status: &self.status,
+            due: Instant::now() + REPORT_INTERVAL,
+            is_shown: false,
+        };
         loop {
             let joined = if needed.is_empty() {
                 timeout_at(deadline, self.tasks.join_next())
                     .await
                     .ok()
                     .flatten()
+            } else if let Ok(joined) = timeout_at(report.due, self.tasks.join_next()).await {
+                joined
             } else {
-                self.tasks.join_next().await
+                let failure = needed
+                    .iter()
+                    .find_map(|id| self.pending.get(id)?.borrow().clone());
+                report.update(message_id, failure);
+                continue;
             };
             let Some(joined) = joined else { return Ok(()) };
 
@@ -167,56 +196,53 @@ impl LookupFetches {
     }
 }
 
-fn ids_of(keys: &KeysByStep) -> impl Iterator<Item = (usize, Box<[u8]>)> {
+fn ids_of(keys: &KeysByStep) -> impl Iterator<Item = KeyId> {
     keys.iter()
         .flat_map(|(step, keys)| keys.iter().map(move |missing| (*step, missing.key.clone())))
 }
 
-/// Shows a failure in the workflow's status for as long as any request is being retried.
-struct FetchStatus {
-    reporter: WorkflowStatusReporter,
-    workflow: Text,
-    retry_log: RetryLog,
-    failing: Mutex<usize>,
+/// Shows in the workflow's status why a message is waiting, until it is dropped (I14).
+struct WaitReport<'a> {
+    status: &'a WorkflowStatusReporter,
+    due: Instant,
+    is_shown: bool,
 }
 
-/// Reports the failures of one request.
+impl WaitReport<'_> {
+    /// Leaves out the key, which is part of a payload that no step may have masked yet.
+    fn update(&mut self, message_id: &str, failure: Option<String>) {
+        self.due = Instant::now() + REPORT_INTERVAL;
+        if let Some(failure) = failure {
+            self.is_shown = true;
+            self.status.set_passing_reason(Some(format!(
+                "{failure}; message `{message_id:.100}` and all later ones wait for it"
+            )));
+        }
+    }
+}
+
+impl Drop for WaitReport<'_> {
+    fn drop(&mut self) {
+        if self.is_shown {
+            self.status.set_passing_reason(None);
+        }
+    }
+}
+
+/// Logs the failures of one request, and keeps the latest.
 struct FetchObserver {
-    status: Arc<FetchStatus>,
+    workflow: Text,
+    retry_log: Arc<RetryLog>,
     context: Text,
-    has_failed: bool,
+    failure: watch::Sender<Option<String>>,
 }
 
 impl LookupObserver for FetchObserver {
     fn on_failure(&mut self, error: &ConnectorError) {
-        let status = &self.status;
         let reason = format!("{} yet: {}", self.context, error.report());
-        if let Some(attempts) = status.retry_log.record(&reason) {
-            tracing::warn!(workflow = %status.workflow, kind = error.kind_name(), attempts, reason, "dependency unavailable; retrying");
+        if let Some(attempts) = self.retry_log.record(&reason) {
+            tracing::warn!(workflow = %self.workflow, kind = error.kind_name(), attempts, reason, "dependency unavailable; retrying");
         }
-
-        let mut failing = status
-            .failing
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        *failing += usize::from(!self.has_failed);
-        self.has_failed = true;
-        status.reporter.set_passing_reason(Some(reason));
-    }
-}
-
-impl Drop for FetchObserver {
-    fn drop(&mut self) {
-        if self.has_failed {
-            let mut failing = self
-                .status
-                .failing
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
-            *failing -= 1;
-            if *failing == 0 {
-                self.status.reporter.set_passing_reason(None);
-            }
-        }
+        self.failure.send_replace(Some(reason));
     }
 }

@@ -70,7 +70,12 @@ impl GraphEvaluator {
                 }
             }
             self.fetches
-                .wait_for(&needed, &version.graph, &mut self.out.lookups)
+                .wait_for(
+                    &entry.message.id,
+                    &needed,
+                    &version.graph,
+                    &mut self.out.lookups,
+                )
                 .await?;
         }
         Ok(())
