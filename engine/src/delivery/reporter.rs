@@ -144,7 +144,9 @@ impl SinkReporter {
         if !spans.is_enabled() {
             return;
         }
-        let (workflow, sink, elapsed) = (&self.workflow, &self.id, started.elapsed());
+        let workflow = &self.workflow;
+        let sink = &self.id;
+        let elapsed = started.elapsed();
         for (index, message) in batch.messages().enumerate() {
             let outcome = match result {
                 SinkWriteResult::All => Some(&RecordOutcome::Written),

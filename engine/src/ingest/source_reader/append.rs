@@ -65,8 +65,8 @@ impl SourceReader {
                     .record_idle_position(ring.bounds().1, &position);
             }
             WorkflowBuffer::Ring(ring) => {
-                let (stop, acks_from_checkpoint) =
-                    (self.stop.clone(), self.acknowledges_from_checkpoint());
+                let stop = self.stop.clone();
+                let acks_from_checkpoint = self.acknowledges_from_checkpoint();
                 let push = ring.push(messages, None);
                 tokio::pin!(push);
                 loop {
@@ -211,8 +211,8 @@ impl SourceReader {
                     reported_full = true;
                     let wait = tokio::time::sleep(backoff.next_delay());
                     tokio::pin!(wait);
-                    let (stop, acks_from_checkpoint) =
-                        (self.stop.clone(), self.acknowledges_from_checkpoint());
+                    let stop = self.stop.clone();
+                    let acks_from_checkpoint = self.acknowledges_from_checkpoint();
                     loop {
                         tokio::select! {
                             biased;

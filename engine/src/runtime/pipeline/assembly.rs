@@ -36,6 +36,7 @@ use crate::{
 };
 
 impl Pipeline {
+    #[expect(clippy::too_many_lines, reason = "mostly two lists of fields")]
     pub(crate) fn new(
         plan: ExecutionPlan,
         takeover: WorkflowTakeover,
@@ -48,7 +49,8 @@ impl Pipeline {
         let stopped = CancellationToken::new();
         let tables = tables::open(&plan, &takeover, log.as_ref());
         let progress = delivery_progress(&plan, &takeover);
-        let (buffer, position) = (takeover.buffer, takeover.position);
+        let buffer = takeover.buffer;
+        let position = takeover.position;
         let status = WorkflowStatusReporter::new(plan.sinks.len());
         let auto_replays = plan.options.replays_automatically() && dead_letters.is_some();
         let replay_coordinator = replay_coordinator(auto_replays, is_draining_orphan);
@@ -91,10 +93,12 @@ impl Pipeline {
             public_plan: plan.public_view(),
             plan,
         };
-        let (replica, has_reader) = (takeover.replica, source.is_some());
+        let replica = takeover.replica;
+        let has_reader = source.is_some();
         let checkpoint = checkpointer(&shared, log.clone(), replica, position.clone(), has_reader);
         let crash_registration = resources.crash_guard.as_ref().map(CrashGuard::register);
-        let (compute, registration) = (resources.compute, crash_registration.as_ref());
+        let compute = resources.compute;
+        let registration = crash_registration.as_ref();
         let only_replays = takeover.only_replays;
         Ok(Self {
             operators: operator_runners(&shared, log.as_ref(), metrics)?,
