@@ -103,7 +103,7 @@ fn sql_sink_modules_depend_one_way() {
 
 #[test]
 fn connector_modules_form_no_cycles() {
-    let families = "kit sql postgres mysql brokers web files documents".split(' ');
+    let families = "kit sql postgres mysql brokers web files documents warehouses".split(' ');
     let directories = families.map(|family| format!("connectors/{family}/src"));
     let mut findings = Vec::new();
     for directory in directories.chain(["connectors/src".to_owned()]) {

@@ -7,6 +7,7 @@
 //! - [`text`]: lines, CSV, keys and templates; [`unreadable`]: payloads that cannot be decoded.
 //! - [`offset`] and [`outcome`]: committed offsets and per-message outcomes of transactional sinks;
 //!   [`idempotency`]: deduplication settings.
+//! - [`value`]: whether a column holds a value; [`notices`]: what a sink reports about tables.
 //! - [`schedule`]: cron schedules; [`finding`]: errors as preflight findings.
 //! - [`block`] and [`postgres_json`]: conversions of rows that the engine shares.
 
@@ -17,8 +18,10 @@ pub mod disk;
 pub mod finding;
 pub mod http_status;
 pub mod idempotency;
+pub mod notices;
 pub mod offset;
 pub mod outcome;
 pub mod schedule;
 pub mod text;
 pub mod unreadable;
+pub mod value;

@@ -13,6 +13,7 @@ mod check;
 mod column_type;
 mod config;
 mod describe;
+mod domain;
 mod error;
 mod side_effects;
 mod statement;

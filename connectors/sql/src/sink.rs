@@ -25,12 +25,11 @@ pub use backend::{offset_table, origins, read_back, store};
 pub use config::{SqlDelete, SqlMapping, SqlNewColumn, SqlUnsupportedValue};
 pub use history::SqlHistory;
 pub use model::{
-    alteration, block, config, configured, epoch, error, history, notices, replica, step, table,
-    timestamp, value,
+    alteration, block, config, configured, error, history, notices, replica, step, table, value,
 };
 pub use replica::SqlApplyMode;
 pub use rows::documents::is_complete as is_complete_document;
 pub use rows::inference::{INFERRED_COLUMNS_MAX, SchemaInference};
-pub use schema::naming;
+pub use schema::{naming, widening};
 pub use write::table_sink;
 pub(crate) use write::truncate::truncate_tables;

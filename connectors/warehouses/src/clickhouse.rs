@@ -42,7 +42,6 @@ mod mapping;
 mod native;
 mod opening;
 mod origins;
-mod plain_row;
 mod preparation;
 mod scan;
 mod sink;

@@ -15,6 +15,7 @@ mod tables;
 mod unchanged;
 
 use async_trait::async_trait;
+use hermod_connectors_kit::notices::TableNotices;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, ErrorKind, Message, PreflightFinding, ReadBack, RecordOutcome,
@@ -47,6 +48,7 @@ pub struct MongodbSink {
     shared_targets: SharedTargets,
     truncates: TargetTruncates,
     legacy_ids: LegacyIds,
+    notices: TableNotices,
 }
 
 impl MongodbSink {
@@ -74,6 +76,13 @@ impl MongodbSink {
             .record_origins(&client, batch, collection_of)
             .await;
         self.client = Some(client);
+
+        for (change, index) in folded.changes.iter_mut().zip(&folded.last_message) {
+            for detail in change.replaced.drain(..) {
+                self.notices
+                    .replaced(&batch.records[*index].message, detail);
+            }
+        }
         Ok(folded.outcomes(&outcomes))
     }
 }
@@ -83,6 +92,7 @@ impl Sink for MongodbSink {
     fn take_notices(&mut self) -> Vec<TableNotice> {
         let mut notices = std::mem::take(&mut self.truncates.notices);
         notices.append(&mut self.shared_targets.notices);
+        notices.append(&mut self.notices.take());
         notices
     }
 
@@ -149,6 +159,7 @@ impl SinkConnector for MongodbSink {
             mapper: mapper.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?,
             client: None,
             legacy_ids: LegacyIds::default(),
+            notices: TableNotices::default(),
             truncates: TargetTruncates::new(cx.workflow),
             shared_targets: SharedTargets::new(config.merge_tables),
         })

@@ -304,7 +304,7 @@ mod tests {
     fn extended_json_round_trips() {
         let fields = document_to_json(&document_with_all_types(), BsonJsonMode::Extended).unwrap();
         let mut restored = bson::RawDocumentBuf::new();
-        value::append_fields(&mut restored, &fields, None, true).unwrap();
+        value::append_fields(&mut restored, &fields, None, true, None).unwrap();
         assert_eq!(restored, document_with_all_types());
     }
 
@@ -318,7 +318,7 @@ mod tests {
         let schema = hermod_sdk::RowSchema::new(columns.collect());
         let fields = document_to_json(&document_with_all_types(), BsonJsonMode::Plain).unwrap();
         let mut restored = bson::RawDocumentBuf::new();
-        value::append_fields(&mut restored, &fields, Some(&schema), false).unwrap();
+        value::append_fields(&mut restored, &fields, Some(&schema), false, None).unwrap();
         for name in [
             "_id", "at", "price", "bytes", "uuid", "double", "long", "none",
         ] {

@@ -1,5 +1,7 @@
 //! Converts JSON to BSON, choosing for each value a type that represents it exactly.
 
+use std::sync::Arc;
+
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bson::{
     Binary, Bson, DateTime, Decimal128,
@@ -7,7 +9,13 @@ use bson::{
     raw::{CStr, RawArrayBuf, RawBson, RawDocumentBuf},
     spec::BinarySubtype,
 };
-use hermod_sdk::{Column, ColumnKind, RowSchema, temporal};
+use hermod_connectors_kit::value::{
+    Conversion, Domain, ExactValue, Misfit, SourceType, SourceValue, TimestampDomain,
+    UnsupportedValuePolicy,
+};
+use hermod_sdk::{
+    Column, ColumnKind, Decimal, RowSchema, exact_double, scan::ValueReplacement, temporal,
+};
 use serde_json::{Map, Value};
 
 /// The native type name of an ObjectId in a row schema.
@@ -26,35 +34,128 @@ const NANOS_PER_MILLI: i128 = 1_000_000;
 /// Source: "MongoDB Limits and Thresholds" in the MongoDB manual.
 const NESTING_MAX: usize = 100;
 
-/// Appends fields to a document. If `is_extended` is set, Extended JSON type annotations are
-/// interpreted.
+/// The most significant digits of a `decimal`.
+const DECIMAL_DIGITS_MAX: i128 = 34;
+
+/// Why a value has no BSON form.
+#[derive(Debug, thiserror::Error)]
+enum ConversionError {
+    #[error("is a number that no BSON type can represent exactly; decimals have at most 34 digits")]
+    LongNumber,
+    #[error("is a timestamp that is finer than the milliseconds of a BSON date")]
+    FineTimestamp,
+    #[error("is nested more than {NESTING_MAX} levels deep, which MongoDB does not allow")]
+    TooDeep,
+    #[error("has a field name with the character U+0000, which MongoDB does not allow")]
+    FieldName,
+}
+
+impl From<ConversionError> for String {
+    fn from(error: ConversionError) -> Self {
+        format!("a value {error}")
+    }
+}
+
+/// Appends fields to a document, and describes each value that `policy` has replaced. If
+/// `is_extended` is set, Extended JSON type annotations are interpreted.
 pub(crate) fn append_fields(
     document: &mut RawDocumentBuf,
     fields: &Map<String, Value>,
     schema: Option<&RowSchema>,
     is_extended: bool,
-) -> Result<(), String> {
+    policy: Option<UnsupportedValuePolicy>,
+) -> Result<Vec<String>, String> {
+    let mut replaced = Vec::new();
     let converter = JsonToBsonConverter::new(is_extended);
     let columns = schema.map_or(&[][..], RowSchema::columns);
     for (index, (name, value)) in fields.iter().enumerate() {
         // Fields usually arrive in column order.
         let column = columns.get(index).filter(|column| column.name == *name);
         let column = column.or_else(|| columns.iter().find(|column| column.name == *name));
-        let value = match column {
-            Some(column) => converter.convert_typed(value, column),
-            None => converter.convert(value, 1),
-        };
+        let converted = converter.convert_field(value, column).or_else(|error| {
+            let Some(other) = converter.replacement(value, column, &error, policy) else {
+                return Err(error);
+            };
+            let outcome = if other.is_null() {
+                "replaced with null"
+            } else {
+                "rounded"
+            };
+            replaced.push(format!("field `{name}` {error}, so it was {outcome}"));
+            converter.convert_field(&other, column)
+        });
         document.append(
             field_name(name)?,
-            value.map_err(|reason| format!("`{name}` {reason}"))?,
+            converted.map_err(|error| format!("`{name}` {error}"))?,
         );
     }
-    Ok(())
+    Ok(replaced)
+}
+
+/// Returns the function that tells a verification which replacements to expect in a column.
+pub(crate) fn replacements(column: Column, policy: UnsupportedValuePolicy) -> ValueReplacement {
+    Arc::new(move |json| {
+        let converter = JsonToBsonConverter::new(false);
+        let value = hermod_sdk::parse_json(json.as_bytes()).ok()?;
+        let error = converter.convert_typed(&value, &column).err()?;
+        let other = converter.replacement(&value, Some(&column), &error, Some(policy))?;
+        Some(if other.is_null() {
+            String::new()
+        } else {
+            other.to_string()
+        })
+    })
+}
+
+/// Cuts the timestamps within a value to milliseconds and, on request, rounds its numbers.
+fn round(value: &mut Value, column: Option<&Column>, rounds_numbers: bool) -> Option<()> {
+    match value {
+        Value::Array(items) => {
+            for item in items {
+                round(item, column, rounds_numbers);
+            }
+        }
+        Value::Object(members) => {
+            for (name, member) in members {
+                let field = column
+                    .and_then(|column| column.fields.iter().find(|field| field.name == *name));
+                round(member, field, rounds_numbers);
+            }
+        }
+        Value::String(text) if column?.kind == ColumnKind::Instant => {
+            *text = admit_date(text, column?, Conversion::Rounding)
+                .ok()?
+                .text()
+                .into_owned();
+        }
+        Value::Number(number) if rounds_numbers && exact_number(number.as_str()).is_err() => {
+            let decimal = Decimal::parse(number.as_str())?;
+            let scale = i32::try_from(DECIMAL_DIGITS_MAX - decimal.magnitude()?).ok()?;
+            *number = hermod_sdk::parse_number(&decimal.rounded(scale)?)?;
+        }
+        _ => {}
+    }
+    Some(())
+}
+
+fn admit_date<'a>(
+    text: &'a str,
+    column: &Column,
+    conversion: Conversion,
+) -> Result<ExactValue<'a>, Misfit> {
+    let domain = Domain::Timestamp(TimestampDomain {
+        truncates: true,
+        ..TimestampDomain::new(Some(3))
+    });
+    domain.admit(
+        SourceValue::Text(text),
+        SourceType::of(column).with_conversion(conversion),
+    )
 }
 
 /// Converts a single value in the same way as [`append_fields`].
 pub(crate) fn to_bson(value: &Value, is_extended: bool) -> Result<RawBson, String> {
-    JsonToBsonConverter::new(is_extended).convert(value, 1)
+    Ok(JsonToBsonConverter::new(is_extended).convert(value, 1)?)
 }
 
 /// Validates a BSON field name.
@@ -119,7 +220,7 @@ fn convert_key(text: &str, schema: &RowSchema, role: ValueRole) -> Result<RawBso
             Some(number) => Value::Number(number),
             None => Value::String(text.to_owned()),
         };
-        return converter.convert_typed(&value, column);
+        return Ok(converter.convert_typed(&value, column)?);
     }
     let values: Option<Vec<Value>> =
         hermod_sdk::parse_json(text.as_bytes())
@@ -167,8 +268,67 @@ impl JsonToBsonConverter {
         }
     }
 
+    fn convert_field(
+        &self,
+        value: &Value,
+        column: Option<&Column>,
+    ) -> Result<RawBson, ConversionError> {
+        column.map_or_else(
+            || self.convert(value, 1),
+            |column| self.convert_typed(value, column),
+        )
+    }
+
+    /// Returns what is written in place of a value that has no BSON form. Without a policy, only
+    /// timestamps are replaced.
+    fn replacement(
+        &self,
+        value: &Value,
+        column: Option<&Column>,
+        error: &ConversionError,
+        policy: Option<UnsupportedValuePolicy>,
+    ) -> Option<Value> {
+        let null = column
+            .is_none_or(|column| !column.key)
+            .then_some(Value::Null);
+        match (policy, error) {
+            (Some(UnsupportedValuePolicy::SetNull), _) => null,
+            (Some(UnsupportedValuePolicy::Coerce), _) | (None, ConversionError::FineTimestamp) => {
+                let mut rounded = value.clone();
+                round(&mut rounded, column, policy.is_some());
+                if policy.is_none() || self.convert_field(&rounded, column).is_ok() {
+                    Some(rounded)
+                } else {
+                    null
+                }
+            }
+            _ => None,
+        }
+    }
+
+    /// Converts a timestamp, unless it is one like `infinity` that stays a string.
+    fn date(&self, text: &str, column: &Column) -> Result<Option<RawBson>, ConversionError> {
+        let conversion = if self.role == ValueRole::LegacyId {
+            Conversion::Rounding
+        } else {
+            Conversion::None
+        };
+        match admit_date(text, column, conversion) {
+            Ok(ExactValue::Timestamp(nanos)) => Ok(i64::try_from(nanos / NANOS_PER_MILLI)
+                .ok()
+                .map(|millis| DateTime::from_millis(millis).into())),
+            Err(Misfit::Precision) if self.role == ValueRole::Field => {
+                Err(ConversionError::FineTimestamp)
+            }
+            _ => {
+                Ok(temporal::parse_instant(text)
+                    .map(|nanos| temporal::format_instant(nanos).into()))
+            }
+        }
+    }
+
     /// Converts a value using its column's type.
-    fn convert_typed(&self, value: &Value, column: &Column) -> Result<RawBson, String> {
+    fn convert_typed(&self, value: &Value, column: &Column) -> Result<RawBson, ConversionError> {
         if let (Value::Array(items), true) = (value, column.list) {
             let mut array = RawArrayBuf::new();
             for item in items {
@@ -183,12 +343,16 @@ impl JsonToBsonConverter {
                     Some(field) => self.convert_typed(member, field)?,
                     None => self.convert(member, 2)?,
                 };
-                document.append(field_name(name)?, member);
+                document.append(
+                    field_name(name).or(Err(ConversionError::FieldName))?,
+                    member,
+                );
             }
             return Ok(document.into());
         }
         let typed = match value {
             Value::Number(number) => number_for_column(number.as_str(), column),
+            Value::String(text) if column.kind == ColumnKind::Instant => self.date(text, column)?,
             Value::String(text) => string_for_column(text, column, self.role),
             _ => None,
         };
@@ -196,11 +360,9 @@ impl JsonToBsonConverter {
         typed.map_or_else(|| self.convert(value, 1), Ok)
     }
 
-    fn convert(&self, value: &Value, depth: usize) -> Result<RawBson, String> {
+    fn convert(&self, value: &Value, depth: usize) -> Result<RawBson, ConversionError> {
         if depth > NESTING_MAX {
-            return Err(format!(
-                "is nested more than {NESTING_MAX} levels deep, which MongoDB does not allow"
-            ));
+            return Err(ConversionError::TooDeep);
         }
         Ok(match value {
             Value::Null => RawBson::Null,
@@ -222,7 +384,10 @@ impl JsonToBsonConverter {
                 }
                 let mut document = RawDocumentBuf::new();
                 for (name, item) in fields {
-                    document.append(field_name(name)?, self.convert(item, depth + 1)?);
+                    document.append(
+                        field_name(name).or(Err(ConversionError::FieldName))?,
+                        self.convert(item, depth + 1)?,
+                    );
                 }
                 document.into()
             }
@@ -271,15 +436,6 @@ fn string_for_column(text: &str, column: &Column, role: ValueRole) -> Option<Raw
             let bytes = bson::Uuid::parse_str(text).ok()?.bytes().to_vec();
             Some(binary(BinarySubtype::Uuid, bytes))
         }
-        ColumnKind::Instant => {
-            let nanos = temporal::parse_instant(text)?;
-            // A BSON date has only milliseconds.
-            if role == ValueRole::Id && nanos % NANOS_PER_MILLI != 0 {
-                return Some(temporal::format_instant(nanos).into());
-            }
-            let millis = nanos.div_euclid(NANOS_PER_MILLI);
-            Some(DateTime::from_millis(i64::try_from(millis).ok()?).into())
-        }
         // NaN and the infinities.
         ColumnKind::Float => text.parse::<f64>().ok().map(RawBson::Double),
         ColumnKind::Decimal => text.parse::<Decimal128>().ok().map(RawBson::Decimal128),
@@ -289,7 +445,7 @@ fn string_for_column(text: &str, column: &Column, role: ValueRole) -> Option<Raw
 }
 
 /// Converts a number to the smallest type that represents it exactly.
-fn exact_number(text: &str) -> Result<RawBson, String> {
+fn exact_number(text: &str) -> Result<RawBson, ConversionError> {
     let is_integer = !text.contains(['.', 'e', 'E']);
     if is_integer && text != "-0" {
         if let Ok(number) = text.parse::<i32>() {
@@ -298,36 +454,12 @@ fn exact_number(text: &str) -> Result<RawBson, String> {
         if let Ok(number) = text.parse::<i64>() {
             return Ok(number.into());
         }
-    } else if let Ok(number) = text.parse::<f64>()
-        && number.is_finite()
-        && digits(text) == digits(&format!("{number:e}"))
-    {
+    } else if let Some(number) = exact_double(text) {
         return Ok(number.into());
     }
-    let decimal = text.parse::<Decimal128>();
-    decimal.map(RawBson::Decimal128).map_err(|_| {
-        "is a number that no BSON type can represent exactly; decimals have at most 34 digits"
-            .to_owned()
-    })
-}
-
-/// Returns the significant digits of a number and the decimal exponent of the last one.
-fn digits(text: &str) -> (String, i64) {
-    let text = text.trim_start_matches('-');
-    let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-    let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let all_digits = format!("{integer}{fraction}");
-    let significant = all_digits.trim_end_matches('0');
-    let zeros = (all_digits.len() - significant.len()) as i64;
-    let significant = significant.trim_start_matches('0').to_owned();
-    if significant.is_empty() {
-        return (significant, 0);
-    }
-    let exponent = exponent
-        .trim_start_matches('+')
-        .parse()
-        .unwrap_or(i64::MAX / 2);
-    (significant, exponent - fraction.len() as i64 + zeros)
+    text.parse()
+        .map(RawBson::Decimal128)
+        .or(Err(ConversionError::LongNumber))
 }
 
 #[cfg(test)]

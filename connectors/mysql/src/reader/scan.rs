@@ -4,11 +4,11 @@ use async_trait::async_trait;
 use hermod_connectors_sql::{
     query::reader::{SqlQueryOrigin, SqlQueryReader},
     scan::reader::{RowValueSupport, SqlScanReader, hex_digits, number_literal, table_description},
-    sink::timestamp::normalize_to_utc,
 };
 use hermod_sdk::{
     Column, ColumnKind, ConnectorError, ErrorKind, Text,
     scan::{RowVisitor, ScannedRow, TableDescription, unquote},
+    temporal,
 };
 
 use super::MysqlReader;
@@ -119,7 +119,11 @@ impl SqlScanReader for MysqlScanReader {
             | ColumnKind::Float => number_literal(&text),
             ColumnKind::Bytes => hex_digits(&text).map(|digits| format!("x'{digits}'")),
             ColumnKind::DateTime | ColumnKind::Instant => {
-                Some(quote_literal(&normalize_to_utc(&text)))
+                // A zero date is not an instant, and a `datetime` has no offset.
+                let utc = temporal::parse_instant(&text).map(temporal::format_date_time);
+                Some(quote_literal(
+                    utc.as_deref().unwrap_or(text.trim_end_matches('Z')),
+                ))
             }
             _ => text_literal(column, &text),
         }

@@ -2,7 +2,7 @@
 //! server applies atomically.
 
 use hermod_connectors_sql::sink::{
-    alteration::TableAlteration, table::SqlTargetTable, value::SqlRowCell,
+    alteration::TableAlteration, table::SqlTargetTable, value::default_cell,
 };
 use hermod_sdk::{Column, ColumnDefault, ColumnKind, ConnectorError, ErrorKind};
 
@@ -289,7 +289,7 @@ impl MysqlAlterBuilder<'_> {
             }
             ColumnDefault::Constant(value) => {
                 let text = value.to_string();
-                literal(SqlRowCell::from_json(&text, kind), self.table, column).map_err(rejected)?
+                literal(&default_cell(&text, kind, column)?)
             }
             ColumnDefault::Now if kind == ColumnKind::Date => "(CURRENT_DATE)".to_owned(),
             ColumnDefault::Now if kind == ColumnKind::Time => format!("(CURRENT_TIME({digits}))"),

@@ -1,25 +1,19 @@
 //! Binds the rows of an insert to placeholders, which spares MariaDB from parsing them. MySQL is
 //! no faster this way, and converts some parameters differently from literals.
 //!
-//! A value is bound only if it is of its column's own kind, and literals decide all rejections.
+//! Literals decide all rejections.
 
 #[cfg(test)]
 mod tests;
 
-use hermod_connectors_sql::sink::{
-    step::SqlWriteStep,
-    table::{SqlTableColumn, SqlTargetTable},
-};
-use hermod_sdk::ColumnKind;
+use hermod_connectors_kit::value::ExactValue;
+use hermod_connectors_sql::sink::{step::SqlWriteStep, table::SqlTargetTable, value::SqlRowCell};
 
-use super::{statement::MAX_STATEMENT_BYTES, value::MysqlValue};
+use super::{statement::MAX_STATEMENT_BYTES, value::text};
 use crate::client::{MysqlParameter, MysqlParameterList, quote_identifier};
 
 /// With twice as many, which is the protocol's limit, a statement is no faster than literals.
 const PARAMETERS_MAX: usize = 32 << 10;
-
-/// Source: MySQL manual, "DECIMAL Data Type Characteristics".
-const DECIMAL_DIGITS_MAX: usize = 65;
 
 /// What an insert with placeholders is prepared for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,8 +51,7 @@ pub(super) struct BoundInsert {
 }
 
 impl BoundInsert {
-    /// Binds all rows. Returns `None` if they need literals: a value is invalid or cannot be bound,
-    /// or they do not fit in one statement.
+    /// Binds all rows. Returns `None` if they do not fit in one statement.
     pub(super) fn new(insert: &SqlWriteStep<'_>, max_packet: usize) -> Option<Self> {
         let table = insert.table;
         let count = insert.rows.len() * insert.columns.len();
@@ -69,9 +62,7 @@ impl BoundInsert {
         let mut parameters = MysqlParameterList::default();
         for row in &insert.rows {
             for index in &insert.columns {
-                let column = &table.columns[*index];
-                let value = MysqlValue::from_cell(row[*index], table, column).ok()?;
-                parameters.push(parameter(&value, column)?);
+                bind(&row[*index], &mut parameters);
             }
             if parameters.byte_len() > max_packet.min(MAX_STATEMENT_BYTES) {
                 return None;
@@ -84,44 +75,24 @@ impl BoundInsert {
     }
 }
 
-/// Returns the parameter that stores the same as the value's literal, if there is one.
-fn parameter<'a>(value: &'a MysqlValue<'_>, column: &SqlTableColumn) -> Option<MysqlParameter<'a>> {
-    match (value, column.spec.kind) {
-        (MysqlValue::Null, _) => Some(MysqlParameter::Null),
-        (MysqlValue::Number(number), ColumnKind::Integer | ColumnKind::Unsigned) => {
-            let signed = number.parse().map(MysqlParameter::Signed);
-            signed
-                .or_else(|_| number.parse().map(MysqlParameter::Unsigned))
-                .ok()
+/// Appends the parameter that stores the same as the cell's literal.
+fn bind(cell: &SqlRowCell<'_>, parameters: &mut MysqlParameterList) {
+    match cell.value() {
+        None => parameters.push(MysqlParameter::Null),
+        Some(ExactValue::Fixed { unscaled, scale: 0 }) if i64::try_from(*unscaled).is_ok() => {
+            parameters.push(MysqlParameter::Signed(*unscaled as i64))
         }
-        (MysqlValue::Number(number), ColumnKind::Decimal) => {
-            is_plain_decimal(number).then_some(MysqlParameter::Decimal(number))
+        Some(ExactValue::Fixed { unscaled, scale: 0 }) if u64::try_from(*unscaled).is_ok() => {
+            parameters.push(MysqlParameter::Unsigned(*unscaled as u64))
         }
-        (MysqlValue::Number(number), ColumnKind::Float) => {
-            let double: f64 = number.parse().ok()?;
-            double.is_finite().then_some(MysqlParameter::Double(double))
+        Some(number @ (ExactValue::Fixed { .. } | ExactValue::Numeral(_))) => {
+            parameters.push(MysqlParameter::Decimal(&number.text()))
         }
-        (MysqlValue::Text(text), ColumnKind::Decimal) => {
-            is_plain_decimal(text).then_some(MysqlParameter::Text(text))
+        Some(ExactValue::Single(number)) => {
+            parameters.push(MysqlParameter::Double((*number).into()))
         }
-        (
-            MysqlValue::Text(text),
-            ColumnKind::Text
-            | ColumnKind::Json
-            | ColumnKind::Uuid
-            | ColumnKind::Date
-            | ColumnKind::Time
-            | ColumnKind::DateTime
-            | ColumnKind::Instant,
-        ) => Some(MysqlParameter::Text(text)),
-        (MysqlValue::Bytes(bytes), ColumnKind::Bytes) => Some(MysqlParameter::Bytes(bytes)),
-        _ => None,
+        Some(ExactValue::Double(number)) => parameters.push(MysqlParameter::Double(*number)),
+        Some(ExactValue::Bytes(bytes)) => parameters.push(MysqlParameter::Bytes(bytes)),
+        Some(value) => parameters.push(MysqlParameter::Text(&text(value))),
     }
-}
-
-/// Returns whether a number is written like `12` or `-0.50`, with no more digits than a decimal has.
-fn is_plain_decimal(number: &str) -> bool {
-    let digits = number.strip_prefix('-').unwrap_or(number);
-    let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    digits.len() <= DECIMAL_DIGITS_MAX && digits.splitn(2, '.').all(is_digits)
 }

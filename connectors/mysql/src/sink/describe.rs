@@ -144,7 +144,8 @@ async fn load_columns(
             (charset, collation) => format!(" CHARACTER SET {charset} COLLATE {collation}"),
         };
         definition.native = native.clone().into();
-        let mut column = sink::table::SqlTableColumn::new(definition, native + &charset);
+        let domain = super::domain::domain(&definition, session.is_mariadb());
+        let mut column = sink::table::SqlTableColumn::new(definition, domain, native + &charset);
         column.ignores_case = charset.ends_with("_ci");
         column.has_default = row.text(3) == "1" || extra.contains("auto_increment");
         if extra.contains("generated") && !extra.contains("default_generated") {

@@ -77,8 +77,8 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
                 soft_delete_column,
                 marks,
             } => self.delete_matching(soft_delete_column, marks),
-            SqlStatementKind::Fill => self.fill(),
-            SqlStatementKind::Move => self.move_row(),
+            SqlStatementKind::Fill => Ok(vec![self.fill().into()]),
+            SqlStatementKind::Move => Ok(vec![self.move_row().into()]),
             SqlStatementKind::AddVersion | SqlStatementKind::CloseVersion => {
                 self.history_statements()
             }
@@ -121,7 +121,7 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
         for row in &self.step.rows {
             let mut conditions = Vec::new();
             for index in &self.step.columns {
-                conditions.push(has_value(row[*index], table, &table.columns[*index])?);
+                conditions.push(has_value(&row[*index], &table.columns[*index]));
             }
             conditions.extend(flag.as_ref().map(|flag| format!("{flag} IS NOT TRUE")));
             let sql = format!("{action} WHERE {} LIMIT 1", conditions.join(" AND "));
@@ -133,27 +133,25 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
         Ok(statements)
     }
 
-    fn move_row(&self) -> Result<Vec<GuardedStatement>, String> {
+    fn move_row(&self) -> String {
         let table = self.step.table;
-        let equalities = |row: usize, columns: &[usize]| -> Result<Vec<String>, String> {
+        let equalities = |row: usize, columns: &[usize]| -> Vec<String> {
             columns
                 .iter()
                 .map(|&index| {
                     let column = &table.columns[index];
-                    let value = literal(self.step.rows[row][index], table, column)?;
-                    Ok(format!("{} = {value}", quote_identifier(&column.spec.name)))
+                    let value = literal(&self.step.rows[row][index]);
+                    format!("{} = {value}", quote_identifier(&column.spec.name))
                 })
                 .collect()
         };
 
-        let condition = equalities(0, &table.key)?.join(" AND ");
-        let set = equalities(1, &self.step.columns)?.join(", ");
-        Ok(vec![
-            format!("UPDATE {} SET {set} WHERE {condition}", table.sql).into(),
-        ])
+        let condition = equalities(0, &table.key).join(" AND ");
+        let set = equalities(1, &self.step.columns).join(", ");
+        format!("UPDATE {} SET {set} WHERE {condition}", table.sql)
     }
 
-    fn fill(&self) -> Result<Vec<GuardedStatement>, String> {
+    fn fill(&self) -> String {
         let (step, table) = (self.step, self.step.table);
         let mut assignments = Vec::new();
         for (index, column) in table.columns.iter().enumerate() {
@@ -161,7 +159,7 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
             let is_timestamp =
                 matches!(column.spec.kind, ColumnKind::DateTime | ColumnKind::Instant);
             if step.columns.contains(&index) {
-                let value = literal(step.rows[0][index], table, column)?;
+                let value = literal(&step.rows[0][index]);
                 assignments.push(format!("{name} = {value}"));
             } else if is_timestamp && column.writability == ColumnWritability::Always {
                 // This keeps `ON UPDATE CURRENT_TIMESTAMP` from changing the column.
@@ -169,9 +167,7 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
             }
         }
         let (set, filter) = (assignments.join(", "), step.fill_filter(quote_identifier));
-        Ok(vec![
-            format!("UPDATE {} SET {set}{filter}", table.sql).into(),
-        ])
+        format!("UPDATE {} SET {set}{filter}", table.sql)
     }
 
     fn history_statements(&self) -> Result<Vec<GuardedStatement>, String> {
@@ -221,14 +217,13 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
 
     /// Builds statements from `head`, as many rows as fit, and `tail`.
     fn chunks(&self, head: &str, tail: &str) -> Result<Vec<GuardedStatement>, String> {
-        let table = self.step.table;
         let mut statements: Vec<GuardedStatement> = Vec::new();
         let mut sql = head.to_owned();
         let mut values = String::new();
         for row in &self.step.rows {
             values.clear();
             for index in &self.step.columns {
-                values.push_str(&literal(row[*index], table, &table.columns[*index])?);
+                values.push_str(&literal(&row[*index]));
                 values.push(',');
             }
             values.pop();
@@ -279,15 +274,11 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
 }
 
 /// Returns the condition under which a column holds exactly the value of a cell.
-fn has_value(
-    cell: SqlRowCell<'_>,
-    table: &SqlTargetTable,
-    column: &SqlTableColumn,
-) -> Result<String, String> {
+fn has_value(cell: &SqlRowCell<'_>, column: &SqlTableColumn) -> String {
     let (name, native) = (quote_identifier(&column.spec.name), &*column.spec.native);
-    let value = literal(cell, table, column)?;
-    let condition = match column.spec.kind {
-        _ if cell == SqlRowCell::Null => format!("{name} IS NULL"),
+    let value = literal(cell);
+    match column.spec.kind {
+        _ if *cell == SqlRowCell::Null => format!("{name} IS NULL"),
         ColumnKind::Json if native == "json" => format!("{name} = CAST({value} AS JSON)"),
         // Collations treat different strings as equal.
         ColumnKind::Text | ColumnKind::Json => {
@@ -305,8 +296,7 @@ fn has_value(
             format!("{name} = CAST({value} AS FLOAT)")
         }
         _ => format!("{name} = {value}"),
-    };
-    Ok(condition)
+    }
 }
 
 /// SQL dialect for history statements that read their rows from the staging table.

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use hermod_sdk::{ColumnKind, ConnectorError, ErrorKind};
+use hermod_sdk::{ColumnKind, ConnectorError, Decimal, ErrorKind};
 use serde::{Deserialize, Serialize};
 
 use crate::hex::decode_hex;
@@ -90,40 +90,13 @@ impl SqlCursorValue {
     pub fn compare(&self, other: &Self) -> Option<Ordering> {
         match (self, other) {
             _ if self == other => Some(Ordering::Equal),
-            (Self::Number(value), Self::Number(other)) => compare_numbers(value, other),
+            (Self::Number(value), Self::Number(other)) => {
+                Some(Decimal::parse(value)?.compare(&Decimal::parse(other)?))
+            }
             (Self::Plain(value), Self::Plain(other)) | (Self::Bytes(value), Self::Bytes(other)) => {
                 Some(value.cmp(other))
             }
             _ => None,
         }
     }
-}
-
-/// Compares two numbers of any length digit by digit.
-fn compare_numbers(a: &str, b: &str) -> Option<Ordering> {
-    let parse = |text: &'_ str| -> Option<(bool, String, String)> {
-        let (is_negative, text) = match text.strip_prefix('-') {
-            Some(rest) => (true, rest),
-            None => (false, text),
-        };
-        let (integer, fraction) = text.split_once('.').unwrap_or((text, ""));
-        let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        let integer = integer.trim_start_matches('0').to_owned();
-        let fraction = fraction.trim_end_matches('0').to_owned();
-        (is_number(&integer) && is_number(&fraction)).then(|| {
-            let is_zero = integer.is_empty() && fraction.is_empty();
-            (is_negative && !is_zero, integer, fraction)
-        })
-    };
-    let ((a_is_negative, integer, fraction), (b_is_negative, b_integer, b_fraction)) =
-        (parse(a)?, parse(b)?);
-    let magnitude = (integer.len().cmp(&b_integer.len()))
-        .then_with(|| integer.cmp(&b_integer))
-        .then_with(|| fraction.cmp(&b_fraction));
-    Some(match (a_is_negative, b_is_negative) {
-        (false, false) => magnitude,
-        (true, true) => magnitude.reverse(),
-        (true, false) => Ordering::Less,
-        (false, true) => Ordering::Greater,
-    })
 }

@@ -1,5 +1,6 @@
 //! Opens the table that a SQL sink writes a source table to, using the sink's own naming rules.
 
+use hermod_connectors_kit::value::SourceType;
 use hermod_sdk::{
     ConnectorError, ErrorKind, SinkContext, SinkOwnership, Text,
     scan::{TableScan as _, TargetRequest, TargetTable},
@@ -63,6 +64,17 @@ pub async fn open_target<R: SqlScanReader + 'static>(
     let names = column_names(settings.dialect, &existing, request.fields);
     let position = |name: &String| existing.iter().position(|own| *own == name.as_str());
     target.columns = names.iter().map(position).collect();
+    target.replacements = names
+        .iter()
+        .zip(request.fields)
+        .map(|(name, field)| {
+            let column =
+                Some(&table.columns[table.position(name)?]).filter(|column| !column.spec.key)?;
+            column
+                .domain
+                .replacements(SourceType::of(field), settings.on_unsupported_value)
+        })
+        .collect();
     target.scan = Some(Box::new(scan));
     Ok(target)
 }

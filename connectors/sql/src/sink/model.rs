@@ -4,12 +4,11 @@ pub mod alteration;
 pub mod block;
 pub mod config;
 pub mod configured;
-pub mod epoch;
 pub mod error;
 pub mod history;
-pub mod notices;
 pub mod replica;
 pub mod step;
 pub mod table;
-pub mod timestamp;
 pub mod value;
+
+pub use hermod_connectors_kit::notices;

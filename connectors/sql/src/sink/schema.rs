@@ -2,7 +2,6 @@
 
 pub(crate) mod create;
 pub(crate) mod fit;
-pub(crate) mod lossy_type;
 pub mod naming;
 pub(crate) mod table_state;
-pub(crate) mod widening;
+pub mod widening;

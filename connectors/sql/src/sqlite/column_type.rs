@@ -1,5 +1,6 @@
 //! Maps column types to and from SQLite.
 
+use hermod_connectors_kit::value::{Domain, NonFinite};
 use hermod_sdk::{Column, ColumnKind};
 
 /// The SQL condition for a column `c` of table `?1` whose case is ignored by the primary key or, if
@@ -26,6 +27,24 @@ pub(crate) fn from_declared(declared: &str) -> ColumnKind {
         ColumnKind::Float
     } else {
         ColumnKind::Decimal
+    }
+}
+
+/// Returns the values that a column stores unchanged.
+pub(crate) fn domain(column: &Column, is_strict: bool) -> Domain {
+    match column.kind {
+        ColumnKind::Text => Domain::of(column),
+        ColumnKind::Integer | ColumnKind::Bytes if is_strict => Domain::of(column),
+        ColumnKind::Float if is_strict => Domain::Float {
+            bits: 64,
+            scale: None,
+            non_finite: NonFinite::Infinities,
+        },
+        // `ANY` is special only in a `STRICT` table.
+        ColumnKind::Other if !is_strict && !column.native.is_empty() => {
+            Domain::Affinity(ColumnKind::Decimal)
+        }
+        kind => Domain::Affinity(kind),
     }
 }
 

@@ -1,12 +1,12 @@
 //! Builds the statements and bound values for a write step.
 
-use hermod_sdk::ColumnKind;
+use hermod_connectors_kit::value::ExactValue;
 
 use crate::sink::{
     history::{self, HistorySqlDialect},
     step::{SqlStatementKind, SqlWriteStep},
-    table::{SqlTableColumn, SqlTargetTable},
-    value::{SqlParameterValue, SqlRowCell, integer_literal},
+    table::SqlTableColumn,
+    value::SqlRowCell,
 };
 
 /// Maximum number of bound values per statement.
@@ -42,14 +42,16 @@ pub(crate) fn build_statements(
     let table = &step.table.sql;
     let names = join_columns(step, ", ", |_| true, str::to_owned);
     let keys = join_columns(step, ", ", is_key, str::to_owned);
-    let chunk = |head: &str, tail: &str| chunked_statements(step, head, tail);
+    let chunk = |head: &str, tail: &str| Ok(chunked_statements(step, head, tail));
     match step.action {
         SqlStatementKind::Truncate { .. } => Ok(vec![SqliteBoundStatement {
             sql: format!("DELETE FROM {table}"),
             values: Vec::new(),
         }]),
         _ if step.rows.is_empty() => Ok(Vec::new()),
-        SqlStatementKind::AddVersion | SqlStatementKind::CloseVersion => history_statements(step),
+        SqlStatementKind::AddVersion | SqlStatementKind::CloseVersion => {
+            Ok(history_statements(step))
+        }
         SqlStatementKind::Delete => chunk(
             &format!("DELETE FROM {table} WHERE ({keys}) IN (VALUES "),
             ")",
@@ -76,7 +78,7 @@ pub(crate) fn build_statements(
             chunk(&head, &format!(" ON CONFLICT ({keys}) {action}"))
         }
         // `ON CONFLICT` requires a value for every NOT NULL column, even when it only updates.
-        SqlStatementKind::Patch | SqlStatementKind::Update => per_row_statements(step, &names),
+        SqlStatementKind::Patch | SqlStatementKind::Update => Ok(per_row_statements(step, &names)),
     }
 }
 
@@ -110,7 +112,7 @@ fn delete_matching(
         for index in &step.columns {
             let name = quote_identifier(&columns[*index].spec.name);
             conditions.push(format!("{name} IS ? COLLATE BINARY"));
-            values.push(bind_value(row[*index], step.table, *index)?);
+            values.push(bind_value(&row[*index]));
         }
         conditions.extend(flag.as_ref().map(|flag| format!("{flag} IS NOT TRUE")));
         let sql = format!(
@@ -159,12 +161,12 @@ impl HistorySqlDialect for SqliteHistoryDialect {
     }
 }
 
-fn history_statements(step: &SqlWriteStep<'_>) -> Result<Vec<SqliteBoundStatement>, String> {
+fn history_statements(step: &SqlWriteStep<'_>) -> Vec<SqliteBoundStatement> {
     let names = step.columns.iter().enumerate();
     let names = names.map(|(position, index)| format!("column{} AS c{index}", position + 1));
     let names = names.collect::<Vec<_>>().join(", ");
     let mut bound_statements = Vec::new();
-    for chunk in chunked_statements(step, &format!("(SELECT {names} FROM (VALUES "), ")) AS s")? {
+    for chunk in chunked_statements(step, &format!("(SELECT {names} FROM (VALUES "), ")) AS s") {
         let statements =
             history::statements(step, &SqliteHistoryDialect(chunk.sql)).unwrap_or_default();
         bound_statements.extend(statements.into_iter().map(|sql| SqliteBoundStatement {
@@ -172,13 +174,10 @@ fn history_statements(step: &SqlWriteStep<'_>) -> Result<Vec<SqliteBoundStatemen
             values: chunk.values.clone(),
         }));
     }
-    Ok(bound_statements)
+    bound_statements
 }
 
-fn per_row_statements(
-    step: &SqlWriteStep<'_>,
-    names: &str,
-) -> Result<Vec<SqliteBoundStatement>, String> {
+fn per_row_statements(step: &SqlWriteStep<'_>, names: &str) -> Vec<SqliteBoundStatement> {
     let table = &step.table.sql;
     // Number the parameters by column, so that both statements can share the same values.
     let placeholder = |name: &str| {
@@ -203,8 +202,8 @@ fn per_row_statements(
         let bound = step
             .columns
             .iter()
-            .map(|column_index| bind_value(row[*column_index], step.table, *column_index));
-        let bound = bound.collect::<Result<Vec<_>, _>>()?;
+            .map(|column_index| bind_value(&row[*column_index]));
+        let bound = bound.collect::<Vec<_>>();
         if !set.is_empty() {
             statements.push(SqliteBoundStatement {
                 sql: format!("UPDATE {table} SET {set} WHERE {key_condition}"),
@@ -219,14 +218,14 @@ fn per_row_statements(
             });
         }
     }
-    Ok(statements)
+    statements
 }
 
 fn chunked_statements(
     step: &SqlWriteStep<'_>,
     head: &str,
     tail: &str,
-) -> Result<Vec<SqliteBoundStatement>, String> {
+) -> Vec<SqliteBoundStatement> {
     let width = step.columns.len().max(1);
     let placeholders = format!("({})", vec!["?"; width].join(","));
     let chunks = step.rows.chunks((VALUES_MAX / width).max(1));
@@ -234,82 +233,26 @@ fn chunked_statements(
         let mut values = Vec::with_capacity(rows.len() * width);
         for row in rows {
             for index in &step.columns {
-                values.push(bind_value(row[*index], step.table, *index)?);
+                values.push(bind_value(&row[*index]));
             }
         }
         let rows = vec![&*placeholders; rows.len()].join(",");
-        Ok(SqliteBoundStatement {
+        SqliteBoundStatement {
             sql: format!("{head}{rows}{tail}"),
             values,
-        })
+        }
     };
     chunks.map(statement).collect()
 }
 
-/// Converts a cell for its column, and rejects values that the column would alter.
-///
-/// Source: SQLite, "Datatypes In SQLite", section 3: a column with numeric affinity converts text
-/// that looks like a number.
-fn bind_value(
-    cell: SqlRowCell<'_>,
-    table: &SqlTargetTable,
-    index: usize,
-) -> Result<SqliteBindValue, String> {
-    let column = &table.columns[index];
-    let kind = column.spec.kind;
-    let is_number = matches!(
-        kind,
-        ColumnKind::Integer | ColumnKind::Float | ColumnKind::Decimal
-    );
-    let lossy = |description: &str| {
-        let (name, native) = (&column.spec.name, &column.spec.native);
-        Err(format!(
-            "column `{name}` of {} is declared as {native}, which would alter {description}; declare it as TEXT",
-            table.sql
-        ))
-    };
-    Ok(match cell.value(column)? {
-        SqlParameterValue::Null => SqliteBindValue::Null,
-        SqlParameterValue::Boolean(value) if kind == ColumnKind::Text => {
-            SqliteBindValue::Text(value.to_string())
-        }
-        SqlParameterValue::Boolean(value) => SqliteBindValue::Integer(i64::from(value)),
-        SqlParameterValue::Number(number) if kind == ColumnKind::Text => {
-            SqliteBindValue::Text(number.to_owned())
-        }
-        SqlParameterValue::Number(number) => {
-            if let Ok(integer) = integer_literal(number).parse() {
-                return Ok(SqliteBindValue::Integer(integer));
-            }
-            let digits = number.bytes().filter(u8::is_ascii_digit).count();
-            match number.parse::<f64>() {
-                // An `f64` holds 15 digits exactly. Values from a float source have at most 17
-                // significant digits.
-                Ok(real) if real.is_finite() && (digits <= 15 || kind == ColumnKind::Float) => {
-                    SqliteBindValue::Real(real)
-                }
-                _ => return lossy("a number with this many digits"),
-            }
-        }
-        SqlParameterValue::Text(text) if kind == ColumnKind::Float && text == "Infinity" => {
-            SqliteBindValue::Real(f64::INFINITY)
-        }
-        SqlParameterValue::Text(text) if kind == ColumnKind::Float && text == "-Infinity" => {
-            SqliteBindValue::Real(f64::NEG_INFINITY)
-        }
-        SqlParameterValue::Text(text) => {
-            let is_lossy = |number: f64| {
-                let integer = text.parse::<i64>().ok().map(|integer| integer.to_string());
-                integer.unwrap_or_else(|| number.to_string()) != *text
-            };
-            if is_number && text.trim().parse::<f64>().is_ok_and(is_lossy) {
-                return lossy("text that looks like a number");
-            }
-            SqliteBindValue::Text(text.into_owned())
-        }
-        SqlParameterValue::Json(text) => SqliteBindValue::Text(text.into_owned()),
-        SqlParameterValue::Bytes(bytes) => SqliteBindValue::Blob(bytes.into_owned()),
-    })
+fn bind_value(cell: &SqlRowCell<'_>) -> SqliteBindValue {
+    match cell.value() {
+        None => SqliteBindValue::Null,
+        Some(ExactValue::Fixed { unscaled, .. }) => SqliteBindValue::Integer(*unscaled as i64),
+        Some(ExactValue::Double(number)) => SqliteBindValue::Real(*number),
+        Some(ExactValue::Bytes(bytes)) => SqliteBindValue::Blob(bytes.to_vec()),
+        Some(value) => SqliteBindValue::Text(value.text().into_owned()),
+    }
 }
 
 fn join_columns(

@@ -5,6 +5,7 @@ use hermod_connectors_kit::connection::{
     compression::RequestCompression,
     proxy::ProxySettings,
 };
+pub use hermod_connectors_kit::value::UnsupportedValuePolicy as ClickHouseUnsupportedValue;
 use hermod_connectors_sql::{
     name::TableNameTemplate,
     sink::{SqlMapping, SqlNewColumn, config::infer_columns_edition},
@@ -17,18 +18,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use url::Url;
-
-/// What to do with a value that its column cannot hold.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum ClickHouseUnsupportedValue {
-    /// Reject the row, naming the column.
-    #[default]
-    Reject,
-    /// Write NULL instead, if the column is nullable.
-    SetNull,
-}
 
 /// Configuration for the `clickhouse` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -84,7 +73,8 @@ pub struct ClickHouseSinkConfig {
     #[schemars(title = "Schema changes", extend("x-advanced" = true))]
     pub on_schema_change: SchemaChangePolicy,
     /// How to handle a value that its column cannot hold, such as a zero date or too many digits:
-    /// `reject` makes the row a dead letter, and `set_null` writes NULL if the column is nullable.
+    /// `reject` makes the row a dead letter, `set_null` writes NULL, and `coerce` rounds excess
+    /// digits and writes NULL for anything else.
     #[serde(default)]
     #[schemars(title = "Unsupported values", extend("x-advanced" = true))]
     pub on_unsupported_value: ClickHouseUnsupportedValue,

@@ -1,11 +1,26 @@
 //! ClickHouse's column types, and how they relate to those of a source.
 
-use hermod_sdk::{Column, ColumnKind};
+use std::ops::Range;
+
+use hermod_connectors_kit::value::{Domain, ElementDomain};
+use hermod_connectors_sql::sink::widening::is_widening;
+use hermod_sdk::{Column, ColumnKind, Decimal, temporal::NANOS_PER_DAY};
 
 use super::syntax::{split_call, unquote};
 
 /// The precision of `Decimal256`.
 const DECIMAL_DIGITS_MAX: u32 = 76;
+
+/// The scale with which a decimal without a declared size starts.
+const INITIAL_SCALE: u32 = 18;
+
+/// The scale that it gets for a longer fraction. The product of two such numbers has no digit left
+/// before the point, and the server lets it overflow without an error.
+pub(super) const WIDE_SCALE: u32 = 38;
+
+/// The years 1 to 9999 and 1900 to 2299, in days since the Unix epoch.
+const WIDE_DAYS: Range<i128> = -719_162..2_932_897;
+const NARROW_DAYS: Range<i128> = -25_567..120_530;
 
 /// A column type, as far as it determines which values fit and how they are encoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -121,33 +136,71 @@ impl DataType {
     /// Returns whether the server converts every value of this type to `wider` exactly.
     pub(super) fn widens_to(&self, wider: &Self) -> bool {
         match (self, wider) {
-            _ if self == wider => false,
-            (
-                Self::Integer { bytes, is_signed },
-                Self::Integer {
-                    bytes: to,
-                    is_signed: to_signed,
+            (Self::Date, Self::Date32) => true,
+            // These have a shorter range of years.
+            (Self::DateTime64(_), Self::DateTime | Self::DateTime64(7..)) => false,
+            _ => self != wider && is_widening(&self.to_column(""), &wider.to_column("")),
+        }
+    }
+
+    /// Returns the number of digits after the point of a decimal or a timestamp.
+    pub(super) fn scale(&self) -> u32 {
+        match self {
+            Self::Decimal { scale, .. } | Self::DateTime64(scale) => *scale,
+            Self::Nullable(inner) | Self::Array(inner) => inner.scale(),
+            _ => 0,
+        }
+    }
+
+    /// Returns the values that this type stores unchanged. With `has_narrow_dates`, the server can
+    /// only work with the years 1900 to 2299.
+    pub(super) fn domain(&self, has_narrow_dates: bool) -> ElementDomain {
+        let mut domain = match self.base() {
+            Self::String => Domain::Bytes {
+                length: None,
+                is_padded: false,
+            },
+            Self::FixedString(length) => Domain::Bytes {
+                length: Some(*length as u32),
+                is_padded: true,
+            },
+            Self::Enum { labels, .. } => Domain::Labels {
+                labels: labels.iter().map(|(label, _)| label.clone()).collect(),
+                is_set: false,
+            },
+            Self::Ipv4 => Domain::IpAddress { is_v6: false },
+            Self::Ipv6 => Domain::IpAddress { is_v6: true },
+            Self::Array(item) => Domain::List {
+                element: item.domain(has_narrow_dates).into(),
+                has_dimensions: false,
+            },
+            Self::Map(key, value) => Domain::Map {
+                key: key.domain(has_narrow_dates).domain.into(),
+                value: value.domain(has_narrow_dates).into(),
+            },
+            Self::Unsupported => Domain::Unsupported,
+            scalar => Domain::of(&scalar.to_column("")),
+        };
+
+        if let Domain::Timestamp(timestamp) = &mut domain {
+            let ticks = match self.base() {
+                Self::Date => 0..1 << 16,
+                Self::DateTime => 0..1 << 32,
+                _ => i64::MIN.into()..1 << 63,
+            };
+            timestamp.limit(ticks, timestamp.unit);
+            timestamp.limit(
+                if has_narrow_dates {
+                    NARROW_DAYS
+                } else {
+                    WIDE_DAYS
                 },
-            ) => to > bytes && (*to_signed || !is_signed),
-            (Self::Integer { bytes, is_signed }, Self::Decimal { precision, scale })
-                if *bytes <= 8 =>
-            {
-                let bits = 8 * bytes - usize::from(*is_signed);
-                (1_u128 << bits).ilog10() + scale < *precision
-            }
-            (
-                Self::Decimal { precision, scale },
-                Self::Decimal {
-                    precision: to,
-                    scale: to_scale,
-                },
-            ) => to_scale >= scale && to + scale >= precision + to_scale,
-            // More digits would shorten the range of years.
-            (Self::DateTime64(digits), Self::DateTime64(to)) => to > digits && *to <= 6,
-            (Self::Float32, Self::Float64)
-            | (Self::Date, Self::Date32)
-            | (Self::DateTime, Self::DateTime64(_)) => true,
-            _ => false,
+                NANOS_PER_DAY,
+            );
+        }
+        ElementDomain {
+            domain,
+            is_nullable: self.is_nullable(),
         }
     }
 
@@ -203,6 +256,19 @@ pub(super) fn type_name(column: &Column, is_nullable: bool) -> String {
     }
 }
 
+/// Gives a decimal column without a declared size the wide scale, if that is what a value needs.
+pub(super) fn sized_for(mut column: Column, json: &str) -> Column {
+    let needs_wide_scale = Decimal::parse(json).is_some_and(|number| {
+        number.scale() > Some(INITIAL_SCALE.into())
+            && number.scale().max(number.magnitude()) <= Some(WIDE_SCALE.into())
+    });
+    if column.kind == ColumnKind::Decimal && column.size.is_none() && needs_wide_scale {
+        column.size = Some(DECIMAL_DIGITS_MAX);
+        column.scale = Some(WIDE_SCALE as i32);
+    }
+    column
+}
+
 fn base_type_name(column: &Column) -> String {
     // I12: an `Array` can hold neither NULL nor a varying number of dimensions.
     let kind = if column.list {
@@ -229,7 +295,7 @@ fn base_type_name(column: &Column) -> String {
 
 fn decimal_type_name(column: &Column) -> String {
     let (precision, scale) = match (column.size, column.scale.unwrap_or(0)) {
-        (None, _) => (DECIMAL_DIGITS_MAX, DECIMAL_DIGITS_MAX / 2),
+        (None, _) => (DECIMAL_DIGITS_MAX, INITIAL_SCALE),
         // PostgreSQL allows a scale that is negative, or exceeds the precision.
         (Some(size), scale @ ..0) => (size.saturating_add(scale.unsigned_abs()), 0),
         (Some(size), scale) => (size.max(scale.unsigned_abs()), scale.unsigned_abs()),

@@ -64,6 +64,18 @@ impl EncodedRows {
         };
 
         for table in &encoded.dependent {
+            // Its rows are encoded, and counted, again.
+            for row in rows
+                .iter()
+                .filter(|row| Arc::ptr_eq(&row.mapping.table, table))
+            {
+                encoded
+                    .findings
+                    .entry(row.mapping_index)
+                    .or_default()
+                    .replaced
+                    .clear();
+            }
             encoded
                 .buffers
                 .0
@@ -102,7 +114,9 @@ impl EncodedRows {
             let findings = self.findings.entry(index).or_default();
             findings.needed.extend(found.needed);
             findings.unknown.extend(found.unknown);
-            findings.nulled.extend(found.nulled);
+            for (detail, count) in found.replaced {
+                *findings.replaced.entry(detail).or_default() += count;
+            }
         }
     }
 
@@ -124,24 +138,18 @@ impl EncodedRows {
             return Err(RowError::AppendOnly);
         }
 
-        let buffer = self.buffers.get(&mapping.table, &[]);
-        if mapping.put_plain_row(message, &mut buffer.data).is_some() {
-            buffer.has_only_new_rows &= !is_change(message);
-            buffer.finish_row(RowStamp::new(row.version, false));
-            return Ok(());
-        }
-
         let findings = self.findings.entry(row.mapping_index).or_default();
         let is_delete = message.operation == Operation::Delete;
         let document = mapping.document.map(|format| format.body(message));
         let body = document
             .as_deref()
             .map_or_else(|| row_body(message), Cow::Borrowed);
-        let cells = match mapping.document {
+        let mut cells = match mapping.document {
             Some(_) => mapping.document_cells()?,
             None if is_delete => mapping.key_cells(&body)?,
             None => mapping.cells(&body, findings)?,
         };
+        mapping.default_nulls(message, &mut cells, findings);
         if depends_on_earlier_row(mapping, message, &cells) {
             self.add_dependent(&mapping.table);
             return Ok(());

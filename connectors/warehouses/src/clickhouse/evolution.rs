@@ -1,19 +1,22 @@
 //! Alters a table to follow its source. Every step can be repeated after an interruption.
 
+use hermod_connectors_kit::value::SourceType;
 use hermod_connectors_sql::sink::{SqlNewColumn, notices::TableNotices};
-use hermod_sdk::{Column, ConnectorError, ErrorKind, Message, RowSchema, SchemaChangePolicy};
+use hermod_sdk::{
+    Column, ColumnKind, ConnectorError, ErrorKind, Message, RowSchema, SchemaChangePolicy,
+};
 use serde_json::Value;
 
 use super::{
     client::ClickHouseClient,
     config::ClickHouseSinkConfig,
-    data_type::{DataType, type_name},
+    data_type::{DataType, WIDE_SCALE, sized_for, type_name},
     definition::{DEDUPLICATION_SETTING, TableDefinition, column_definition},
     error::{RequestError, TableError},
     fence::Fence,
     syntax::{identifier, inline_rows, literal},
     table::{TargetColumn, TargetTable},
-    value::{self, ValueNotation},
+    value,
 };
 
 /// Alters one table on behalf of a message, and keeps its description current.
@@ -60,7 +63,10 @@ impl TableEditor<'_> {
                 let wanted = DataType::for_column(column);
                 self.table.column(&column.name).is_some_and(|existing| {
                     let existing = existing.data_type.base();
-                    *existing != wanted && !existing.widens_to(&wanted)
+                    let is_rescaled = column.kind == ColumnKind::Decimal
+                        && column.size.is_none()
+                        && existing.scale() == WIDE_SCALE;
+                    *existing != wanted && !existing.widens_to(&wanted) && !is_rescaled
                 })
             });
         has_other_type || (self.table.versioning.is_some() && !self.table.has_key_of(schema))
@@ -98,17 +104,19 @@ impl TableEditor<'_> {
 
         let existing = &self.table.columns[index].data_type;
         let is_key = self.table.key.contains(&index);
-        let wider = if existing.base().widens_to(&DataType::for_column(column)) {
-            type_name(column, existing.is_nullable())
-        } else if column.dynamic
-            && self.table.is_own
-            && !is_key
-            && let Some(common) = self.common_type(index, column).await?
-        {
-            format!("Nullable({common})")
-        } else {
-            return Ok(());
-        };
+        let wanted = DataType::for_column(column);
+        let wider =
+            if existing.base().widens_to(&wanted) || self.can_rescale(index, &wanted).await? {
+                type_name(column, existing.is_nullable())
+            } else if column.dynamic
+                && self.table.is_own
+                && !is_key
+                && let Some(common) = self.common_type(index, column).await?
+            {
+                format!("Nullable({common})")
+            } else {
+                return Ok(());
+            };
 
         let change = format!("widen column `{}` to `{wider}`", column.name);
         if is_key && self.table.is_own {
@@ -124,6 +132,33 @@ impl TableEditor<'_> {
             )
             .await
         }
+    }
+
+    /// Returns whether a decimal column can give up digits before the point for the wide scale,
+    /// because no stored value has them.
+    async fn can_rescale(&self, index: usize, wanted: &DataType) -> Result<bool, RequestError> {
+        let column = &self.table.columns[index];
+        let (
+            DataType::Decimal {
+                scale: ..WIDE_SCALE,
+                ..
+            },
+            DataType::Decimal {
+                precision,
+                scale: WIDE_SCALE,
+            },
+        ) = (column.data_type.base(), wanted)
+        else {
+            return Ok(false);
+        };
+
+        let sql = format!(
+            "SELECT count() FROM {} WHERE abs(toInt256({})) >= toUInt256('1{}')",
+            self.table.name.quoted(),
+            identifier(&column.name),
+            "0".repeat((precision - WIDE_SCALE) as usize)
+        );
+        Ok(*precision == 2 * WIDE_SCALE && self.client.scan_value::<u64>(&sql).await? == 0)
     }
 
     /// Returns the type for a field whose values have had different types, if it needs another one.
@@ -142,7 +177,8 @@ impl TableEditor<'_> {
                 | (
                     DataType::Float64 | DataType::Decimal { .. },
                     DataType::Integer { .. } | DataType::Float64,
-                ) => None,
+                )
+                | (DataType::Decimal { .. }, DataType::Decimal { .. }) => None,
                 (DataType::Integer { .. }, DataType::Float64) => {
                     let sql = format!(
                         "SELECT count() FROM {} WHERE abs({}) > {}",
@@ -198,6 +234,7 @@ impl TableEditor<'_> {
         value: &Value,
         version: u128,
     ) -> Result<(), TableError> {
+        let column = &sized_for(column.clone(), &value.to_string());
         let wanted = DataType::for_column(column);
         let existing = self.table.column(&column.name);
         if self.table.is_own
@@ -245,18 +282,18 @@ impl TableEditor<'_> {
         value: &Value,
     ) -> Result<String, TableError> {
         let data_type = DataType::parse(type_name);
-        let mut notation = ValueNotation::of(column);
-        notation.has_narrow_dates = self.table.has_narrow_dates;
-
-        let mut encoded = Vec::new();
-        value::encode(&data_type, &value.to_string(), notation, &mut encoded).map_err(|cause| {
+        let json = value.to_string();
+        let domain = data_type.domain(self.table.has_narrow_dates);
+        let admitted = domain.admit(&json, SourceType::of(column)).map_err(|misfit| {
             let reason = format!(
-                "existing rows cannot get the default of column `{}`: {cause}",
+                "existing rows cannot get the default of column `{}`, which cannot hold {misfit}",
                 column.name
             );
             TableError::Unsuitable { reason }
         })?;
 
+        let mut encoded = Vec::new();
+        value::put(&mut encoded, &data_type, admitted.as_ref());
         let sql = format!(
             "SELECT toString(c0), hex(toString(c0)) FROM {}",
             inline_rows([type_name], &encoded)

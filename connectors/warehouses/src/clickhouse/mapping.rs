@@ -1,7 +1,14 @@
 //! Maps the fields of messages to the columns of their table.
 
-use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
+use hermod_connectors_kit::value::{
+    Conversion, ElementDomain, ExactValue, Misfit, Replacement, SourceType, SourceValue,
+};
 use hermod_connectors_sql::sink::{SqlNewColumn, is_complete_document};
 use hermod_sdk::{
     Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, internal::for_each_field,
@@ -10,10 +17,9 @@ use hermod_sdk::{
 
 use super::{
     config::{ClickHouseSinkConfig, ClickHouseUnsupportedValue},
-    data_type::DataType,
-    plain_row::PlainRowEncoder,
+    data_type::{DataType, sized_for},
     table::TargetTable,
-    value::{self, ValueError, ValueNotation},
+    value,
 };
 
 /// I9: the most columns or field names that one batch reports.
@@ -33,11 +39,11 @@ pub(super) enum RowError {
     UnknownField(String),
     #[error("the message lacks the key column `{0}`")]
     MissingKey(String),
-    #[error("column `{column}` has the type `{type_name}`, and {cause}")]
+    #[error("column `{column}` of type `{type_name}` cannot hold {cause}")]
     Value {
         column: String,
         type_name: String,
-        cause: ValueError,
+        cause: Misfit,
     },
     #[error(
         "rows can only be appended; updates and deletes need \
@@ -57,13 +63,20 @@ pub(super) struct MappingFindings {
     pub(super) needed: Vec<Column>,
     /// Fields that were left out.
     pub(super) unknown: BTreeSet<String>,
-    /// Columns in which NULL has replaced a value.
-    pub(super) nulled: BTreeSet<usize>,
+    /// The number of replaced values, by what has happened to them.
+    pub(super) replaced: BTreeMap<String, u64>,
     /// Columns whose unchanged value was neither in a change nor in the target.
     pub(super) missing: BTreeSet<usize>,
 }
 
 impl MappingFindings {
+    fn count(&mut self, problem: &RowError, outcome: &str) {
+        *self
+            .replaced
+            .entry(format!("{problem}, so it was {outcome}"))
+            .or_default() += 1;
+    }
+
     fn need(&mut self, column: Column) {
         if self.needed.len() < FINDINGS_MAX && !self.needed.contains(&column) {
             self.needed.push(column);
@@ -75,7 +88,8 @@ impl MappingFindings {
 struct ColumnSource {
     /// The column's index in the row schema.
     declared: Option<u16>,
-    notation: ValueNotation,
+    source_type: SourceType,
+    values: ElementDomain,
 }
 
 /// The mapping for messages that have the same source table and row schema.
@@ -83,7 +97,6 @@ pub(super) struct RowMapping {
     pub(super) table: Arc<TargetTable>,
     /// The format of the `data` column, if whole payloads are written.
     pub(super) document: Option<OutputFormat>,
-    plain: PlainRowEncoder,
     config: Arc<ClickHouseSinkConfig>,
     schema: Option<Arc<RowSchema>>,
     sources: Vec<ColumnSource>,
@@ -106,14 +119,18 @@ impl RowMapping {
         let mut required = Vec::new();
         for (index, column) in table.columns.iter().enumerate() {
             let declared = row.and_then(|row| row.column(&column.name));
-            let mut notation = declared
-                .map(|(_, source)| ValueNotation::of(source))
+            let mut source_type = declared
+                .map(|(_, source)| SourceType::of(source))
                 .unwrap_or_default();
-            notation.has_narrow_dates = table.has_narrow_dates;
-            notation.is_key = declared.is_some_and(|(_, source)| source.key) && table.merges_rows();
+            if table.merges_rows()
+                && declared.is_some_and(|(_, source)| source.key && source.kind == ColumnKind::Text)
+            {
+                source_type.conversion = Conversion::Reversible;
+            }
             sources.push(ColumnSource {
                 declared: declared.map(|(position, _)| position),
-                notation,
+                source_type,
+                values: column.data_type.domain(table.has_narrow_dates),
             });
 
             let is_dropped = row.is_some() && declared.is_none() && column.has_backfill_default();
@@ -130,10 +147,6 @@ impl RowMapping {
         }
 
         Self {
-            plain: PlainRowEncoder::new(
-                &table.columns,
-                sources.iter().map(|source| source.notation),
-            ),
             document: is_document.then_some(config.format),
             schema: row.map(|row| Arc::clone(row.shape())),
             table,
@@ -148,20 +161,6 @@ impl RowMapping {
     pub(super) fn cannot_apply(&self, message: &Message) -> bool {
         let is_change_log = self.document.is_some() && self.config.mapping.is_some();
         is_change(message) && self.table.versioning.is_none() && !is_change_log
-    }
-
-    /// Appends the values of a [plain row](super::plain_row) that depends on no earlier one. Returns
-    /// `None`, and appends nothing, for any other message.
-    pub(super) fn put_plain_row(&self, message: &Message, out: &mut Vec<u8>) -> Option<()> {
-        let is_independent = match message.operation {
-            Operation::Delete => false,
-            Operation::Update => message.before.is_none() && !self.table.has_row_id(),
-            _ => true,
-        };
-        if !is_independent || self.document.is_some() || !json_nulls(message).is_empty() {
-            return None;
-        }
-        self.plain.encode(message.payload.unparsed()?, out)
     }
 
     /// Assigns the fields of a row to the columns, and checks that none is lost or missing.
@@ -272,7 +271,10 @@ impl RowMapping {
     /// Returns the declared or inferred type of a field, or `None` if it must not alter the table.
     fn source_column(&self, name: &str, json: &str) -> Option<Column> {
         let declared = self.schema.as_ref()?.column(name).cloned();
-        Some(declared.unwrap_or_else(|| inferred_column(name, json)))
+        Some(declared.map_or_else(
+            || inferred_column(name, json),
+            |column| sized_for(column, json),
+        ))
     }
 
     /// Returns the columns that the row schema has.
@@ -353,26 +355,70 @@ impl RowMapping {
             return self.put_bytes(index, b"null", out);
         }
 
-        let start = out.len();
-        let Err(cause) = value::encode(&column.data_type, json, source.notation, out) else {
-            return Ok(());
-        };
+        let admitted = source
+            .values
+            .admit(json, source.source_type)
+            .or_else(|misfit| self.replace(index, json, misfit, findings))?;
+        value::put(out, &column.data_type, admitted.as_ref());
+        Ok(())
+    }
 
-        if cause != ValueError::Null
-            && let Some(needed) = self.source_column(&column.name, json)
+    /// Requests a wider column for a value, and applies `on_unsupported_value` in case there is none.
+    fn replace<'a>(
+        &self,
+        index: usize,
+        json: &'a str,
+        misfit: Misfit,
+        findings: &mut MappingFindings,
+    ) -> Result<Option<ExactValue<'a>>, RowError> {
+        let source = &self.sources[index];
+        if misfit != Misfit::Null
+            && let Some(needed) = self.source_column(&self.table.columns[index].name, json)
         {
             findings.need(needed);
         }
-        if self.config.on_unsupported_value == ClickHouseUnsupportedValue::SetNull
-            && column.data_type.is_nullable()
-            && !self.table.key.contains(&index)
+
+        // Changing a key could make one row replace another.
+        let is_key = self.table.merges_rows() && self.table.key.contains(&index);
+        let replacement = source
+            .values
+            .domain
+            .replace(json, source.source_type, self.config.on_unsupported_value)
+            .filter(|_| !is_key && json != "null")
+            .filter(|replacement| source.values.is_nullable || *replacement != Replacement::Null)
+            .ok_or_else(|| self.value_error(index, misfit))?;
+
+        findings.count(&self.value_error(index, misfit), replacement.outcome());
+        Ok(match replacement {
+            Replacement::Null => None,
+            Replacement::Rounded(value) => Some(value),
+        })
+    }
+
+    /// Lets the default of a column stand in for a NULL that it cannot hold, if the policy allows
+    /// replacements. In a copy, the result could not be verified.
+    pub(super) fn default_nulls(
+        &self,
+        message: &Message,
+        cells: &mut Cells<'_>,
+        findings: &mut MappingFindings,
+    ) {
+        if self.config.on_unsupported_value == ClickHouseUnsupportedValue::Reject
+            || is_change(message)
+            || self.table.versioning.is_some()
         {
-            findings.nulled.insert(index);
-            out.truncate(start);
-            value::put_default(out, &column.data_type);
-            return Ok(());
+            return;
         }
-        Err(self.value_error(index, cause))
+
+        for &index in &self.defaulted {
+            if cells[index] == Some("null") && !self.sources[index].values.is_nullable {
+                cells[index] = None;
+                findings.count(
+                    &self.value_error(index, Misfit::Null),
+                    "replaced with the default",
+                );
+            }
+        }
     }
 
     /// Returns cells that mark the columns which [`put_document`](Self::put_document) fills.
@@ -410,23 +456,21 @@ impl RowMapping {
             _ => message.ingest_time_ms / 1000 * 1000,
         };
 
-        let json = format!("\"{}\"", format_instant(i128::from(time_ms) * 1_000_000));
-        value::encode(&column.data_type, &json, self.sources[index].notation, out)
-            .map_err(|cause| self.value_error(index, cause))
+        let time = format_instant(i128::from(time_ms) * 1_000_000);
+        self.put_bytes(index, time.as_bytes(), out)
     }
 
     fn put_bytes(&self, index: usize, bytes: &[u8], out: &mut Vec<u8>) -> Result<(), RowError> {
-        let data_type = &self.table.columns[index].data_type;
-        if *data_type.base() != DataType::String {
-            return Err(self.value_error(index, ValueError::UnsupportedType));
-        }
-
-        out.extend(data_type.is_nullable().then_some(0_u8));
-        value::put_string(out, bytes);
+        let admitted = self.sources[index]
+            .values
+            .domain
+            .admit(SourceValue::Bytes(bytes), SourceType::default())
+            .map_err(|misfit| self.value_error(index, misfit))?;
+        value::put(out, &self.table.columns[index].data_type, Some(&admitted));
         Ok(())
     }
 
-    fn value_error(&self, index: usize, cause: ValueError) -> RowError {
+    fn value_error(&self, index: usize, cause: Misfit) -> RowError {
         let column = &self.table.columns[index];
         RowError::Value {
             column: column.name.clone(),

@@ -9,6 +9,7 @@ use hermod_sdk::{ConnectorError, ErrorKind, Message, Operation, SchemaChangePoli
 
 use super::{
     catalog::{Catalog, MappingKey},
+    data_type::WIDE_SCALE,
     encoder::{EncodedRows, PlannedRow},
     error::{RequestError, TableError},
     insert::Insert,
@@ -206,12 +207,21 @@ impl<'a> Routes<'a> {
                 );
                 catalog.notices.warn(message, &detail);
             }
-            for column in &findings.nulled {
+            for (detail, count) in &findings.replaced {
+                let detail = format!("in table `{}`, {detail}", table.name);
+                catalog.notices.replaced_many(message, detail, *count);
+            }
+            for column in table
+                .columns
+                .iter()
+                .filter(|column| column.data_type.scale() >= WIDE_SCALE)
+            {
                 let detail = format!(
-                    "column `{}` of table `{}` has NULL in place of a value that it cannot hold",
-                    table.columns[*column].name, table.name
+                    "column `{0}` of table `{1}` is `{2}`, whose products and quotients overflow \
+                     without an error; compute with `toDecimal256({0}, 18)`",
+                    column.name, table.name, column.type_name
                 );
-                catalog.notices.diverged(message, detail);
+                catalog.notices.warn(message, &detail);
             }
             if let Some(column) = findings.missing.first() {
                 let column = &table.columns[*column].name;

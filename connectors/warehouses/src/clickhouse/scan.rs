@@ -7,6 +7,7 @@ mod reader;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use hermod_connectors_kit::value::SourceType;
 use hermod_connectors_sql::{
     scan::target::stores_documents,
     sink::{SqlMapping, SqlNewColumn},
@@ -69,7 +70,7 @@ impl TableTarget for ClickHouseTables {
         target.name = name.to_string();
         target.discards_other_fields = config.on_new_column == SqlNewColumn::Ignore;
         target.replaces_unsupported_values =
-            config.on_unsupported_value == ClickHouseUnsupportedValue::SetNull;
+            config.on_unsupported_value != ClickHouseUnsupportedValue::Reject;
         let Some(table) = TargetTable::describe(&client, &name).await? else {
             return Ok(target);
         };
@@ -80,6 +81,20 @@ impl TableTarget for ClickHouseTables {
             .fields
             .iter()
             .map(|field| table.position(&field.name))
+            .collect();
+        target.replacements = request
+            .fields
+            .iter()
+            .map(|field| {
+                let values = table
+                    .column(&field.name)
+                    .filter(|_| !field.key)?
+                    .data_type
+                    .domain(table.has_narrow_dates);
+                values
+                    .domain
+                    .replacements(SourceType::of(field), config.on_unsupported_value)
+            })
             .collect();
         target.scan = Some(Box::new(ClickHouseTableScan::new(
             client,

@@ -5,8 +5,9 @@ use bson::{
     raw::{RawBson, RawDocumentBuf, cstr},
     spec::BinarySubtype,
 };
-use hermod_connectors_kit::text::interpolation::{
-    MessageTextTemplate, TemplateMessageContext, key,
+use hermod_connectors_kit::{
+    text::interpolation::{MessageTextTemplate, TemplateMessageContext, key},
+    value::UnsupportedValuePolicy,
 };
 use hermod_sdk::{
     Message, Operation, OutputFormat, Payload, RowSchema, SinkRecord, TargetRowId, Text,
@@ -41,6 +42,8 @@ pub(crate) struct MongodbChange<'a> {
     pub(crate) action: DocumentAction,
     /// Unchanged fields whose values the message does not include.
     pub(crate) unchanged: Vec<&'a str>,
+    /// What has happened to each value that was replaced.
+    pub(crate) replaced: Vec<String>,
 }
 
 /// The settings for mapping messages to documents.
@@ -53,6 +56,7 @@ pub(crate) struct MongodbDocumentMapper {
     layout: MongodbDocumentLayout,
     pub(crate) format: OutputFormat,
     extended_json: bool,
+    on_unsupported_value: Option<UnsupportedValuePolicy>,
 }
 
 impl MongodbDocumentMapper {
@@ -69,6 +73,7 @@ impl MongodbDocumentMapper {
             layout: config.document,
             format: config.format,
             extended_json: config.extended_json,
+            on_unsupported_value: config.on_unsupported_value,
         })
     }
 
@@ -129,10 +134,11 @@ impl MongodbDocumentMapper {
             .as_ref()
             .and_then(|(key, schema)| value::legacy_id_from_key(key, schema))
             .filter(|legacy_id| *legacy_id != id);
+        let mut replaced = Vec::new();
         let action = if deletes_document {
             DocumentAction::Delete
         } else {
-            DocumentAction::Put(self.document(message, &id, &fields)?)
+            DocumentAction::Put(self.document(message, &id, &fields, &mut replaced)?)
         };
         let is_complete =
             deletes_document || self.is_insert_only() || self.layout == MongodbDocumentLayout::Text;
@@ -150,6 +156,7 @@ impl MongodbDocumentMapper {
             is_new: message.operation == Operation::Create,
             action,
             unchanged: unchanged.collect(),
+            replaced,
         })
     }
 
@@ -209,6 +216,7 @@ impl MongodbDocumentMapper {
         message: &Message,
         id: &RawBson,
         fields: &Map<String, Value>,
+        replaced: &mut Vec<String>,
     ) -> Result<RawDocumentBuf, String> {
         let mut document = RawDocumentBuf::new();
         document.append(cstr!("_id"), id.clone());
@@ -230,7 +238,13 @@ impl MongodbDocumentMapper {
             .row()
             .filter(|_| self.format == OutputFormat::Payload);
         let schema = row.map(|row| &**row.shape());
-        value::append_fields(&mut document, fields, schema, self.extended_json)?;
+        *replaced = value::append_fields(
+            &mut document,
+            fields,
+            schema,
+            self.extended_json,
+            self.on_unsupported_value,
+        )?;
         Ok(document)
     }
 

@@ -1,6 +1,7 @@
 //! Configuration for the `mongodb` sink.
 
 use hermod_connectors_kit::text::interpolation::MessageTextTemplate;
+use hermod_connectors_kit::value::UnsupportedValuePolicy;
 use hermod_sdk::{ConfigProblems, ConnectorConfig, ConnectorError, OutputFormat};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -102,6 +103,12 @@ pub struct MongodbSinkConfig {
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub extended_json: bool,
+    /// How to handle a number with more than 34 digits, or a timestamp that is finer than
+    /// milliseconds: `reject` makes the row a dead letter, `set_null` writes null, and `coerce` drops
+    /// the excess digits. By default, such a timestamp is coerced and such a number is rejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub on_unsupported_value: Option<UnsupportedValuePolicy>,
 }
 
 fn default_collection() -> String {
@@ -122,6 +129,7 @@ impl MongodbSinkConfig {
             document: MongodbDocumentLayout::default(),
             format: OutputFormat::default(),
             extended_json: false,
+            on_unsupported_value: None,
         }
     }
 

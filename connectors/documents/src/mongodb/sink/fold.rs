@@ -25,7 +25,7 @@ enum MongodbMessageDisposition {
 pub(crate) struct FoldedMongodbBatch<'a> {
     pub(crate) changes: Vec<MongodbChange<'a>>,
     /// For each change, the index of the last message for its document.
-    last_message: Vec<usize>,
+    pub(crate) last_message: Vec<usize>,
     /// One entry per message.
     dispositions: Vec<MongodbMessageDisposition>,
 }

@@ -21,6 +21,7 @@ use crate::mongodb::{
     client::MongodbClient,
     scan::{CollectionTable, CollectionView},
     to_json::BsonJsonMode,
+    value::replacements,
 };
 
 struct MongodbTableTarget {
@@ -103,6 +104,14 @@ impl TableTarget for MongodbTableTarget {
         let columns = &table.description().columns;
         let position = |field: &Column| columns.iter().position(|own| own.name == field.name);
         target.columns = request.fields.iter().map(position).collect();
+        target.replacements = request
+            .fields
+            .iter()
+            .map(|field| {
+                let policy = config.on_unsupported_value.filter(|_| !field.key)?;
+                Some(replacements(field.clone(), policy))
+            })
+            .collect();
         target.scan = Some(Box::new(table));
         Ok(target)
     }

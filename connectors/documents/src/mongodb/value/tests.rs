@@ -11,6 +11,7 @@ fn read(text: &str, schema: Option<&RowSchema>, is_extended: bool) -> Result<Bso
         value.as_object().unwrap(),
         schema,
         is_extended,
+        None,
     )?;
     Ok(Bson::Document(document.try_into().unwrap()))
 }

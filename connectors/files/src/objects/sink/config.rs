@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use hermod_connectors_kit::text::{
     csv_records::CsvEncoderSettings, interpolation::MessageTextTemplate,
 };
+use hermod_connectors_kit::value::UnsupportedValuePolicy;
 use hermod_sdk::ConfigProblems;
 use object_store::path::Path;
 use schemars::JsonSchema;
@@ -55,6 +56,11 @@ pub(crate) struct ObjectSinkSettings {
     pub(crate) format: ObjectFormat,
     pub(crate) compression: ObjectCompression,
     pub(crate) csv: CsvEncoderSettings,
+    #[cfg_attr(
+        not(feature = "parquet"),
+        expect(dead_code, reason = "only Parquet has columns")
+    )]
+    pub(crate) on_unsupported_value: UnsupportedValuePolicy,
     /// Payload field that holds the message's time.
     pub(crate) time_field: Option<String>,
     /// Maximum number of message bytes buffered.

@@ -6,11 +6,12 @@ use async_trait::async_trait;
 use hermod_connectors_kit::text::{
     csv_records::CsvEncoderSettings, interpolation::MessageTextTemplate,
 };
+use hermod_connectors_kit::value::UnsupportedValuePolicy;
 use hermod_formats::records::{csv::check_delimiter, options};
 use hermod_sdk::{
     Batch, BatchSize, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality,
     ConnectorSpec, Dataset, DeliveryGuarantee, PreflightFinding, Sink, SinkCapabilities,
-    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, UnflushedLimits,
+    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TableNotice, UnflushedLimits,
     internal::{OutputLocator, OutputRole, SinkOutput},
 };
 use schemars::JsonSchema;
@@ -92,6 +93,12 @@ pub struct ObjectSinkConfig<S> {
     #[serde(default = "default_true")]
     #[schemars(extend("x-group" = "CSV"))]
     pub guard_formulas: bool,
+    /// Parquet: how to handle a value that its column cannot hold, such as a zero date. `reject`, the
+    /// default, makes the row a dead letter, `set_null` writes NULL, and `coerce` rounds excess digits
+    /// and writes NULL for anything else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub on_unsupported_value: Option<UnsupportedValuePolicy>,
     /// The payload field that holds the message's time, as a string (`2026-12-20T10:00:00Z`) or a
     /// Unix timestamp. Defaults to the event time from the source, or the ingest time if there is
     /// none.
@@ -145,6 +152,7 @@ impl<S: ObjectService> ObjectSinkConfig<S> {
             header: true,
             delimiter: default_delimiter(),
             guard_formulas: true,
+            on_unsupported_value: None,
             time: None,
             spool_dir: None,
             conditional_writes: true,
@@ -175,6 +183,7 @@ impl<S: ObjectService> ObjectSinkConfig<S> {
                 delimiter: self.delimiter.bytes().next().unwrap_or(b','),
                 guard_formulas: self.guard_formulas,
             },
+            on_unsupported_value: self.on_unsupported_value.unwrap_or_default(),
             time_field: self.time.clone(),
             max_bytes: self.object_bytes,
             spool_dir: self.spool_dir.clone(),
@@ -236,6 +245,10 @@ pub struct ObjectSink<S>(BufferedObjectWriter, PhantomData<fn() -> S>);
 impl<S: ObjectService> Sink for ObjectSink<S> {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
+    }
+
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        self.0.take_notices()
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

@@ -8,6 +8,7 @@ use std::{
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
+use hermod_connectors_kit::notices::TableNotices;
 use hermod_connectors_kit::text::csv_records::{CsvRecordEncoder, row};
 use hermod_sdk::{Column, Message, Operation, OutputFormat, Payload, RowSchema, Text};
 use serde_json::{Map, Value};
@@ -39,7 +40,15 @@ pub(super) enum ObjectEntry {
 
 impl ObjectEntry {
     /// Encodes a message in the configured format, or returns the reason it cannot be.
-    pub(super) fn encode(message: &Message, settings: &ObjectSinkSettings) -> Result<Self, String> {
+    #[cfg_attr(
+        not(feature = "parquet"),
+        expect(unused_variables, reason = "only Parquet replaces values")
+    )]
+    pub(super) fn encode(
+        message: &Message,
+        settings: &ObjectSinkSettings,
+        notices: &mut TableNotices,
+    ) -> Result<Self, String> {
         let format = settings.format;
         let is_delete = message.operation == Operation::Delete && message.payload.is_empty();
         let has_deletes = matches!(format, ObjectFormat::Json | ObjectFormat::Parquet);
@@ -64,7 +73,10 @@ impl ObjectEntry {
             #[cfg(feature = "parquet")]
             ObjectFormat::Parquet => {
                 let row_schema = message.row().map(|row| row.shape().clone());
-                Self::Fields(super::parquet::line(message)?, row_schema)
+                Self::Fields(
+                    super::parquet::line(message, settings.on_unsupported_value, notices)?,
+                    row_schema,
+                )
             }
             #[cfg(not(feature = "parquet"))]
             ObjectFormat::Parquet => {

@@ -27,6 +27,7 @@ fn window() -> ObjectFlushWindow {
             delimiter: b',',
             guard_formulas: true,
         },
+        on_unsupported_value: hermod_connectors_kit::value::UnsupportedValuePolicy::Reject,
         time_field: None,
         max_bytes: 1000,
         spool_dir: None,
@@ -73,7 +74,7 @@ fn add_batch(
         step = window.resume_with_lookup(existing(&name)).unwrap();
         looked_up.push(name);
     }
-    assert!(matches!(step, FlushWindowStep::Buffered(_)));
+    assert!(matches!(step, FlushWindowStep::Buffered(_, _)));
     looked_up
 }
 
@@ -184,7 +185,7 @@ fn window_limits_number_of_objects() {
     assert_eq!(close_window(&mut window).len(), 256);
     assert!(matches!(
         window.resume().unwrap(),
-        FlushWindowStep::Buffered(_)
+        FlushWindowStep::Buffered(_, _)
     ));
     assert_eq!(close_window(&mut window).len(), 44);
 }

@@ -2,9 +2,11 @@
 
 use std::{collections::HashMap, io, sync::Arc};
 
+use hermod_connectors_kit::notices::TableNotices;
 use hermod_connectors_kit::text::{interpolation::TemplateMessageContext, lines::OutcomeCollector};
 use hermod_sdk::{
-    Batch, ConnectorError, ErrorKind, SinkContext, SinkRecord, SinkWriteResult, Text, fingerprint,
+    Batch, ConnectorError, ErrorKind, SinkContext, SinkRecord, SinkWriteResult, TableNotice, Text,
+    fingerprint,
 };
 
 use super::{
@@ -33,6 +35,7 @@ pub(super) struct ObjectFlushWindow {
     progress: Option<ObjectBatchProgress>,
     /// Sequence number of the latest message.
     latest_seq: u64,
+    notices: TableNotices,
 }
 
 /// The state of a key lookup.
@@ -54,7 +57,7 @@ struct ObjectBatchProgress {
 /// The result of an operation on the window.
 pub(super) enum FlushWindowStep {
     /// The whole batch was buffered.
-    Buffered(SinkWriteResult),
+    Buffered(SinkWriteResult, Vec<TableNotice>),
     /// A new object with this key is needed, and the caller must check whether it already exists.
     NeedsLookup(String),
     /// The limit on buffered objects was reached.
@@ -87,6 +90,7 @@ impl ObjectFlushWindow {
             lookup: KeyLookupState::None,
             progress: None,
             latest_seq: 0,
+            notices: TableNotices::default(),
         }
     }
 
@@ -144,7 +148,10 @@ impl ObjectFlushWindow {
             }
             progress.next_index += 1;
         }
-        Ok(FlushWindowStep::Buffered(progress.outcomes.finish()))
+        Ok(FlushWindowStep::Buffered(
+            progress.outcomes.finish(),
+            self.notices.take(),
+        ))
     }
 
     fn route_record(&mut self, record: &SinkRecord) -> io::Result<ObjectPlacement> {
@@ -159,7 +166,10 @@ impl ObjectFlushWindow {
                 if self.settings.prefix.fixed().is_none() {
                     check_name(&self.object_name(&prefix, record.seq))?;
                 }
-                Ok((prefix, ObjectEntry::encode(message, &self.settings)?))
+                Ok((
+                    prefix,
+                    ObjectEntry::encode(message, &self.settings, &mut self.notices)?,
+                ))
             });
         let (prefix, entry) = match encoded {
             Ok(encoded) => encoded,

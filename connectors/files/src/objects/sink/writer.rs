@@ -5,7 +5,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use hermod_connectors_kit::connection::offload::{BlockingState, blocking};
-use hermod_sdk::{Batch, ConnectorError, ErrorKind, Sink, SinkContext, SinkWriteResult};
+use hermod_sdk::{
+    Batch, ConnectorError, ErrorKind, Sink, SinkContext, SinkWriteResult, TableNotice,
+};
 
 use super::{
     config::ObjectSinkSettings,
@@ -27,6 +29,7 @@ pub(crate) struct BufferedObjectWriter {
     window: BlockingState<ObjectFlushWindow, Result<FlushWindowStep, ConnectorError>>,
     /// Whether any data was found to be stored already since the last flush.
     found_existing: bool,
+    notices: Vec<TableNotice>,
 }
 
 impl BufferedObjectWriter {
@@ -42,6 +45,7 @@ impl BufferedObjectWriter {
             window: BlockingState::new(ObjectFlushWindow::new(settings.clone(), cx)),
             settings,
             found_existing: false,
+            notices: Vec::new(),
         }
     }
 
@@ -52,7 +56,10 @@ impl BufferedObjectWriter {
             .await??;
         loop {
             step = match step {
-                FlushWindowStep::Buffered(written) => return Ok(written),
+                FlushWindowStep::Buffered(written, notices) => {
+                    self.notices = notices;
+                    return Ok(written);
+                }
                 FlushWindowStep::NeedsLookup(name) => {
                     let marker = match self.bucket.head(&name).await? {
                         ObjectLookup::Found(marker) => marker,
@@ -179,6 +186,10 @@ impl Sink for BufferedObjectWriter {
                 Err(error)
             }
         }
+    }
+
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        std::mem::take(&mut self.notices)
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

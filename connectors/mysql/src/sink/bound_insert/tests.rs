@@ -1,6 +1,7 @@
 //! Compares parameters with literals on a real server, for every pair of a type and a value.
 
-use hermod_connectors_sql::{name::SqlTableName, sink::value::SqlRowCell};
+use hermod_connectors_kit::value::{SourceType, SourceValue};
+use hermod_connectors_sql::{name::SqlTableName, sink::table::SqlTableColumn};
 use hermod_sdk::Secret;
 use hermod_testkit::MariaDbTestServer;
 
@@ -143,7 +144,7 @@ async fn take_stored(session: &mut MysqlSession, column: &SqlTableColumn) -> Vec
 async fn find_differences(
     session: &mut MysqlSession,
     column_type: &str,
-    cells: &[SqlRowCell<'_>],
+    cells: &[SourceValue<'_>],
 ) -> Vec<String> {
     let create = format!("CREATE TABLE t (v {column_type}) CHARACTER SET utf8mb4");
     session.run(&create).await.unwrap();
@@ -160,14 +161,15 @@ async fn find_differences(
     let mut differences = Vec::new();
     let mut compared_values = 0;
     for cell in cells {
-        let Ok(value) = MysqlValue::from_cell(*cell, &table, column) else {
-            continue;
-        };
-        let Some(parameter) = parameter(&value, column) else {
+        let Ok(value) = column
+            .domain
+            .admit(*cell, SourceType::default())
+            .map(SqlRowCell::Value)
+        else {
             continue;
         };
         let mut parameters = MysqlParameterList::default();
-        parameters.push(parameter);
+        bind(&value, &mut parameters);
         session.send_execute(&statement, &parameters).await.unwrap();
         // The sink tries rejected parameters again as literals.
         if let Err(error) = session.read_response().await {
@@ -175,11 +177,12 @@ async fn find_differences(
             continue;
         }
         let bound = take_stored(session, column).await;
-        if !matches!(parameter, MysqlParameter::Null) {
-            compared_values += 1;
-        }
+        compared_values += 1;
 
-        let insert = format!("INSERT INTO t VALUES ({})", value.into_literal());
+        let insert = format!(
+            "INSERT INTO t VALUES ({})",
+            crate::sink::value::literal(&value)
+        );
         let expected = match session.run(&insert).await {
             Ok(()) => Ok(take_stored(session, column).await),
             Err(error) => Err(error.to_string()),
@@ -191,7 +194,7 @@ async fn find_differences(
         }
     }
 
-    assert!(compared_values > 0, "only NULL was bound for {column_type}");
+    assert!(compared_values > 0, "nothing was bound for {column_type}");
     session.run("DROP TABLE t").await.unwrap();
     differences
 }
@@ -211,9 +214,8 @@ async fn parameters_are_stored_like_literals() {
         .copied()
         .chain(strings.iter().map(String::as_str));
     let cells: Vec<_> = json
-        .map(SqlRowCell::Json)
-        .chain(BYTES.iter().copied().map(SqlRowCell::Bytes))
-        .chain([SqlRowCell::Null])
+        .map(SourceValue::Json)
+        .chain(BYTES.iter().copied().map(SourceValue::Bytes))
         .collect();
 
     let mut differences = Vec::new();

@@ -1,6 +1,7 @@
 //! Converts payload values back to the text that a SELECT returns for them.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use hermod_sdk::Decimal;
 use serde_json::Value;
 
 use super::column_type::MysqlCdcType;
@@ -8,24 +9,12 @@ use super::column_type::MysqlCdcType;
 /// Formats a decimal with exactly `scale` fractional digits. Returns `None` if it is not a plain
 /// decimal number or would have to be rounded.
 pub(crate) fn pad_decimal(text: &str, scale: usize) -> Option<String> {
-    let magnitude = text.strip_prefix('-').unwrap_or(text);
-    let (whole, fraction) = magnitude.split_once('.').unwrap_or((magnitude, ""));
-    let mut digits = whole.bytes().chain(fraction.bytes());
-    if whole.is_empty() || !digits.all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    let (whole, fraction) = (
-        whole.trim_start_matches('0'),
-        fraction.trim_end_matches('0'),
-    );
-    let is_zero = whole.is_empty() && fraction.is_empty();
-    let sign = if text.starts_with('-') && !is_zero {
-        "-"
-    } else {
-        ""
-    };
+    let number = Decimal::parse(text)
+        .filter(|_| !text.contains(['e', 'E']))?
+        .canonical()?;
+    let (whole, fraction) = number.split_once('.').unwrap_or((&number, ""));
     let point = if scale == 0 { "" } else { "." };
-    (fraction.len() <= scale).then(|| format!("{sign}{whole:0>1}{point}{fraction:0<scale$}"))
+    (fraction.len() <= scale).then(|| format!("{whole}{point}{fraction:0<scale$}"))
 }
 
 /// Returns the text of a key column's value, or `None` if the value does not suit the type. The

@@ -1,12 +1,12 @@
 //! Generates the statements that change an existing table.
 
 use hermod_connectors_sql::sink::{
-    alteration::TableAlteration, naming::name_with_hash, table::SqlTargetTable, value::SqlRowCell,
+    alteration::TableAlteration, naming::name_with_hash, table::SqlTargetTable, value::default_cell,
 };
 use hermod_sdk::{ColumnDefault, ColumnKind, ConnectorError, ErrorKind, fingerprint};
 use tokio_postgres::Client;
 
-use super::{column_type::target_type, encoding::encode_cell};
+use super::{column_type::target_type, encoding::encode};
 use crate::{name::quoted, quote::literal};
 
 /// Returns the statements for a change, which must run in one transaction.
@@ -127,9 +127,11 @@ fn default_sql(
     Ok(match default {
         ColumnDefault::Constant(value) => {
             let text = value.to_string();
-            let value = encode_cell(SqlRowCell::from_json(&text, kind), table, index);
-            let value = value.map_err(rejected)?;
-            value.map_or_else(|| "NULL".to_owned(), |value| literal(&value))
+            let column = &table.columns[index];
+            default_cell(&text, kind, column)?.value().map_or_else(
+                || "NULL".to_owned(),
+                |value| literal(&encode(value, column)),
+            )
         }
         ColumnDefault::Now if kind == ColumnKind::Date => "CURRENT_DATE".to_owned(),
         ColumnDefault::Now => "CURRENT_TIMESTAMP".to_owned(),

@@ -1,5 +1,6 @@
 //! Maps column types to and from PostgreSQL.
 
+use hermod_connectors_kit::value::{Domain, NonFinite};
 use hermod_sdk::{Column, ColumnKind, ConnectorError};
 use tokio_postgres::{Client, error::SqlState};
 
@@ -41,6 +42,58 @@ pub(crate) fn size_and_scale(
         ("int8" | "float8", _) => (Some(64), None),
         (_, ColumnKind::Other | ColumnKind::Interval) => (None, None),
         _ => (size.parse().ok(), scale.parse().ok()),
+    }
+}
+
+/// Returns the values that a column stores unchanged.
+pub(crate) fn domain(column: &Column) -> Domain {
+    let native = column.native.trim_end_matches("[]");
+    let mut domain = match column.kind {
+        ColumnKind::Interval => interval_domain(native),
+        _ if native == "money" => Domain::Money {
+            scale: column.scale,
+        },
+        _ => Domain::of(column),
+    };
+
+    match &mut domain {
+        Domain::Decimal { digits, non_finite } => {
+            *non_finite = digits.map_or(NonFinite::All, |_| NonFinite::Nan)
+        }
+        Domain::Json { has_nul, .. } => *has_nul = native == "json",
+        Domain::Text(text) => {
+            text.lacks_nul = true;
+            // These two types cut longer text silently.
+            if matches!(native, "name" | "\"char\"") {
+                text.length = Some(if native == "name" { 63 } else { 1 });
+                text.counts_bytes = true;
+            }
+        }
+        Domain::Timestamp(timestamp) => {
+            timestamp.has_infinity = true;
+            timestamp.parses_text = true;
+            timestamp.parses_zones = column.kind == ColumnKind::Instant;
+        }
+        _ => {}
+    }
+    if column.list {
+        domain.into_list(true)
+    } else {
+        domain
+    }
+}
+
+/// Parses a type such as `interval day to second(3)`.
+fn interval_domain(native: &str) -> Domain {
+    const FIELDS: [&str; 6] = ["year", "month", "day", "hour", "minute", "second"];
+
+    let (name, digits) = native.split_once('(').unwrap_or((native, ""));
+    Domain::Interval {
+        fields: FIELDS
+            .iter()
+            .position(|field| name.ends_with(field))
+            .map_or(FIELDS.len(), |last| last + 1),
+        digits: digits.trim_end_matches(')').parse().unwrap_or(6),
     }
 }
 

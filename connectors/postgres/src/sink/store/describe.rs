@@ -191,8 +191,9 @@ async fn describe_money(
 ) -> Result<(), tokio_postgres::Error> {
     let query = "SELECT CASE WHEN 1000000::money::text NOT LIKE '%.000.%' THEN scale(1::money::numeric) END";
     for column in &mut table.columns {
-        if column.spec.native == "money" {
+        if column.spec.native.trim_end_matches("[]") == "money" {
             column.spec.scale = client.query_one(query, &[]).await?.try_get(0)?;
+            column.domain = column_type::domain(&column.spec);
         }
     }
     Ok(())
@@ -246,7 +247,9 @@ fn parse_column(row: &Row) -> Result<sink::table::SqlTableColumn, tokio_postgres
     definition.native = row.try_get::<_, String>("native")?.into();
     (definition.size, definition.scale) =
         column_type::size_and_scale(kind, row.try_get("kind")?, &definition.native);
-    let mut column = sink::table::SqlTableColumn::new(definition, row.try_get("type_name")?);
+    let domain = column_type::domain(&definition);
+    let mut column =
+        sink::table::SqlTableColumn::new(definition, domain, row.try_get("type_name")?);
     column.is_nested = column.spec.list || row.try_get("is_composite")?;
     column.ignores_case = row.try_get("ignores_case")?;
     column.has_default = row.try_get("has_default")?;

@@ -1,134 +1,94 @@
 //! Encodes values in PostgreSQL's text input format.
 
-mod array;
-
 use std::{borrow::Cow, ops::Range};
 
 use bytes::Bytes;
-use hermod_connectors_sql::sink::{
-    epoch,
-    step::SqlWriteStep,
-    table::SqlTargetTable,
-    value::{SqlParameterValue, SqlRowCell, check_length, integer_literal},
-};
-use hermod_sdk::ColumnKind;
+use hermod_connectors_kit::value::ExactValue;
+use hermod_connectors_sql::sink::{step::SqlWriteStep, table::SqlTableColumn};
 
-use crate::name::quoted;
-
-/// Returns some of a write step's rows in COPY text format. Without `checks_length`, text that is
-/// too long is left for the server to reject.
-pub(crate) fn copy_rows(
-    step: &SqlWriteStep<'_>,
-    rows: Range<usize>,
-    checks_length: bool,
-) -> Result<Bytes, String> {
+/// Returns some of a write step's rows in COPY text format.
+pub(crate) fn copy_rows(step: &SqlWriteStep<'_>, rows: Range<usize>) -> Bytes {
     let mut text = Vec::with_capacity(rows.len() * 256);
     for row in step.rows.iter().take(rows.end).skip(rows.start) {
         for (position, index) in step.columns.iter().enumerate() {
             if position > 0 {
                 text.push(b'\t');
             }
-            match encode_value(row[*index], step.table, *index, checks_length)? {
-                Some(value) => escape(value.as_bytes(), &mut text),
+            match row[*index].value() {
+                Some(value) => escape(
+                    encode(value, &step.table.columns[*index]).as_bytes(),
+                    &mut text,
+                ),
                 None => text.extend_from_slice(b"\\N"),
             }
         }
         text.push(b'\n');
     }
-    Ok(text.into())
+    text.into()
 }
 
 /// Returns one column's values as an array literal.
-pub(crate) fn column_array(step: &SqlWriteStep<'_>, index: usize) -> Result<String, String> {
-    let mut text = String::from("{");
-    for (position, row) in step.rows.iter().enumerate() {
-        if position > 0 {
-            text.push(',');
+pub(crate) fn column_array(step: &SqlWriteStep<'_>, index: usize) -> String {
+    let values = step.rows.iter().map(|row| row[index].value());
+    array_literal(values, ',', |value, text| {
+        quote(&encode(value, &step.table.columns[index]), text)
+    })
+}
+
+/// Returns a value in the input format of its column's type.
+pub(super) fn encode<'a>(value: &'a ExactValue<'_>, column: &SqlTableColumn) -> Cow<'a, str> {
+    match value {
+        ExactValue::Bytes(_) => format!("\\x{}", value.text()).into(),
+        ExactValue::List(items) => {
+            // The only built-in type whose elements are separated by semicolons.
+            let separator = if column.type_name == "pg_catalog._box" {
+                ';'
+            } else {
+                ','
+            };
+            array_literal(
+                items.iter().map(Option::as_ref),
+                separator,
+                |item, text| match item {
+                    ExactValue::List(_) => text.push_str(&encode(item, column)),
+                    _ => quote(&encode(item, column), text),
+                },
+            )
+            .into()
         }
-        match encode_cell(row[index], step.table, index)? {
-            Some(value) => array::quote(&value, &mut text),
+        _ => value.text(),
+    }
+}
+
+/// Source: PostgreSQL manual, "Array Input and Output Syntax".
+fn array_literal<T>(
+    items: impl Iterator<Item = Option<T>>,
+    separator: char,
+    write: impl Fn(T, &mut String),
+) -> String {
+    let mut text = String::from("{");
+    for (position, item) in items.enumerate() {
+        if position > 0 {
+            text.push(separator);
+        }
+        match item {
+            Some(item) => write(item, &mut text),
             None => text.push_str("NULL"),
         }
     }
     text.push('}');
-    Ok(text)
+    text
 }
 
-/// Encodes a cell in the input format of its column's type; `None` is NULL.
-pub(super) fn encode_cell<'a>(
-    cell: SqlRowCell<'a>,
-    table: &SqlTargetTable,
-    index: usize,
-) -> Result<Option<Cow<'a, str>>, String> {
-    encode_value(cell, table, index, true)
-}
-
-fn encode_value<'a>(
-    cell: SqlRowCell<'a>,
-    table: &SqlTargetTable,
-    index: usize,
-    checks_length: bool,
-) -> Result<Option<Cow<'a, str>>, String> {
-    let column = &table.columns[index];
-    let (name, kind) = (&column.spec.name, column.spec.kind);
-    if let (true, SqlRowCell::Json(text) | SqlRowCell::Base64(text) | SqlRowCell::Document(text)) =
-        (column.spec.list, cell)
-        && text.starts_with('[')
-    {
-        let items: Vec<serde_json::Value> = serde_json::from_str(text)
-            .map_err(|_| format!("the array for `{name}` is not valid JSON"))?;
-        if matches!(cell, SqlRowCell::Base64(_)) {
-            return Ok(Some(array::bytea_array_literal(&items, name)?.into()));
+fn quote(item: &str, text: &mut String) {
+    text.push('"');
+    for character in item.chars() {
+        if matches!(character, '"' | '\\') {
+            text.push('\\');
         }
-        let literal = array::array_literal(&items, kind);
-        let literal = literal.map_err(|error| format!("{error} (column `{name}`)"))?;
-        if column.type_name == "pg_catalog._box" {
-            // The only built-in type whose elements are separated by semicolons.
-            let parts = literal.split('"').enumerate();
-            let parts = parts.map(|(index, part)| part.replace(',', [";", ","][index % 2]));
-            return Ok(Some(parts.collect::<Vec<_>>().join("\"").into()));
-        }
-        return Ok(Some(literal.into()));
+        text.push(character);
     }
-    // An array that JSON cannot express is a string in the server's format.
-    if let (true, SqlRowCell::Document(text)) = (column.spec.list, cell)
-        && let Ok(literal) = serde_json::from_str::<String>(text)
-    {
-        return Ok(Some(literal.into()));
-    }
-    let is_time = array::has_date(kind);
-    Ok(Some(match cell.value(column)? {
-        SqlParameterValue::Null => return Ok(None),
-        SqlParameterValue::Boolean(value) => if value { "true" } else { "false" }.into(),
-        SqlParameterValue::Number(number) if is_time => {
-            let time = epoch::format_number(number);
-            time.map_err(|error| format!("{error} (column `{name}`)"))?
-                .into()
-        }
-        SqlParameterValue::Number(number) if kind == ColumnKind::Integer => integer_literal(number),
-        SqlParameterValue::Number(number) => number.into(),
-        SqlParameterValue::Text(text) if is_time => {
-            epoch::format_numeric_text(&text).map_or(text, Cow::Owned)
-        }
-        SqlParameterValue::Text(text) if text.contains('\0') => {
-            return Err(format!(
-                "the value for the column `{name}` contains a null byte; use a column of type `bytea`"
-            ));
-        }
-        SqlParameterValue::Text(text) if checks_length => {
-            check_length(&text, column).map_err(|(reason, _)| {
-                // Suggest `text`: the next value may be longer still, and it uses no extra space.
-                format!(
-                    "{reason}; to fix it: ALTER TABLE {} ALTER COLUMN {} TYPE text",
-                    table.sql,
-                    quoted(name)
-                )
-            })?;
-            text
-        }
-        SqlParameterValue::Text(text) | SqlParameterValue::Json(text) => text,
-        SqlParameterValue::Bytes(bytes) => array::bytea_hex(&bytes).into(),
-    }))
+    text.push('"');
 }
 
 /// Writes text, escaping backslashes and the column and row delimiters.

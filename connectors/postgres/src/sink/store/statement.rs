@@ -5,6 +5,7 @@ pub(super) mod sparse;
 use std::error::Error;
 
 use bytes::BytesMut;
+use hermod_connectors_kit::value::ExactValue;
 use hermod_connectors_sql::sink::{
     history::{self, HistorySqlDialect},
     step::{SqlStatementKind, SqlWriteStep},
@@ -127,7 +128,9 @@ pub(crate) fn advance_sequences(step: &SqlWriteStep<'_>) -> Vec<PgBoundStatement
         let column =
             Some(&step.table.columns[*index]).filter(|column| column.has_copied_sequence)?;
         let values = step.rows.iter().filter_map(|row| match row[*index] {
-            SqlRowCell::Json(text) => text.parse::<i64>().ok(),
+            SqlRowCell::Value(ExactValue::Fixed { unscaled, scale: 0 }) => {
+                i64::try_from(unscaled).ok()
+            }
             _ => None,
         });
         let highest = values.max()?.to_string();
@@ -147,9 +150,7 @@ pub(crate) fn advance_sequences(step: &SqlWriteStep<'_>) -> Vec<PgBoundStatement
 }
 
 /// Returns the statements for a step that has rows.
-pub(crate) fn step_statements<'a>(
-    step: &'a SqlWriteStep<'_>,
-) -> Result<Vec<PgBoundStatement<'a>>, String> {
+pub(crate) fn step_statements<'a>(step: &'a SqlWriteStep<'_>) -> Vec<PgBoundStatement<'a>> {
     let table = own_rows(step);
     let from = unnest_sql(step);
     let join_condition = join_columns(step, " AND ", is_key, |index, name, _| {
@@ -257,10 +258,7 @@ fn fill_sql(step: &SqlWriteStep<'_>, from: &str) -> String {
 }
 
 /// Binds a step's columns to each of its statements.
-fn bind<'a>(
-    step: &'a SqlWriteStep<'_>,
-    sql: Vec<String>,
-) -> Result<Vec<PgBoundStatement<'a>>, String> {
+fn bind<'a>(step: &'a SqlWriteStep<'_>, sql: Vec<String>) -> Vec<PgBoundStatement<'a>> {
     let rows_min = match step.action {
         SqlStatementKind::DeleteMatching { .. } => step.rows.len() as u64,
         _ => 0,
@@ -270,18 +268,18 @@ fn bind<'a>(
             let values = step
                 .columns
                 .iter()
-                .map(|index| column_array(step, *index).map(PgTextParam));
-            let mut values = values.collect::<Result<Vec<_>, String>>()?;
+                .map(|index| PgTextParam(column_array(step, *index)));
+            let mut values = values.collect::<Vec<_>>();
             if sparse::is_sparse(step) {
                 values.push(sparse::presence_array(step));
             }
             let target = Some((step.table, &step.columns[..]));
-            Ok(PgBoundStatement {
+            PgBoundStatement {
                 sql,
                 values,
                 target,
                 rows_min,
-            })
+            }
         })
         .collect()
 }

@@ -64,9 +64,7 @@ impl PgStoreConnection {
                 if step.action == SqlStatementKind::Fill {
                     self.execute(&lift_timeout_sql(self.timeout)).await?;
                 }
-                pending.extend(
-                    statement::step_statements(step).map_err(SqlTransactionError::rejected)?,
-                );
+                pending.extend(statement::step_statements(step));
             }
 
             pending.extend(statement::advance_sequences(step));
@@ -121,13 +119,6 @@ impl PgStoreConnection {
             return Err(SqlTransactionError::NeedsFallback);
         }
 
-        // A configured table is described only once, and may have been widened since.
-        let checks_length = self.configured.is_none();
-        let encode = |first| {
-            encoding::copy_rows(step, first..first + COPY_CHUNK_ROWS, checks_length)
-                .map_err(SqlTransactionError::rejected)
-        };
-        let first_chunk = encode(0)?;
         let mut copy = match open_copy {
             Some(copy) => copy,
             None => {
@@ -137,9 +128,10 @@ impl PgStoreConnection {
         };
 
         let failed = |error| write_error(error, step.table, &step.columns);
-        copy.send(first_chunk).await.map_err(failed)?;
-        for first in (COPY_CHUNK_ROWS..step.rows.len()).step_by(COPY_CHUNK_ROWS) {
-            copy.send(encode(first)?).await.map_err(failed)?;
+        for first in (0..step.rows.len()).step_by(COPY_CHUNK_ROWS) {
+            copy.send(encoding::copy_rows(step, first..first + COPY_CHUNK_ROWS))
+                .await
+                .map_err(failed)?;
         }
         Ok(copy)
     }

@@ -1,10 +1,9 @@
 //! Maintains the offset table in databases that are accessed through plain SQL text.
 
-use std::fmt::Write as _;
-
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_connectors_kit::offset::{LockedSqlOffset, fenced, from_db_integer, to_db_integer};
+use hermod_connectors_kit::value::ExactValue;
 use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext, SinkOwnership, Text,
 };
@@ -313,12 +312,5 @@ pub fn update_offset_sql<C: SqlTextClient>(
 
 /// Formats bytes as a SQL hexadecimal literal.
 pub fn hex_literal(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(3 + 2 * bytes.len());
-    text.push_str("x'");
-    for byte in bytes {
-        // Writing to a `String` cannot fail.
-        write!(text, "{byte:02x}").ok();
-    }
-    text.push('\'');
-    text
+    format!("x'{}'", ExactValue::Bytes(bytes.into()).text())
 }

@@ -1,5 +1,6 @@
 //! Configuration shared by the SQL sinks.
 
+pub use hermod_connectors_kit::value::UnsupportedValuePolicy as SqlUnsupportedValue;
 use hermod_sdk::{
     Column, ColumnKind, OutputFormat, SchemaChangePolicy, SinkCapabilities, TableEventKind,
 };
@@ -73,20 +74,6 @@ pub enum SqlDelete {
     Ignore,
     /// Keep the row and set its `_deleted` column to true.
     Mark,
-}
-
-/// What to do with a value that its column cannot hold, even when widened.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum SqlUnsupportedValue {
-    /// Reject the row, naming the column.
-    #[default]
-    Reject,
-    /// Write NULL instead.
-    SetNull,
-    /// Round a value that has too many fractional digits, and write NULL for any other.
-    Coerce,
 }
 
 /// The kind of database that a sink writes to.

@@ -5,6 +5,7 @@
 
 mod statement;
 
+use hermod_connectors_kit::value::{Domain, ExactValue};
 use hermod_sdk::{
     CaptureMethod, ColumnKind, ConfigProblems, ConnectorError, ErrorKind, Message, MessageMetadata,
 };
@@ -168,7 +169,7 @@ pub struct HistoryColumns {
 }
 
 /// Returns the time of a message's change, in milliseconds since the Unix epoch.
-pub(crate) fn change_time_ms(message: &Message) -> i64 {
+fn change_time_ms(message: &Message) -> i64 {
     message.event_time_ms.unwrap_or(message.ingest_time_ms)
 }
 
@@ -189,6 +190,19 @@ pub(crate) fn valid_to_cell(message: &Message) -> SqlRowCell<'static> {
     } else {
         SqlRowCell::Null
     }
+}
+
+/// Returns the start of a version's validity. As text it has a fixed width, so that it sorts.
+pub(crate) fn valid_from_cell(message: &Message, domain: &Domain) -> SqlRowCell<'static> {
+    let millis = i128::from(change_time_ms(message));
+    if matches!(domain, Domain::Timestamp(_)) {
+        return SqlRowCell::Value(ExactValue::Timestamp(millis * 1_000_000));
+    }
+
+    let second = hermod_sdk::temporal::format_date_time(millis.div_euclid(1000) * 1_000_000_000);
+    SqlRowCell::Value(ExactValue::Text(
+        format!("{second}.{:03}Z", millis.rem_euclid(1000)).into(),
+    ))
 }
 
 /// Database-specific SQL for history statements. The incoming rows have the alias `s`, and the

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_connectors_kit::value::Domain;
 use hermod_sdk::{ColumnKind, Dataset, Message, RowSchema};
 
 use super::history::HistoryColumns;
@@ -13,6 +14,8 @@ use crate::name::SqlTableName;
 pub struct SqlTableColumn {
     /// Name, kind, size, native type and key membership.
     pub spec: hermod_sdk::Column,
+    /// The values that it stores unchanged.
+    pub domain: Domain,
     /// The type name used in the sink's statements.
     pub type_name: String,
     /// Whether its values are composite, so that an array of them is not an array of scalars.
@@ -42,9 +45,10 @@ pub enum ColumnWritability {
 
 impl SqlTableColumn {
     /// Creates a plain, writable column.
-    pub fn new(spec: hermod_sdk::Column, type_name: String) -> Self {
+    pub fn new(spec: hermod_sdk::Column, domain: Domain, type_name: String) -> Self {
         Self {
             spec,
+            domain,
             type_name,
             is_nested: false,
             has_default: false,

@@ -153,15 +153,17 @@ impl RowChangeKey {
             |index: &usize| matches!(change.cells[*index], SqlRowCell::Absent | SqlRowCell::Null);
         let (mut exact, mut normalized) = (Vec::new(), Vec::new());
         if !change.mapping.is_insert_only() && !table.key.iter().any(is_missing) {
-            for index in &table.key {
-                change.cells[*index].add_to_key(&mut exact);
+            for value in table
+                .key
+                .iter()
+                .filter_map(|index| change.cells[*index].value())
+            {
+                let text = value.text();
+                exact.extend_from_slice(text.as_bytes());
+                exact.push(0);
                 // Delimit by length, because a value could contain any separator.
                 exact.extend_from_slice(&exact.len().to_be_bytes());
-                key_normalization::append_normalized(
-                    change.cells[*index],
-                    &table.columns[*index],
-                    &mut normalized,
-                );
+                key_normalization::append_normalized(value, &text, &mut normalized);
             }
         }
         Self { exact, normalized }
@@ -321,7 +323,7 @@ impl<'a> TableChangeGroup<'a> {
             _ => {
                 for (cell, new) in row.cells.to_mut().iter_mut().zip(&change.cells) {
                     if *new != SqlRowCell::Absent {
-                        *cell = *new;
+                        cell.clone_from(new);
                     }
                 }
             }

@@ -2,19 +2,17 @@
 
 use std::sync::Arc;
 
+use hermod_connectors_kit::value::{Conversion, Domain, SourceType, TextDomain};
 use hermod_sdk::{Column, ColumnKind, Message, Operation, TargetRowId, internal::for_each_field};
 
-use super::{
-    key_normalization::append_normalized,
-    selection::{SelectedValue, select_values},
-};
+use super::{key_normalization::append_normalized, selection::select_values};
 use crate::{
     name::SqlTableName,
     sink::model::{
         config::{SqlMapping, SqlWriteSettings},
         configured::ConfiguredTable,
         table::{SqlTableColumn, SqlTargetTable},
-        value::{SqlRowCell, unquoted},
+        value::RawCell,
     },
 };
 
@@ -45,7 +43,11 @@ impl RowKeySource {
                 .inferred_key()
                 .into_iter()
                 .map(|field| {
-                    SqlTableColumn::new(Column::new(field, ColumnKind::Text), String::new())
+                    SqlTableColumn::new(
+                        Column::new(field, ColumnKind::Text),
+                        any_text(),
+                        String::new(),
+                    )
                 })
                 .collect(),
             None => Vec::new(),
@@ -73,7 +75,7 @@ impl RowKeySource {
             Self::MessageId(name) => Some(TargetRowId::new(name, &message.id)),
             Self::Configured(configured) => {
                 let values = select_values(configured, message, false).ok()?;
-                let cells: Vec<_> = values.iter().map(SelectedValue::cell).collect();
+                let cells: Vec<_> = values.iter().map(|value| value.cell().0).collect();
                 row_id(&configured.table.name, &configured.table.columns, &cells)
             }
             Self::Fields(name, columns) => {
@@ -91,6 +93,10 @@ impl RowKeySource {
     }
 }
 
+fn any_text() -> Domain {
+    Domain::Text(TextDomain::default())
+}
+
 fn key_columns(table: &SqlTargetTable) -> Vec<SqlTableColumn> {
     table
         .key
@@ -100,13 +106,13 @@ fn key_columns(table: &SqlTargetTable) -> Vec<SqlTableColumn> {
 }
 
 /// Finds each column's field, preferring the one whose name also has the same case.
-fn key_cells<'a>(columns: &[SqlTableColumn], body: &'a [u8]) -> Option<Vec<SqlRowCell<'a>>> {
-    let mut cells = vec![SqlRowCell::Absent; columns.len()];
+fn key_cells<'a>(columns: &[SqlTableColumn], body: &'a [u8]) -> Option<Vec<RawCell<'a>>> {
+    let mut cells = vec![RawCell::Absent; columns.len()];
     for_each_field(body, |name, json| {
         for (cell, column) in cells.iter_mut().zip(columns) {
             let own = &*column.spec.name;
-            if own == name || (*cell == SqlRowCell::Absent && own.eq_ignore_ascii_case(&name)) {
-                *cell = SqlRowCell::from_json(json, ColumnKind::Other);
+            if own == name || (*cell == RawCell::Absent && own.eq_ignore_ascii_case(&name)) {
+                *cell = RawCell::from_json(json);
             }
         }
     })
@@ -117,22 +123,25 @@ fn key_cells<'a>(columns: &[SqlTableColumn], body: &'a [u8]) -> Option<Vec<SqlRo
 fn row_id(
     table: &SqlTableName,
     columns: &[SqlTableColumn],
-    cells: &[SqlRowCell<'_>],
+    cells: &[RawCell<'_>],
 ) -> Option<TargetRowId> {
     let mut key = Vec::new();
     for (cell, column) in cells.iter().zip(columns) {
-        let is_exact = column.spec.kind == ColumnKind::Text && !column.ignores_case;
-        let text = match *cell {
-            SqlRowCell::Absent | SqlRowCell::Null => return None,
-            SqlRowCell::Json(json) if is_exact && json.starts_with('"') => unquoted(json),
-            SqlRowCell::Json(text) | SqlRowCell::Text(text) if is_exact => text.into(),
-            cell => {
-                append_normalized(cell, column, &mut key);
-                continue;
-            }
-        };
-        key.extend_from_slice(text.as_bytes());
-        key.push(0);
+        // A key that its column cannot hold yet is identified by its spelling.
+        let raw = *cell.value()?;
+        let source = SourceType::default().with_conversion(Conversion::Rounding);
+        let value = column
+            .domain
+            .admit(raw, source)
+            .or_else(|_| any_text().admit(raw, source))
+            .ok()?;
+
+        if column.spec.kind == ColumnKind::Text && !column.ignores_case {
+            key.extend_from_slice(value.text().as_bytes());
+            key.push(0);
+        } else {
+            append_normalized(&value, &value.text(), &mut key);
+        }
     }
     (!key.is_empty()).then(|| TargetRowId::new(table, key))
 }

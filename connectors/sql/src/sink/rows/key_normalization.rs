@@ -5,121 +5,20 @@
 //! for certain. Keys with the same normalized form may be equal, and keys with different forms are
 //! not.
 
-use std::borrow::Cow;
-
-use hermod_sdk::ColumnKind;
+use hermod_connectors_kit::value::ExactValue;
+use hermod_sdk::Decimal;
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
-use crate::sink::model::{
-    epoch,
-    table::SqlTableColumn,
-    timestamp::{self as spelled, normalize_to_utc},
-    value::{SqlRowCell, unquoted},
-};
-
-/// Numbers with more digits than this are not normalized.
-const DIGITS_MAX: i32 = 400;
-
-/// Appends the normalized form of a cell in the given column.
-pub(crate) fn append_normalized(cell: SqlRowCell<'_>, column: &SqlTableColumn, out: &mut Vec<u8>) {
-    let text = match cell {
-        SqlRowCell::Absent | SqlRowCell::Null => Cow::Borrowed(""),
-        SqlRowCell::Json(text) | SqlRowCell::Base64(text) if text.starts_with('"') => {
-            unquoted(text)
+/// Appends the normalized form of a value, given its text. Most types have only one.
+pub(crate) fn append_normalized(value: &ExactValue<'_>, text: &str, out: &mut Vec<u8>) {
+    let canonical = match value {
+        ExactValue::Numeral(_) | ExactValue::Single(_) | ExactValue::Double(_) => {
+            Decimal::parse(text).and_then(|number| number.canonical())
         }
-        SqlRowCell::Json(text)
-        | SqlRowCell::Base64(text)
-        | SqlRowCell::Document(text)
-        | SqlRowCell::QuotedDocument(text)
-        | SqlRowCell::Text(text) => Cow::Borrowed(text),
-        SqlRowCell::Time(ms) => Cow::Owned(spelled::format_millis(ms)),
-        SqlRowCell::Bytes(bytes) => {
-            out.extend_from_slice(bytes);
-            out.push(0);
-            return;
-        }
+        _ => None,
     };
-    match column.spec.kind {
-        ColumnKind::Bytes => out.extend_from_slice(text.as_bytes()),
-        ColumnKind::Boolean
-        | ColumnKind::Integer
-        | ColumnKind::Unsigned
-        | ColumnKind::Decimal
-        | ColumnKind::Float => match &*text {
-            "true" => out.push(b'1'),
-            "false" => out.push(b'0'),
-            text => out.extend_from_slice(normalize_number(text).as_bytes()),
-        },
-        ColumnKind::Date | ColumnKind::DateTime | ColumnKind::Instant => {
-            let starts_number = |c: char| c.is_ascii_digit() || c == '-';
-            let is_number =
-                matches!(cell, SqlRowCell::Json(json) if json.starts_with(starts_number));
-            append_timestamp(&text, is_number, out);
-        }
-        ColumnKind::Uuid => {
-            let digits = text.bytes().filter(u8::is_ascii_alphanumeric);
-            out.extend(digits.map(|digit| digit.to_ascii_lowercase()));
-        }
-        _ => append_text(&text, out),
-    }
+    append_text(canonical.as_deref().unwrap_or(text), out);
     out.push(0);
-}
-
-/// Rewrites a number without an exponent or insignificant zeros. Other text is returned unchanged.
-fn normalize_number(text: &str) -> Cow<'_, str> {
-    let text = text.trim();
-    let is_plain = text.bytes().all(|byte| byte.is_ascii_digit()) && !text.starts_with('0');
-    if is_plain {
-        return Cow::Borrowed(text);
-    }
-    canonical_decimal(text).map_or(Cow::Borrowed(text), Cow::Owned)
-}
-
-fn canonical_decimal(text: &str) -> Option<String> {
-    let (sign, magnitude) = match text.strip_prefix('-') {
-        Some(rest) => ("-", rest),
-        None => ("", text.strip_prefix('+').unwrap_or(text)),
-    };
-    let (digits, exponent) = magnitude.split_once(['e', 'E']).unwrap_or((magnitude, "0"));
-    let (integer, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    let digits = format!("{integer}{fraction}");
-    if digits.is_empty() || !digits.bytes().all(|digit| digit.is_ascii_digit()) {
-        return None;
-    }
-    let exponent: i32 = exponent.parse().ok()?;
-    // Number of digits before the decimal point.
-    let point = exponent.checked_add(i32::try_from(integer.len()).ok()?)?;
-    if !(-DIGITS_MAX..=DIGITS_MAX).contains(&point) {
-        return None;
-    }
-    let leading_zeros = "0".repeat(usize::try_from(-point).unwrap_or_default());
-    let point = usize::try_from(point).unwrap_or_default();
-    let digits = format!("{leading_zeros}{digits:0<point$}");
-    let (integer, fraction) = digits.split_at(point);
-    let (integer, fraction) = (
-        integer.trim_start_matches('0'),
-        fraction.trim_end_matches('0'),
-    );
-    Some(match (integer, fraction) {
-        ("", "") => "0".to_owned(),
-        (integer, "") => format!("{sign}{integer}"),
-        (integer, fraction) => format!("{sign}{integer}.{fraction}"),
-    })
-}
-
-/// Appends the digits of a timestamp in UTC without trailing zeros, so that a date equals its
-/// midnight.
-fn append_timestamp(text: &str, is_number: bool, out: &mut Vec<u8>) {
-    let time = if is_number {
-        epoch::format_number(text).ok()
-    } else {
-        epoch::format_numeric_text(text)
-    };
-    let time = time.map(|time| time.trim_end_matches("+00").to_owned());
-    let time = time.unwrap_or_else(|| normalize_to_utc(text));
-    let digits: Vec<u8> = time.bytes().filter(u8::is_ascii_digit).collect();
-    let zeros = digits.iter().rev().take_while(|digit| **digit == b'0');
-    out.extend_from_slice(&digits[..digits.len() - zeros.count()]);
 }
 
 /// Appends text with case, accents and trailing spaces removed.
@@ -146,12 +45,18 @@ fn append_text(text: &str, out: &mut Vec<u8>) {
 
 #[cfg(test)]
 mod tests {
+    use hermod_connectors_kit::value::{Domain, SourceType, SourceValue};
+    use hermod_sdk::{Column, ColumnKind};
+
     use super::*;
 
     fn normalized(text: &str, kind: ColumnKind) -> Vec<u8> {
-        let column = SqlTableColumn::new(hermod_sdk::Column::new("c", kind), String::new());
+        let domain = Domain::of(&Column::new("c", kind));
+        let value = domain
+            .admit(SourceValue::Json(text), SourceType::default())
+            .unwrap();
         let mut out = Vec::new();
-        append_normalized(SqlRowCell::Json(text), &column, &mut out);
+        append_normalized(&value, &value.text(), &mut out);
         out
     }
 
@@ -160,7 +65,7 @@ mod tests {
         for (kind, equivalent) in [
             (
                 ColumnKind::Integer,
-                &["5", "5.0", "\"5\"", "5e0", "0.5e1", "500E-2", "\"+05\""][..],
+                &["5", "5.0", "\"5\"", "5e0", "0.5e1", "500E-2"][..],
             ),
             (ColumnKind::Integer, &["0", "-0", "0.00", "false"]),
             (ColumnKind::Decimal, &["-0.05", "-5e-2", "-0.050"]),

@@ -8,9 +8,8 @@ mod role;
 
 use std::{borrow::Cow, collections::HashSet, sync::Arc};
 
-use hermod_sdk::{
-    Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, TableEvent, Text,
-};
+use hermod_connectors_kit::value::SourceValue;
+use hermod_sdk::{Column, Message, Operation, OutputFormat, RowSchema, TableEvent, Text};
 
 use super::{
     change::{RowOperation, SqlRowChange},
@@ -31,7 +30,7 @@ use crate::{
             history,
             notices::TableNotices,
             table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
-            value::SqlRowCell,
+            value::{RawCell, SqlRowCell},
         },
         schema::{
             create::is_bookkeeping,
@@ -59,8 +58,8 @@ pub(crate) struct SqlTableMapping {
     fields: Vec<MappedField>,
     /// For each table column, whether a complete row has a value for it.
     pub(crate) expected: Vec<bool>,
-    /// The columns that may be unable to store a value, by index.
-    checks: Vec<(usize, ColumnCheck)>,
+    /// For each table column, what is known about its values.
+    checks: Vec<ColumnCheck>,
     /// The columns that become NULL if a document lacks their field.
     cleared_columns: Vec<usize>,
     /// The columns that could not be added or altered, each with the reason.
@@ -127,8 +126,6 @@ fn mapped_fields(
         let field = |(index, column): (usize, &SqlTableColumn)| MappedField {
             name: column.spec.name.clone(),
             column: Some(index).filter(is_writable),
-            kind: ColumnKind::Other,
-            quotes_documents: false,
         };
         return table.columns.iter().enumerate().map(field).collect();
     };
@@ -136,14 +133,6 @@ fn mapped_fields(
     let field = |(column, name): (&Column, String)| MappedField {
         name: column.name.clone(),
         column: table.position(&name).filter(is_writable),
-        kind: column.kind,
-        // I12: MariaDB's `JSON` is an alias of `longtext`, and its binlog does not tell them apart.
-        quotes_documents: column.kind == ColumnKind::Text
-            && column.native == "longtext"
-            && table.position(&name).is_some_and(|index| {
-                let target = &table.columns[index].spec;
-                target.kind == ColumnKind::Json && !target.list
-            }),
     };
     row_schema.columns().iter().zip(names).map(field).collect()
 }
@@ -162,24 +151,21 @@ fn cleared_columns(known: &KnownTable, settings: &SqlWriteSettings) -> Vec<usize
     (0..known.table.columns.len()).filter(is_cleared).collect()
 }
 
-/// Returns whether a complete row has a value for each column, and the checks of those that may be
-/// unable to store it.
+/// Returns whether a complete row has a value for each column, and the check of each.
 fn column_checks(
     known: &KnownTable,
     sources: &[Option<&Column>],
     is_typed: bool,
     settings: &SqlWriteSettings,
-) -> (Vec<bool>, Vec<(usize, ColumnCheck)>) {
+) -> (Vec<bool>, Vec<ColumnCheck>) {
     let (mut expected, mut checks) = (Vec::new(), Vec::new());
     for (index, column) in known.table.columns.iter().enumerate() {
         expected.push(column.is_required() || sources[index].is_some());
         let name = &*column.spec.name;
         let mixes_types = is_typed
             && (has_name(&known.state.inferred, name) || has_name(&known.state.outdated, name));
-        let check = ColumnCheck::new(&column.spec, sources[index], mixes_types, settings);
-        if settings.mapping == SqlMapping::Auto && check.is_needed(&column.spec) {
-            checks.push((index, check));
-        }
+        let source = sources[index].filter(|_| settings.mapping == SqlMapping::Auto);
+        checks.push(ColumnCheck::new(source, mixes_types, settings.dialect));
     }
     (expected, checks)
 }
@@ -301,7 +287,7 @@ impl SqlTableMapping {
             || (message.operation == Operation::Update && !self.insert_only)
             || self.table.versions.is_some();
         // A step may supply a key that the row schema lacks.
-        let lacks_key = |index: &usize| cells[*index] == SqlRowCell::Absent;
+        let lacks_key = |index: &usize| cells[*index] == RawCell::Absent;
         let old_row = if is_changed && self.is_keyless && self.table.key.iter().all(lacks_key) {
             Some(self.old_row(message, body, &mut cells, findings)?)
         } else {
@@ -311,7 +297,7 @@ impl SqlTableMapping {
             // Only the key matters for a delete.
             for (index, cell) in cells.iter_mut().enumerate() {
                 if !self.table.key.contains(&index) {
-                    *cell = SqlRowCell::Absent;
+                    *cell = RawCell::Absent;
                 }
             }
         } else {
@@ -322,10 +308,11 @@ impl SqlTableMapping {
             self.check_key(is_delete, &cells)?;
             self.check_moved_key(message, &cells, findings);
         }
-        self.conform(message, &mut cells, findings)?;
         if let Some(soft_delete_column) = self.soft_delete_column {
-            cells[soft_delete_column] = SqlRowCell::Json(if is_delete { "true" } else { "false" });
+            cells[soft_delete_column] =
+                RawCell::from_json(if is_delete { "true" } else { "false" });
         }
+        let mut cells = self.conform(message, &cells, findings)?;
         self.set_validity(message, &mut cells);
         let operation = match (is_delete, self.on_delete) {
             (true, SqlDelete::Mark) => RowOperation::SoftDelete,
@@ -374,7 +361,7 @@ impl SqlTableMapping {
         &self,
         message: &'a Message,
         body: &'a [u8],
-        new_row: &mut [SqlRowCell<'a>],
+        new_row: &mut [RawCell<'a>],
         findings: &mut DecodeFindings<'_>,
     ) -> Result<Vec<SqlRowCell<'a>>, String> {
         let incomplete = |missing: &str| {
@@ -388,43 +375,42 @@ impl SqlTableMapping {
             Operation::Delete => body,
             _ => message.before.as_deref().unwrap_or(&b"{}"[..]),
         };
-        let mut cells = vec![SqlRowCell::Absent; self.table.columns.len()];
+        let mut cells = vec![RawCell::Absent; self.table.columns.len()];
         parse_fields(&self.fields, image, &mut cells)?;
         for field in &self.fields {
             let Some(index) = field.column else { continue };
-            if cells[index] == SqlRowCell::Absent {
+            if cells[index] == RawCell::Absent {
                 return Err(incomplete(&format!("column `{}`", field.name)));
             }
-            if new_row[index] == SqlRowCell::Absent {
+            if new_row[index] == RawCell::Absent {
                 new_row[index] = cells[index];
             }
         }
-        if cells.iter().all(|cell| *cell == SqlRowCell::Absent) {
+        if cells.iter().all(|cell| *cell == RawCell::Absent) {
             return Err(incomplete("all of its columns"));
         }
-        self.conform(message, &mut cells, findings)?;
         let (names, row) = (message.before_json_nulls(), message.row());
         let deleted = row.filter(|_| message.operation == Operation::Delete);
         let indexes = deleted.map_or(&[][..], |row| row.json_nulls());
         for (field, at) in self.fields.iter().zip(0..) {
             let is_marked = indexes.contains(&at) || names.iter().any(|name| **name == *field.name);
             if let Some(index) = field.column.filter(|_| is_marked)
-                && cells[index] == SqlRowCell::Null
+                && cells[index] == RawCell::Null
             {
-                cells[index] = SqlRowCell::JSON_NULL;
+                cells[index] = RawCell::JSON_NULL;
             }
         }
-        Ok(cells)
+        self.conform(message, &cells, findings)
     }
 
     /// I12: a field that was removed from a document must not keep its old value.
-    fn clear_removed_fields(&self, message: &Message, cells: &mut [SqlRowCell<'_>]) {
+    fn clear_removed_fields(&self, message: &Message, cells: &mut [RawCell<'_>]) {
         if self.cleared_columns.is_empty() || !documents::is_complete(message) {
             return;
         }
         for index in &self.cleared_columns {
-            if cells[*index] == SqlRowCell::Absent {
-                cells[*index] = SqlRowCell::Null;
+            if cells[*index] == RawCell::Absent {
+                cells[*index] = RawCell::Null;
             }
         }
     }
@@ -439,7 +425,7 @@ impl SqlTableMapping {
     fn check_fields(
         &self,
         body: &[u8],
-        cells: &[SqlRowCell<'_>],
+        cells: &[RawCell<'_>],
         unmatched: &ExtraFields<'_>,
         findings: &mut DecodeFindings<'_>,
     ) -> Result<(), String> {
@@ -458,7 +444,7 @@ impl SqlTableMapping {
             }
         }
         // I13: a row without columns makes an invalid statement, which would block the sink.
-        if cells.iter().all(|cell| *cell == SqlRowCell::Absent) {
+        if cells.iter().all(|cell| *cell == RawCell::Absent) {
             return Err(unmatched::no_match_reason(&self.table, body));
         }
         if self.alters_columns || unmatched.is_empty() {
@@ -487,18 +473,13 @@ impl SqlTableMapping {
 
     /// Writes an extra field to the column with its name, ignoring case, unless another field has
     /// filled it. Returns whether the field is accounted for.
-    fn place_extra_field<'a>(
-        &self,
-        name: &str,
-        text: &'a str,
-        cells: &mut [SqlRowCell<'a>],
-    ) -> bool {
+    fn place_extra_field<'a>(&self, name: &str, text: &'a str, cells: &mut [RawCell<'a>]) -> bool {
         let Some(index) = self.extra_column(name) else {
             return false;
         };
-        let is_free = cells[index] == SqlRowCell::Absent;
+        let is_free = cells[index] == RawCell::Absent;
         if is_free && self.table.columns[index].writability != ColumnWritability::Never {
-            cells[index] = SqlRowCell::from_json(text, ColumnKind::Other);
+            cells[index] = RawCell::from_json(text);
         }
         is_free
     }
@@ -509,15 +490,15 @@ impl SqlTableMapping {
         &self,
         message: &'a Message,
         body: &'a [u8],
-    ) -> Result<(Vec<SqlRowCell<'a>>, ExtraFields<'a>), String> {
+    ) -> Result<(Vec<RawCell<'a>>, ExtraFields<'a>), String> {
         let mut extra_fields = ExtraFields::new();
-        let mut cells = vec![SqlRowCell::Absent; self.table.columns.len()];
+        let mut cells = vec![RawCell::Absent; self.table.columns.len()];
         if self.kind == SqlMapping::Document {
             for (index, column) in self.table.columns.iter().enumerate() {
                 cells[index] = match &*column.spec.name {
-                    "id" => SqlRowCell::Text(&message.id),
-                    "data" => SqlRowCell::Bytes(body),
-                    _ => SqlRowCell::Absent,
+                    "id" => RawCell::Value(SourceValue::Text(&message.id)),
+                    "data" => RawCell::Value(SourceValue::Bytes(body)),
+                    _ => RawCell::Absent,
                 };
             }
         } else {
@@ -532,9 +513,9 @@ impl SqlTableMapping {
                 let field = self.fields.get(usize::from(*index));
                 // A workflow may have replaced or removed the value.
                 if let Some(column) = field.and_then(|field| field.column)
-                    && cells[column] == SqlRowCell::Null
+                    && cells[column] == RawCell::Null
                 {
-                    cells[column] = SqlRowCell::JSON_NULL;
+                    cells[column] = RawCell::JSON_NULL;
                 }
             }
         }
@@ -544,7 +525,8 @@ impl SqlTableMapping {
     /// Sets the validity columns of a history table.
     fn set_validity(&self, message: &Message, cells: &mut [SqlRowCell<'_>]) {
         if let Some(versions) = &self.table.versions {
-            cells[versions.from] = SqlRowCell::Time(history::change_time_ms(message));
+            cells[versions.from] =
+                history::valid_from_cell(message, &self.table.columns[versions.from].domain);
             cells[versions.to] = history::valid_to_cell(message);
         }
     }
@@ -553,20 +535,20 @@ impl SqlTableMapping {
     fn check_moved_key(
         &self,
         message: &Message,
-        cells: &[SqlRowCell<'_>],
+        cells: &[RawCell<'_>],
         findings: &mut DecodeFindings<'_>,
     ) {
         let is_update = self.has_mutable_key && message.operation == Operation::Update;
         let Some(before) = message.before.as_deref().filter(|_| is_update) else {
             return;
         };
-        let mut old = vec![SqlRowCell::Absent; cells.len()];
+        let mut old = vec![RawCell::Absent; cells.len()];
         let has_moved = parse_fields(&self.fields, before, &mut old).is_ok()
             && self
                 .table
                 .key
                 .iter()
-                .any(|at| old[*at] != SqlRowCell::Absent && old[*at] != cells[*at]);
+                .any(|at| old[*at] != RawCell::Absent && old[*at] != cells[*at]);
         if has_moved {
             let detail = format!(
                 "an update changed the key of table `{}`, which is not the source's, so the old row \
@@ -577,7 +559,7 @@ impl SqlTableMapping {
         }
     }
 
-    fn check_key(&self, is_delete: bool, cells: &[SqlRowCell<'_>]) -> Result<(), String> {
+    fn check_key(&self, is_delete: bool, cells: &[RawCell<'_>]) -> Result<(), String> {
         let operation = if is_delete { "a delete" } else { "an update" };
         if self.table.key.is_empty() {
             return Err(format!(
@@ -586,8 +568,7 @@ impl SqlTableMapping {
                 self.table.sql
             ));
         }
-        let is_missing =
-            |index: &&usize| matches!(cells[**index], SqlRowCell::Absent | SqlRowCell::Null);
+        let is_missing = |index: &&usize| matches!(cells[**index], RawCell::Absent | RawCell::Null);
         match self.table.key.iter().find(is_missing) {
             Some(index) => Err(format!(
                 "the message is {operation} with no value for key column `{}`",

@@ -3,37 +3,35 @@
 use std::ptr;
 
 use bytes::Bytes;
-use hermod_sdk::{Column, ColumnKind, Message, Operation, Payload, Text, get_path};
-use serde_json::{Value, value::RawValue};
+use hermod_connectors_kit::value::{SourceType, SourceValue};
+use hermod_sdk::{ColumnKind, Message, Operation, Payload, Text, get_path};
+use serde_json::Value;
 
 use crate::sink::model::{
     configured::{ColumnSource, ConfiguredTable},
-    value::SqlRowCell,
+    value::RawCell,
 };
 
-/// The owned form of a [`SqlRowCell`].
+/// The owned form of a [`RawCell`].
 #[derive(Debug)]
 pub(crate) enum SelectedValue {
     Absent,
     Null,
-    Json(String),
-    Base64(String),
-    Document(String),
+    Json(String, SourceType),
     Text(Text),
     Bytes(Bytes),
 }
 
 impl SelectedValue {
-    pub(crate) fn cell(&self) -> SqlRowCell<'_> {
-        match self {
-            Self::Absent => SqlRowCell::Absent,
-            Self::Null => SqlRowCell::Null,
-            Self::Json(text) => SqlRowCell::Json(text),
-            Self::Base64(text) => SqlRowCell::Base64(text),
-            Self::Document(text) => SqlRowCell::Document(text),
-            Self::Text(text) => SqlRowCell::Text(text),
-            Self::Bytes(bytes) => SqlRowCell::Bytes(bytes),
-        }
+    pub(crate) fn cell(&self) -> (RawCell<'_>, SourceType) {
+        let cell = match self {
+            Self::Absent => RawCell::Absent,
+            Self::Null => RawCell::Null,
+            Self::Json(text, source) => return (RawCell::from_json(text), *source),
+            Self::Text(text) => RawCell::Value(SourceValue::Text(text)),
+            Self::Bytes(bytes) => RawCell::Value(SourceValue::Bytes(bytes)),
+        };
+        (cell, SourceType::default())
     }
 }
 
@@ -49,10 +47,6 @@ pub(crate) enum SelectionError {
         operation: &'static str,
         column: Text,
     },
-    #[error("the column `{0}` requires JSON, but the payload is not valid JSON")]
-    NotJson(Text),
-    #[error("the value for the column `{0}` is not UTF-8; use a column of type `bytea`")]
-    NotUtf8(Text),
 }
 
 /// Returns one value per column. A delete has only its key.
@@ -92,7 +86,7 @@ pub(crate) fn select_values(
             operation,
             column: column.name.clone(),
         };
-        values.push(match select_value(source, column, message, fields)? {
+        values.push(match select_value(source, message, fields) {
             SelectedValue::Absent | SelectedValue::Null if is_delete => {
                 return Err(missing_key("a delete"));
             }
@@ -107,79 +101,38 @@ pub(crate) fn select_values(
     Ok(values)
 }
 
-fn select_value(
-    source: &ColumnSource,
-    column: &Column,
-    message: &Message,
-    fields: &Value,
-) -> Result<SelectedValue, SelectionError> {
-    Ok(match source {
-        ColumnSource::Id => from_text(message.id.clone(), column),
-        ColumnSource::Table => from_text(message.table.clone(), column),
-        ColumnSource::Operation => from_text(message.operation.name().into(), column),
-        ColumnSource::Key => match &message.key {
-            Some(key) => from_bytes(key.clone(), column)?,
-            None => SelectedValue::Absent,
-        },
-        ColumnSource::Body(format) => from_bytes(format.body(message), column)?,
+fn select_value(source: &ColumnSource, message: &Message, fields: &Value) -> SelectedValue {
+    match source {
+        ColumnSource::Id => SelectedValue::Text(message.id.clone()),
+        ColumnSource::Table => SelectedValue::Text(message.table.clone()),
+        ColumnSource::Operation => SelectedValue::Text(message.operation.name().into()),
+        ColumnSource::Key => message
+            .key
+            .clone()
+            .map_or(SelectedValue::Absent, SelectedValue::Bytes),
+        ColumnSource::Body(format) => SelectedValue::Bytes(format.body(message)),
         ColumnSource::Path(path) => match get_path(fields, path) {
             None => SelectedValue::Absent,
             Some(Value::Null) => SelectedValue::Null,
-            Some(value)
-                if column.kind == ColumnKind::Bytes && is_base64(message, fields, value) =>
-            {
-                SelectedValue::Base64(value.to_string())
-            }
-            Some(Value::String(text)) => from_text(text.as_str().into(), column),
-            Some(value) if is_binary(column) => SelectedValue::Bytes(value.to_string().into()),
-            Some(value) => SelectedValue::Json(value.to_string()),
+            Some(value) => SelectedValue::Json(
+                value.to_string(),
+                source_type(message, fields, value).unwrap_or_default(),
+            ),
         },
-    })
-}
-
-fn is_binary(column: &Column) -> bool {
-    column.kind == ColumnKind::Bytes && !column.list
-}
-
-fn from_text(text: Text, column: &Column) -> SelectedValue {
-    if column.list {
-        // The text is an array in the server's own notation.
-        SelectedValue::Document(Value::from(&*text).to_string())
-    } else if is_binary(column) {
-        SelectedValue::Bytes(Bytes::copy_from_slice(text.as_bytes()))
-    } else {
-        SelectedValue::Text(text)
     }
 }
 
-fn from_bytes(bytes: Bytes, column: &Column) -> Result<SelectedValue, SelectionError> {
-    if is_binary(column) {
-        return Ok(SelectedValue::Bytes(bytes));
-    }
-
-    let text = std::str::from_utf8(&bytes).ok();
-    if column.kind == ColumnKind::Json && !column.list {
-        // The document is sent unchanged, so a `json` column keeps its whitespace.
-        return text
-            .filter(|text| serde_json::from_str::<&RawValue>(text).is_ok())
-            .map(|text| SelectedValue::Document(text.to_owned()))
-            .ok_or_else(|| SelectionError::NotJson(column.name.clone()));
-    }
-    text.map(|text| from_text(text.into(), column))
-        .ok_or_else(|| SelectionError::NotUtf8(column.name.clone()))
-}
-
-/// Returns whether a value comes from a binary source column, which payloads encode as base64.
-fn is_base64(message: &Message, fields: &Value, value: &Value) -> bool {
-    let Some(row) = message.row() else {
-        return false;
-    };
-
+/// Returns the type of the source column that a value is. A path selects from a document, so a
+/// string in a JSON column is plain text.
+fn source_type(message: &Message, fields: &Value, value: &Value) -> Option<SourceType> {
+    let row = message.row()?;
     // Compare by address, so that it does not matter how the path is written.
-    row.shape().columns().iter().any(|source| {
-        source.kind == ColumnKind::Bytes
-            && fields
-                .get(&*source.name)
-                .is_some_and(|field| ptr::eq(field, value))
-    })
+    let (name, _) = fields
+        .as_object()?
+        .iter()
+        .find(|(_, field)| ptr::eq(*field, value))?;
+    row.shape()
+        .column(name)
+        .filter(|column| column.kind != ColumnKind::Json)
+        .map(SourceType::of)
 }

@@ -21,7 +21,7 @@ pub(crate) fn has_date(kind: ColumnKind) -> bool {
 }
 
 /// Returns the number of bits of an integer or a floating-point number.
-pub(crate) fn bits(column: &Column) -> u32 {
+fn bits(column: &Column) -> u32 {
     column.size.unwrap_or(64)
 }
 
@@ -34,7 +34,7 @@ pub(crate) fn second_digits(column: &Column) -> u32 {
 }
 
 /// Returns the number of digits before and after the decimal point, or `None` if it is unlimited.
-pub(crate) fn decimal_digits(column: &Column) -> Option<(i64, i64)> {
+fn decimal_digits(column: &Column) -> Option<(i64, i64)> {
     match column.kind {
         Integer | Unsigned => {
             let magnitude = i64::from(bits(column)) - i64::from(column.kind == Integer);
@@ -53,7 +53,7 @@ pub(crate) fn decimal_digits(column: &Column) -> Option<(i64, i64)> {
 }
 
 /// Returns whether a column is a MySQL `enum` or `set`.
-pub(crate) fn has_labels(column: &Column) -> bool {
+fn has_labels(column: &Column) -> bool {
     column.native.starts_with("enum(") || column.native.starts_with("set(")
 }
 
@@ -90,7 +90,7 @@ pub(crate) fn covers(target: &Column, source: &Column) -> bool {
 }
 
 /// Returns whether a change of a source column's type only raised its limits.
-pub(crate) fn is_widening(old: &Column, new: &Column) -> bool {
+pub fn is_widening(old: &Column, new: &Column) -> bool {
     let is_same_family = match old.kind {
         Integer | Unsigned | Decimal => is_exact_number(new.kind),
         // A type without a size may be an enum, or otherwise restricted.
@@ -103,7 +103,7 @@ pub(crate) fn is_widening(old: &Column, new: &Column) -> bool {
 
 /// Returns a type that holds the values of both columns, with the name of the first. Unrelated types
 /// have one, which is text, only if `mixes_types` is set.
-pub(crate) fn widened(target: &Column, source: &Column, mixes_types: bool) -> Option<Column> {
+pub fn widened(target: &Column, source: &Column, mixes_types: bool) -> Option<Column> {
     let related = related_type(target, source).filter(|_| target.list == source.list);
     // Bytes have no text form that databases and payloads agree on.
     let can_be_text = mixes_types && !target.list && target.kind != Bytes;

@@ -25,7 +25,7 @@ use crate::sink::{
         error::SqlTransactionError,
         step::{SqlStatementKind, SqlWriteStep},
         table::{ColumnWritability, SqlTargetTable},
-        value::SqlRowCell,
+        value::{RawCell, SqlRowCell},
     },
     rows::coalesce::present_columns,
     schema::{
@@ -303,19 +303,16 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         }
         let mut cells = vec![SqlRowCell::Absent; table.columns.len()];
         for (index, column, text) in &values {
-            let target = &table.columns[*index].spec;
-            cells[*index] = SqlRowCell::from_json(text, column.kind);
-            let check = ColumnCheck::new(target, Some(*column), false, self.settings);
-            if let Some(misfit) = check.misfit(cells[*index], target) {
-                cells[*index] = SqlRowCell::Null;
+            let target = &table.columns[*index];
+            let check = ColumnCheck::new(Some(*column), false, self.settings.dialect);
+            cells[*index] = check.admit(RawCell::from_json(text), target).unwrap_or_else(|misfit| {
                 let detail = format!(
-                    "existing rows lack the default of column `{}`, which in table `{}` cannot hold {}",
-                    target.name,
-                    table.name,
-                    misfit.describe()
+                    "existing rows lack the default of column `{}`, which in table `{}` cannot hold {misfit}",
+                    target.spec.name, table.name
                 );
                 self.notices.diverged(event.message, detail);
-            }
+                SqlRowCell::Null
+            });
         }
         let step = SqlWriteStep {
             table,

@@ -70,7 +70,7 @@ pub struct SqliteSinkOptions {
     pub on_schema_change: SchemaChangePolicy,
     /// How to handle a value that its column cannot hold, such as a zero date, NaN or too many
     /// digits: `reject` makes the row a dead letter, `set_null` writes NULL, and `coerce` rounds
-    /// excess digits and writes NULL for anything else. Only applies with `mapping: auto`.
+    /// excess digits and writes NULL for anything else. It does not apply to a whole payload.
     #[serde(default)]
     pub on_unsupported_value: SqlUnsupportedValue,
     /// Whether source tables to which `table` gives the same name share one target table, as shards

@@ -38,6 +38,28 @@ pub(super) async fn definition_hashes(
         .collect()
 }
 
+fn parse_column(
+    row: &SqliteRow,
+    is_key: bool,
+    is_strict: bool,
+) -> sqlx::Result<sink::table::SqlTableColumn> {
+    let name: String = row.try_get(0)?;
+    let declared: String = row.try_get(1)?;
+    let mut spec = Column::new(name, column_type::from_declared(&declared));
+    spec.nullable = !row.try_get::<bool, _>(2)? && !is_key;
+    spec.native = declared.clone().into();
+
+    let domain = column_type::domain(&spec, is_strict);
+    let mut column = sink::table::SqlTableColumn::new(spec, domain, declared.clone());
+    column.ignores_case = row.try_get(6)?;
+    // An INTEGER primary key is an alias for the rowid, which SQLite assigns.
+    column.has_default = row.try_get(3)? || (is_key && declared.eq_ignore_ascii_case("INTEGER"));
+    if row.try_get::<i64, _>(5)? > 1 {
+        column.writability = ColumnWritability::Never;
+    }
+    Ok(column)
+}
+
 /// Describes a table. Returns `None` if it does not exist.
 pub(crate) async fn describe(
     connection: &mut SqliteConnection,
@@ -56,23 +78,16 @@ pub(crate) async fn describe(
         column_type::IGNORES_CASE
     );
     let columns = rows(connection, &sql, &table_name).await?;
+    let strict = "SELECT 1 FROM pragma_table_list(?1) WHERE strict";
+    let is_strict = !rows(connection, strict, &table_name).await?.is_empty();
     let mut key: Vec<(i64, String)> = Vec::new();
     let mut described = Vec::with_capacity(columns.len());
     for row in &columns {
-        let (column, declared): (String, String) = (row.try_get(0)?, row.try_get(1)?);
         let key_position: i64 = row.try_get(4)?;
-        let mut spec = Column::new(column.clone(), column_type::from_declared(&declared));
-        spec.nullable = !row.try_get::<bool, _>(2)? && key_position == 0;
-        spec.native = declared.clone().into();
-        let mut column = sink::table::SqlTableColumn::new(spec, declared.clone());
-        column.ignores_case = row.try_get(6)?;
-        // An INTEGER primary key is an alias for the rowid, which SQLite assigns.
-        column.has_default =
-            row.try_get(3)? || (key_position > 0 && declared.eq_ignore_ascii_case("INTEGER"));
-        if row.try_get::<i64, _>(5)? > 1 {
-            column.writability = ColumnWritability::Never;
+        let column = parse_column(row, key_position > 0, is_strict)?;
+        if key_position > 0 {
+            key.push((key_position, column.spec.name.to_string()));
         }
-        key.extend((key_position > 0).then(|| (key_position, column.spec.name.to_string())));
         described.push(column);
     }
     key.sort();

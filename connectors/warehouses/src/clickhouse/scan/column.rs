@@ -1,5 +1,6 @@
 //! Converts between a column's values and the JSON text of a payload.
 
+use hermod_connectors_kit::value::SourceType;
 use hermod_sdk::{Column, ColumnKind};
 use serde_json::Value;
 
@@ -7,7 +8,7 @@ use crate::clickhouse::{
     data_type::DataType,
     syntax::{identifier, unescape},
     table::TargetColumn,
-    value::{self, ValueNotation},
+    value,
 };
 
 /// A column that is read in the `TabSeparated` format.
@@ -91,13 +92,13 @@ impl ScanColumn {
 
     /// Appends a key's value as RowBinary. Returns `None` if the column cannot hold it.
     pub(super) fn encode(&self, json: &str, out: &mut Vec<u8>) -> Option<()> {
-        value::encode(
-            &self.target.data_type,
-            json,
-            ValueNotation::of(&self.description),
-            out,
-        )
-        .ok()
+        let data_type = &self.target.data_type;
+        let admitted = data_type
+            .domain(false)
+            .admit(json, SourceType::of(&self.description))
+            .ok()?;
+        value::put(out, data_type, admitted.as_ref());
+        Some(())
     }
 
     /// Converts a field of a result to JSON text. NULL is empty.

@@ -96,21 +96,10 @@ impl ChangeWatermark {
 /// Parses a decimal number of any length as fixed point with nine decimal places. Further digits
 /// are truncated.
 fn parse_fixed_point(text: &str) -> Option<i128> {
-    let (sign, digits) = match text.strip_prefix('-') {
-        Some(digits) => (-1, digits),
-        None => (1, text),
-    };
-    let (integer, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    if integer.is_empty() || !is_digits(integer) || !is_digits(fraction) {
-        return None;
-    }
-    let fraction = format!("{fraction:0<9}");
-    let number = integer
-        .parse::<i128>()
-        .ok()?
-        .checked_mul(NANOS_PER_SECOND)?;
-    Some(sign * number.checked_add(fraction.get(..9)?.parse().ok()?)?)
+    // With an exponent, it is more likely a hexadecimal ID.
+    hermod_sdk::Decimal::parse(text)
+        .filter(|_| !text.contains(['e', 'E']))?
+        .truncated(9)
 }
 
 /// Formats a timestamp, rounded down. `example` is an example of the format that the records use.

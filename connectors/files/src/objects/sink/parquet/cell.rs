@@ -1,7 +1,10 @@
 //! The primitive Parquet types that the sink writes, and their values.
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
-use hermod_sdk::{Column, ColumnKind, Decimal, temporal};
+use hermod_connectors_kit::value::{
+    Conversion, Domain, ExactValue, Misfit, NonFinite, SourceType, SourceValue, TextDomain,
+    TimestampDomain,
+};
+use hermod_sdk::{Column, ColumnKind};
 use parquet::{
     basic::{LogicalType, Repetition, TimeUnit, Type as Physical},
     errors::Result,
@@ -74,47 +77,96 @@ impl ParquetValueKind {
         Some(Self::Decimal { precision, scale })
     }
 
-    /// Converts a value to this type, or returns `None` if the type cannot hold it. Infinite dates
-    /// and timestamps become the largest values, as in DuckDB.
-    pub(super) fn convert(self, value: &Value) -> Option<ParquetCell> {
-        Some(match (self, value) {
-            (Self::Text, Value::String(text)) => ParquetCell::Bytes(text.clone().into_bytes()),
-            (Self::Json | Self::Text, value) => ParquetCell::Bytes(value.to_string().into_bytes()),
-            (Self::Boolean, Value::Bool(flag)) => ParquetCell::Boolean(*flag),
-            (Self::Integer, Value::Number(number)) => ParquetCell::Integer(number.as_i64()?),
-            (Self::Unsigned, Value::Number(number)) => {
-                ParquetCell::Integer(number.as_u64()?.cast_signed())
+    /// Returns the values that this type stores unchanged.
+    pub(super) fn domain(self) -> Domain {
+        let timestamps = |digits, limit: i128| {
+            let mut domain = TimestampDomain {
+                has_infinity: true,
+                ..TimestampDomain::new(digits)
+            };
+            domain.limit(1 - limit..limit, domain.unit);
+            Domain::Timestamp(domain)
+        };
+        match self {
+            Self::Boolean => Domain::Boolean,
+            Self::Integer | Self::Unsigned => Domain::Integer {
+                bits: 64,
+                is_signed: self == Self::Integer,
+            },
+            Self::Double => Domain::Float {
+                bits: 64,
+                scale: None,
+                non_finite: NonFinite::All,
+            },
+            Self::Decimal { precision, scale } => Domain::Decimal {
+                digits: Some((precision, scale as i32)),
+                non_finite: NonFinite::None,
+            },
+            Self::Date => timestamps(None, i32::MAX.into()),
+            Self::Timestamp { has_nanos, .. } => {
+                timestamps(Some(if has_nanos { 9 } else { 6 }), i64::MAX.into())
             }
-            (Self::Double, Value::Number(number)) => ParquetCell::Double(number.as_f64()?),
-            (Self::Double, Value::String(text)) => ParquetCell::Double(match text.as_str() {
-                "NaN" => f64::NAN,
-                "Infinity" => f64::INFINITY,
-                "-Infinity" => f64::NEG_INFINITY,
-                _ => return None,
-            }),
-            (Self::Decimal { precision, scale }, Value::Number(number)) => {
-                let digits = Decimal::parse(number.as_str())?.unscaled(scale)?;
-                let unscaled: i128 = digits.parse().ok()?;
-                if unscaled.unsigned_abs() >= 10_u128.pow(precision) {
-                    return None;
+            Self::Bytes => Domain::Bytes {
+                length: None,
+                is_padded: false,
+            },
+            Self::Text => Domain::Text(TextDomain::default()),
+            Self::Json => Domain::Json {
+                has_nul: true,
+                has_doubles: false,
+            },
+        }
+    }
+
+    /// Converts a value of a column to this type. Infinite dates and timestamps become the largest
+    /// values, as in DuckDB.
+    pub(super) fn convert(self, value: &Value, column: &Column) -> Result<ParquetCell, Misfit> {
+        let json;
+        let value = match value {
+            Value::Number(number) => SourceValue::Json(number.as_str()),
+            Value::String(text) if self != Self::Bytes => SourceValue::Text(text),
+            _ => {
+                json = value.to_string();
+                SourceValue::Json(&json)
+            }
+        };
+
+        let source = SourceType::of(column)
+            .element()
+            .with_conversion(Conversion::None);
+        let sign = |is_negative| if is_negative { -1 } else { 1 };
+        Ok(match (self.domain().admit(value, source)?, self) {
+            (ExactValue::Boolean(flag), _) => ParquetCell::Boolean(flag),
+            (ExactValue::Double(number), _) => ParquetCell::Double(number),
+            (
+                ExactValue::Fixed { unscaled, .. },
+                Self::Decimal {
+                    precision: LONG_DECIMAL_DIGITS,
+                    ..
+                },
+            ) => ParquetCell::Bytes(unscaled.to_be_bytes().to_vec()),
+            (
+                ExactValue::Timestamp(nanos),
+                Self::Timestamp {
+                    has_nanos: false, ..
+                },
+            ) => ParquetCell::Integer((nanos / 1000) as i64),
+            (
+                ExactValue::Fixed {
+                    unscaled: count, ..
                 }
-                match precision {
-                    SHORT_DECIMAL_DIGITS => ParquetCell::Integer(unscaled as i64),
-                    _ => ParquetCell::Bytes(unscaled.to_be_bytes().to_vec()),
-                }
+                | ExactValue::Timestamp(count),
+                _,
+            ) => ParquetCell::Integer(count as i64),
+            (ExactValue::Date(days), _) => ParquetCell::Day(days),
+            (ExactValue::Infinity { is_negative }, Self::Date) => {
+                ParquetCell::Day(sign(is_negative) * i32::MAX)
             }
-            (Self::Bytes, Value::String(text)) => {
-                ParquetCell::Bytes(BASE64_STANDARD.decode(text).ok()?)
+            (ExactValue::Infinity { is_negative }, _) => {
+                ParquetCell::Integer(i64::from(sign(is_negative)) * i64::MAX)
             }
-            (Self::Date, Value::String(text)) => ParquetCell::Day(match text.as_str() {
-                "infinity" => i32::MAX,
-                "-infinity" => -i32::MAX,
-                date => temporal::parse_date(date)?,
-            }),
-            (Self::Timestamp { is_utc, has_nanos }, Value::String(text)) => {
-                ParquetCell::Integer(timestamp(text, is_utc, has_nanos)?)
-            }
-            _ => return None,
+            (ExactValue::Bytes(bytes), _) => ParquetCell::Bytes(bytes.into()),
+            (text, _) => ParquetCell::Bytes(text.text().as_bytes().into()),
         })
     }
 
@@ -179,17 +231,4 @@ impl ParquetValueKind {
         }
         column.build()
     }
-}
-
-fn timestamp(text: &str, is_utc: bool, has_nanos: bool) -> Option<i64> {
-    let nanos = match text {
-        "infinity" => return Some(i64::MAX),
-        "-infinity" => return Some(-i64::MAX),
-        _ if is_utc => temporal::parse_instant(text)?,
-        _ => temporal::parse_date_time(text)?,
-    };
-    let unit = if has_nanos { 1 } else { 1000 };
-    i64::try_from(nanos / unit)
-        .ok()
-        .filter(|_| nanos % unit == 0)
 }

@@ -1,10 +1,14 @@
 //! Turns a message into the line that is buffered for a Parquet file.
 
 use bytes::Bytes;
+use hermod_connectors_kit::{
+    notices::TableNotices,
+    value::{SourceType, UnsupportedValuePolicy},
+};
 use hermod_sdk::{Message, Operation, OutputFormat, Payload, RowMetadata, parse_json};
 use serde_json::{Map, Value};
 
-use super::shred::shred;
+use super::{cell::ParquetValueKind, shred::shred};
 
 /// A buffered row.
 pub(super) struct BufferedRow {
@@ -30,8 +34,12 @@ impl BufferedRow {
 
 /// Returns a message's row as one line, or the reason that it cannot be written. If it has JSON
 /// nulls, an array of their column names and a tab precede the object.
-pub(in crate::objects::sink) fn line(message: &Message) -> Result<Bytes, String> {
-    let object = object(message)?;
+pub(in crate::objects::sink) fn line(
+    message: &Message,
+    policy: UnsupportedValuePolicy,
+    notices: &mut TableNotices,
+) -> Result<Bytes, String> {
+    let object = object(message, policy, notices)?;
     let Some(row) = message.row().filter(|row| !row.json_nulls().is_empty()) else {
         return Ok(object);
     };
@@ -39,7 +47,11 @@ pub(in crate::objects::sink) fn line(message: &Message) -> Result<Bytes, String>
     Ok([names.as_bytes(), b"\t", &object].concat().into())
 }
 
-fn object(message: &Message) -> Result<Bytes, String> {
+fn object(
+    message: &Message,
+    policy: UnsupportedValuePolicy,
+    notices: &mut TableNotices,
+) -> Result<Bytes, String> {
     let mut row = message.clone();
     if message.operation == Operation::Delete && message.payload.is_empty() {
         let before = message.before.clone();
@@ -47,19 +59,14 @@ fn object(message: &Message) -> Result<Bytes, String> {
             "the delete has no row to write; use `format: json` to include it".to_owned()
         })?;
     }
+    conform(&mut row, policy, notices)?;
+
     let line = OutputFormat::Payload.line(&row);
     let fields = row.payload.value().ok().and_then(Value::as_object);
     let Some(fields) = fields.filter(|fields| !fields.is_empty()) else {
         return Err("payload is not a JSON object with fields, so it has no columns".to_owned());
     };
     let line = line.map_err(|error| error.to_string())?;
-    let columns = message.row().map_or(&[][..], |row| row.shape().columns());
-    // I12, I13: a value that its column cannot hold fails this row, and changes no column's type.
-    for column in columns.iter().filter(|column| !column.dynamic) {
-        if let Some(value) = fields.get(&*column.name) {
-            shred(column, value, 0, &mut drop)?;
-        }
-    }
     if message.operation == Operation::Event {
         return Ok(line);
     }
@@ -70,6 +77,53 @@ fn object(message: &Message) -> Result<Bytes, String> {
         &line.trim_ascii()[1..],
     );
     Ok([start, &b","[..], rest].concat().into())
+}
+
+/// I12, I13: a value that its column cannot hold is replaced or fails its row, and changes no
+/// column's type.
+fn conform(
+    row: &mut Message,
+    policy: UnsupportedValuePolicy,
+    notices: &mut TableNotices,
+) -> Result<(), String> {
+    let Some(schema) = row.row().map(|row| row.shape().clone()) else {
+        return Ok(());
+    };
+
+    for column in schema.columns().iter().filter(|column| !column.dynamic) {
+        let Some(value) = row
+            .payload
+            .value()
+            .ok()
+            .and_then(|fields| fields.get(&*column.name))
+        else {
+            continue;
+        };
+        let Err(problem) = shred(column, value, 0, &mut drop) else {
+            continue;
+        };
+        if column.key || policy == UnsupportedValuePolicy::Reject {
+            return Err(problem);
+        }
+
+        let mut domain = ParquetValueKind::of(column).domain();
+        if column.list {
+            domain = domain.into_list(false);
+        }
+        let replacement = domain
+            .replace_json(&value.to_string(), SourceType::of(column), policy)
+            .and_then(|json| parse_json(json.as_bytes()).ok())
+            .filter(|rounded| shred(column, rounded, 0, &mut drop).is_ok())
+            .unwrap_or_default();
+        let outcome = if replacement.is_null() {
+            "replaced with NULL"
+        } else {
+            "rounded"
+        };
+        row.payload.value_mut().map_err(|error| error.to_string())?[&*column.name] = replacement;
+        notices.replaced(row, format!("{problem}, so it was {outcome}"));
+    }
+    Ok(())
 }
 
 /// Returns the fields that say what kind of change a row is. Every change has all of them, so the

@@ -152,7 +152,7 @@ fn shred_element(
     if !is_struct(column) {
         let kind = ParquetValueKind::of(column);
         let is_nested_list = column.list && value.is_array() && kind != ParquetValueKind::Json;
-        let cell = kind.convert(value).filter(|_| !is_nested_list);
+        let cell = kind.convert(value, column).ok().filter(|_| !is_nested_list);
         let cell =
             cell.ok_or_else(|| format!("{name}` has a value that {} cannot hold", kind.name()))?;
         emit(entry(at.leaf, at, Some(cell)));

@@ -1,11 +1,12 @@
 //! Decides whether a table takes blocks as they are.
 
+use hermod_connectors_kit::value::Domain;
 use hermod_sdk::{Column, ColumnKind, SinkRecord};
 
 use super::SqlTableMapping;
 use crate::sink::{
-    model::block::SqlBlockLoad,
-    schema::{lossy_type::LossyType, widening::covers},
+    model::{block::SqlBlockLoad, table::SqlTableColumn},
+    schema::widening::covers,
 };
 
 impl SqlTableMapping {
@@ -23,7 +24,7 @@ impl SqlTableMapping {
             .map(|(field, source)| {
                 field
                     .column
-                    .filter(|index| agrees(&self.table.columns[*index].spec, source))
+                    .filter(|index| agrees(&self.table.columns[*index], source))
             })
             .collect::<Option<_>>()?;
         Some(SqlBlockLoad {
@@ -40,10 +41,29 @@ impl SqlTableMapping {
 
 /// I12: returns whether a column reads the source's own text form of every value without rounding or
 /// trimming it.
-fn agrees(target: &Column, source: &Column) -> bool {
+fn agrees(column: &SqlTableColumn, source: &Column) -> bool {
+    let target = &column.spec;
     let becomes_text =
         source.kind == ColumnKind::Other && target.kind == ColumnKind::Text && !source.list;
     let is_related = target.list == source.list && (target.kind == source.kind || becomes_text);
     target.native == source.native
-        || (is_related && covers(target, source) && LossyType::of(target, source).is_none())
+        || (is_related && covers(target, source) && !has_hidden_limit(&column.domain, target))
+}
+
+/// Returns whether a column changes values that its kind and size would allow.
+fn has_hidden_limit(domain: &Domain, target: &Column) -> bool {
+    match domain {
+        Domain::List { element, .. } => has_hidden_limit(&element.domain, target),
+        Domain::Text(text) => text.length != target.size || text.trims_spaces,
+        Domain::Decimal {
+            digits: Some((_, ..0)),
+            ..
+        }
+        | Domain::Bytes {
+            is_padded: true, ..
+        }
+        | Domain::Money { .. }
+        | Domain::Interval { .. } => true,
+        _ => false,
+    }
 }

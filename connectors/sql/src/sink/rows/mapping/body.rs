@@ -49,7 +49,7 @@ impl SqlTableMapping {
             RowBody::Encoded(bytes) => self.parse_change(message, bytes, findings),
             RowBody::Selected(Ok(values)) => {
                 self.note_unselected(message, findings.dropped_fields);
-                Ok(Some(self.selected_change(message, values)))
+                self.selected_change(message, values, findings).map(Some)
             }
             RowBody::Selected(Err(error)) => Err(error.to_string()),
         }

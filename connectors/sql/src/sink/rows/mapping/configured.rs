@@ -4,7 +4,7 @@ use std::{collections::HashSet, sync::Arc};
 
 use hermod_sdk::{ColumnKind, Message, Operation, internal::for_each_field};
 
-use super::{SqlTableMapping, mapped_fields};
+use super::{DecodeFindings, SqlTableMapping, conform::UnfitCell, mapped_fields};
 use crate::sink::{
     model::{
         config::{SqlNewColumn, SqlWriteSettings},
@@ -15,6 +15,7 @@ use crate::sink::{
         selection::SelectedValue,
         unmatched::DroppedFieldLog,
     },
+    schema::fit::ColumnCheck,
 };
 
 impl SqlTableMapping {
@@ -31,7 +32,7 @@ impl SqlTableMapping {
             configured: Some(configured),
             fields: mapped_fields(&table, None, settings.dialect),
             expected: vec![true; table.columns.len()],
-            checks: Vec::new(),
+            checks: vec![ColumnCheck::new(None, false, settings.dialect); table.columns.len()],
             cleared_columns: Vec::new(),
             failures: Vec::new(),
             dialect: settings.dialect,
@@ -62,8 +63,8 @@ impl SqlTableMapping {
             )
     }
 
-    /// Returns whether only the database can tell that two keys are equal. Nothing checks the values
-    /// of a configured table, so two times of one day may be the same `date`.
+    /// Returns whether only the database can tell that two keys are equal. Some notations, such as
+    /// `5 Jan 2026`, are left for it to parse.
     pub(crate) fn has_opaque_key(&self) -> bool {
         use ColumnKind::{Bytes, Integer, Text, Uuid};
 
@@ -93,7 +94,28 @@ impl SqlTableMapping {
         &'a self,
         message: &Message,
         values: &'a [SelectedValue],
-    ) -> SqlRowChange<'a> {
+        findings: &mut DecodeFindings<'_>,
+    ) -> Result<SqlRowChange<'a>, String> {
+        let mut cells = Vec::with_capacity(values.len());
+        for (index, value) in values.iter().enumerate() {
+            let (cell, source) = value.cell();
+            cells.push(
+                cell.admit(&self.table.columns[index], source)
+                    .or_else(|misfit| {
+                        self.resolve(
+                            message,
+                            UnfitCell {
+                                index,
+                                cell,
+                                source,
+                                misfit,
+                            },
+                            findings,
+                        )
+                    })?,
+            );
+        }
+
         let operation = if message.operation == Operation::Delete {
             RowOperation::Delete
         } else {
@@ -101,13 +123,13 @@ impl SqlTableMapping {
                 is_new: self.adds_row(message),
             }
         };
-        SqlRowChange {
+        Ok(SqlRowChange {
             mapping: self,
             operation,
             role: ApplyRole::Client,
-            cells: values.iter().map(SelectedValue::cell).collect(),
+            cells,
             old_row: None,
-        }
+        })
     }
 }
 

@@ -1,101 +1,146 @@
-//! Handles the values of a row that their columns cannot store (I12).
+//! Admits the values of a row to their columns, and handles those that do not fit (I12).
 
+use hermod_connectors_kit::value::{Conversion, Misfit, Replacement, SourceType, SourceValue};
 use hermod_sdk::{Column, Message};
 
 use super::{ColumnNeed, DecodeFindings, SqlTableMapping};
 use crate::sink::{
-    model::{config::SqlUnsupportedValue, value::SqlRowCell},
-    schema::fit::{ColumnCheck, Misfit, is_time},
+    model::value::{RawCell, RowCell, SqlRowCell},
+    schema::fit::is_time,
 };
 
+/// A cell that its column has not admitted.
+#[derive(Clone, Copy)]
+pub(super) struct UnfitCell<'a> {
+    pub(super) index: usize,
+    pub(super) cell: RawCell<'a>,
+    pub(super) source: SourceType,
+    pub(super) misfit: Misfit,
+}
+
 impl SqlTableMapping {
-    /// Requests a change to each column that cannot store its value or, if none would help, applies
-    /// `on_unsupported_value`. The error is the reason for rejecting the row.
-    pub(super) fn conform(
+    /// Admits a row. The error is the reason for rejecting it.
+    pub(super) fn conform<'a>(
         &self,
         message: &Message,
-        cells: &mut [SqlRowCell<'_>],
+        cells: &[RawCell<'a>],
         findings: &mut DecodeFindings<'_>,
-    ) -> Result<(), String> {
-        for (index, check) in &self.checks {
-            let (cell, column) = (cells[*index], &self.table.columns[*index].spec);
-            let Some(misfit) = check.misfit(cell, column) else {
-                continue;
-            };
-            if let Some(need) = self.need(check, cell, column, misfit) {
-                findings.needs.push(need);
-                continue;
-            }
-            // Timestamps in JSON have as many digits as their sender's clock.
-            if misfit == Misfit::Precision && !check.is_typed() && is_time(column.kind) {
-                let warning = format!(
-                    "{}, so its values are rounded",
-                    self.problem(column, misfit)
-                );
-                findings.notices.warn(message, &warning);
-                continue;
-            }
-            // Changing a key could make one row overwrite another.
-            let is_rejected =
-                column.key || self.on_unsupported_value == SqlUnsupportedValue::Reject;
-            let is_rounded = self.on_unsupported_value == SqlUnsupportedValue::Coerce
-                && misfit == Misfit::Precision;
-            let outcome = match misfit {
-                Misfit::Null if check.replaces_null(column) => {
-                    let problem = self.problem(column, misfit);
-                    return Err(format!("{problem}; allow NULL, or set a value in a step"));
-                }
-                // The database rejects these, and its error is more specific.
-                Misfit::Null => continue,
-                Misfit::Limit if is_rejected && self.failure(&column.name).is_none() => continue,
-                _ if is_rejected => return Err(self.rejection(column, misfit)),
-                _ if is_rounded => "rounded",
-                _ => {
-                    cells[*index] = SqlRowCell::Null;
-                    if !column.nullable && self.can_alter(column) {
-                        findings
-                            .needs
-                            .push(ColumnNeed::AllowNull(column.name.clone()));
-                    }
-                    "replaced with NULL"
-                }
-            };
-            let detail = format!("{}, so it was {outcome}", self.problem(column, misfit));
-            findings.notices.diverged(message, detail);
+    ) -> Result<Vec<SqlRowCell<'a>>, String> {
+        let mut admitted = Vec::with_capacity(cells.len());
+        for (index, (&cell, check)) in cells.iter().zip(&self.checks).enumerate() {
+            admitted.push(
+                check
+                    .admit(cell, &self.table.columns[index])
+                    .or_else(|misfit| {
+                        let source = check.source_type;
+                        self.resolve(
+                            message,
+                            UnfitCell {
+                                index,
+                                cell,
+                                source,
+                                misfit,
+                            },
+                            findings,
+                        )
+                    })?,
+            );
         }
-        Ok(())
+        Ok(admitted)
+    }
+
+    /// Requests a change to the column or, if none would help, applies `on_unsupported_value`.
+    /// After a request the row is decoded again, so the result is then only a placeholder.
+    pub(super) fn resolve<'a>(
+        &self,
+        message: &Message,
+        unfit: UnfitCell<'a>,
+        findings: &mut DecodeFindings<'_>,
+    ) -> Result<SqlRowCell<'a>, String> {
+        let UnfitCell {
+            index,
+            cell,
+            source,
+            misfit,
+        } = unfit;
+        let check = &self.checks[index];
+        let target = &self.table.columns[index];
+        let column = &target.spec;
+        let json = match cell {
+            RowCell::Value(SourceValue::Json(json)) => json,
+            RowCell::Value(_) => return Err(self.problem(column, misfit)),
+            RowCell::Null | RowCell::Absent => return self.null(index, findings),
+        };
+
+        if self.can_alter(column)
+            && let Some(wider) = check.wider_type(json, column, misfit)
+        {
+            findings.needs.push(ColumnNeed::Widen(wider));
+            return Ok(RowCell::Null);
+        }
+
+        // Timestamps in JSON have as many digits as their sender's clock.
+        let is_clock_reading =
+            misfit == Misfit::Precision && !check.is_typed() && is_time(column.kind);
+        let replacement = if is_clock_reading {
+            let rounding = source.with_conversion(Conversion::Rounding);
+            target
+                .domain
+                .admit(SourceValue::Json(json), rounding)
+                .ok()
+                .map(Replacement::Rounded)
+        } else {
+            // Changing a key could make one row overwrite another.
+            target
+                .domain
+                .replace(json, source, self.on_unsupported_value)
+                .filter(|_| !column.key)
+        };
+        let can_be_null = column.nullable || self.can_alter(column);
+        let replacement = replacement
+            .filter(|replacement| can_be_null || *replacement != Replacement::Null)
+            .ok_or_else(|| self.rejection(column, misfit))?;
+
+        let detail = format!(
+            "{}, so it was {}",
+            self.problem(column, misfit),
+            replacement.outcome()
+        );
+        findings.notices.replaced(message, detail);
+        match replacement {
+            Replacement::Rounded(value) => Ok(RowCell::Value(value)),
+            Replacement::Null if column.nullable => Ok(RowCell::Null),
+            Replacement::Null => self.null(index, findings),
+        }
+    }
+
+    /// Handles NULL for a column that is NOT NULL. A trigger may still supply a value, so it is
+    /// for the database to reject the row.
+    fn null(
+        &self,
+        index: usize,
+        findings: &mut DecodeFindings<'_>,
+    ) -> Result<SqlRowCell<'static>, String> {
+        let column = &self.table.columns[index].spec;
+        if self.can_alter(column) {
+            findings
+                .needs
+                .push(ColumnNeed::AllowNull(column.name.clone()));
+        } else if self.checks[index].replaces_null(column) {
+            let problem = self.problem(column, Misfit::Null);
+            return Err(format!("{problem}; allow NULL, or set a value in a step"));
+        }
+        Ok(RowCell::Null)
     }
 
     fn can_alter(&self, column: &Column) -> bool {
         self.alters_columns && self.failure(&column.name).is_none()
     }
 
-    /// Returns the change that would let a column store a value.
-    fn need(
-        &self,
-        check: &ColumnCheck,
-        cell: SqlRowCell<'_>,
-        column: &Column,
-        misfit: Misfit,
-    ) -> Option<ColumnNeed> {
-        if !self.can_alter(column) {
-            return None;
-        }
-        match misfit {
-            Misfit::Null => Some(ColumnNeed::AllowNull(column.name.clone())),
-            _ => check
-                .wider_type(cell, column, misfit)
-                .map(ColumnNeed::Widen),
-        }
-    }
-
     fn problem(&self, column: &Column, misfit: Misfit) -> String {
         format!(
-            "column `{}` of type `{}` in table `{}` cannot hold {}",
-            column.name,
-            column.native,
-            self.table.name,
-            misfit.describe()
+            "column `{}` of type `{}` in table `{}` cannot hold {misfit}",
+            column.name, column.native, self.table.name
         )
     }
 

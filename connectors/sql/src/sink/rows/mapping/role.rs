@@ -8,7 +8,7 @@ use crate::{
     sink::{
         model::{
             config::{SqlDelete, SqlDialect},
-            value::SqlRowCell,
+            value::{RawCell, SqlRowCell},
         },
         rows::{
             change::{ApplyRole, RowOperation},
@@ -60,23 +60,27 @@ impl SqlTableMapping {
         cells: &[SqlRowCell<'a>],
     ) -> Option<Vec<SqlRowCell<'a>>> {
         let table = &self.table;
-        let mut before = vec![SqlRowCell::Absent; cells.len()];
+        let mut before = vec![RawCell::Absent; cells.len()];
         parse_fields(&self.fields, message.before.as_deref()?, &mut before).ok()?;
         if table.key.is_empty()
             || table
                 .key
                 .iter()
-                .any(|index| before[*index] == SqlRowCell::Absent)
+                .any(|index| before[*index] == RawCell::Absent)
         {
             return None;
         }
 
         let mut old_row = cells.to_vec();
+        let mut has_moved = false;
         for &index in table.key.iter().chain(&table.effects.cascading_columns) {
             if cells[index] != SqlRowCell::Absent {
-                old_row[index] = before[index];
+                old_row[index] = self.checks[index]
+                    .admit(before[index], &table.columns[index])
+                    .ok()?;
+                has_moved |= old_row[index] != cells[index];
             }
         }
-        (old_row != cells).then_some(old_row)
+        has_moved.then_some(old_row)
     }
 }

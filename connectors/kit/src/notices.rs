@@ -73,13 +73,25 @@ impl TableNotices {
     }
 
     /// Stops counting the replaced values of rows that are about to be decoded for other columns.
-    pub(crate) fn retract_replaced(&mut self, records: &[SinkRecord]) {
+    pub fn retract_replaced(&mut self, records: &[SinkRecord]) {
         self.replaced.retain(|_, rows| {
             for record in records {
                 rows.remove(&fingerprint(record.message.id.as_bytes()));
             }
             !rows.is_empty()
         });
+    }
+
+    /// The same for values that the sink has counted itself.
+    pub fn replaced_many(&mut self, source: &Message, detail: String, values: u64) {
+        self.warn(source, &detail);
+        if self.pending.len() < NOTICES_MAX {
+            self.pending.push(TableNotice::replaced(
+                source.qualified_table(),
+                detail,
+                values,
+            ));
+        }
     }
 
     /// Reports a change in the state of a message's table.
