@@ -70,6 +70,11 @@ impl SyncTimes {
         times[SAMPLES / 2]
     }
 
+    /// Returns the time to allow for the next sync. It rises with the first slow one.
+    pub(crate) fn expected(&self) -> Duration {
+        self.typical().max(self.latest())
+    }
+
     /// Returns the time that each of the latest syncs took at least. It rises later than
     /// [`typical`](Self::typical) and falls sooner. So when all disks change together, none has a
     /// sustained time above another's typical one.

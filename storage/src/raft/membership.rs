@@ -273,8 +273,7 @@ async fn pass_leadership(
 ) -> RaftMembershipResponse {
     let _pause_guard = LeaderPauseGuard::new(node);
     let timings = &node.options.timings;
-    let syncs = node.log.sync_times();
-    let time_limit = timings.election_max * 3 + syncs.typical().max(syncs.latest()) * 6;
+    let time_limit = timings.election_max * 3 + node.log.sync_times().expected() * 6;
 
     // The successor cannot win without the entries that are still on their way through the disks.
     let mut metrics = node.raft.metrics();

@@ -197,10 +197,17 @@ impl RaftNode {
         self.options.timings.election_max * 2 + self.strain.allowance()
     }
 
-    /// Returns how long to wait for the leader before sending a request again. The first may have
-    /// been lost with its link, but a slow leader must get time for the syncs that precede it.
-    pub(crate) fn forward_timeout(&self) -> Duration {
-        self.silence_max() * 2 + self.log.sync_times().typical() * 4
+    /// Waits until a request to the leader should be sent again, because it may have been lost with
+    /// its link. The leader gets time for its syncs, even if they turn slow only meanwhile (I14).
+    pub(crate) async fn response_overdue(&self) {
+        let sent_at = Instant::now();
+        loop {
+            let due = sent_at + self.silence_max() * 2 + self.log.sync_times().expected() * 4;
+            if Instant::now() >= due {
+                return;
+            }
+            tokio::time::sleep_until(due).await;
+        }
     }
 
     /// Waits until all entries before an index are applied locally. Returns `false` on timeout.

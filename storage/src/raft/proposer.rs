@@ -235,10 +235,10 @@ async fn forward_to_leader(
     }
     let commands: Vec<RaftCommand> = jobs.iter().flat_map(|job| job.commands.clone()).collect();
     let remaining = latest_deadline(&jobs).saturating_duration_since(Instant::now());
-    let timeout = remaining.min(node.forward_timeout());
-    let response = node.request(leader, address, RpcTopic::Submit, &commands, timeout);
+    let response = node.request(leader, address, RpcTopic::Submit, &commands, remaining);
     let response = tokio::select! {
         response = response => response,
+        () = node.response_overdue() => Ok(RaftSubmitResponse::Unknown),
         () = node.leader_changed(leader) => Ok(RaftSubmitResponse::Unknown),
         () = node.partitioned() => Ok(RaftSubmitResponse::Unknown),
     };

@@ -147,10 +147,10 @@ async fn request_read_index(node: &RaftNode, deadline: Instant) -> ReadIndexResp
         KnownLeader::Local => node.barrier.read_index(deadline).await,
         KnownLeader::Remote { id, address } => {
             let remaining = deadline.saturating_duration_since(Instant::now());
-            let timeout = remaining.min(node.forward_timeout());
-            let pending = node.request(id, &address, RpcTopic::ReadIndex, &(), timeout);
+            let pending = node.request(id, &address, RpcTopic::ReadIndex, &(), remaining);
             tokio::select! {
                 response = pending => response.unwrap_or_else(|error| ReadIndexResponse::NoQuorum(error.to_string())),
+                () = node.response_overdue() => ReadIndexResponse::NoQuorum("the leader is not responding".into()),
                 () = node.leader_changed(id) => ReadIndexResponse::NotLeader,
             }
         }
