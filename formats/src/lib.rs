@@ -53,6 +53,8 @@ mod schema_header;
 mod syslog;
 mod text;
 mod type_hints;
+#[doc(hidden)]
+pub mod value;
 
 pub use avro::{AvroDecoding, AvroEncoding};
 pub use cloudevents::{CloudEventsDecoding, CloudEventsEncoding};

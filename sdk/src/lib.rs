@@ -44,6 +44,7 @@ mod lossless;
 mod media_type;
 mod message;
 mod new_defaults;
+mod notices;
 mod origin;
 mod path;
 mod payload;
@@ -83,6 +84,7 @@ pub mod internal {
         OutputRole, OwnOutput, SinkOutput,
     };
     pub use crate::json_text::{for_each_field, json_string_end, json_tokens};
+    pub use crate::notices::TableNotices;
 }
 
 pub use block::{BlockColumn, BlockEncoding, BlockStream, BlockWriteResult, RowBlock};

@@ -5,12 +5,17 @@
 //!
 //! [`ColumnKind`]: crate::ColumnKind
 
+use std::fmt::Write as _;
+
 use crate::civil_from_days;
 
 const NANOS_PER_SECOND: i128 = 1_000_000_000;
 
 /// The number of nanoseconds in a day.
 pub const NANOS_PER_DAY: i128 = 86_400 * NANOS_PER_SECOND;
+
+/// Room for a whole timestamp, because sinks format one for each such value.
+const TEXT_BYTES: usize = 32;
 
 /// The suffix of dates before the year 1.
 const BEFORE_COMMON_ERA: &str = " BC";
@@ -23,10 +28,9 @@ pub fn format_date(days: i32) -> String {
 
 /// Formats nanoseconds since midnight, which may be negative or exceed a day: `23:59:59.5`.
 pub fn format_time(nanos: i128) -> String {
-    let sign = if nanos < 0 { "-" } else { "" };
-    let seconds = (nanos / NANOS_PER_SECOND).abs();
-    let (hour, minute, second) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
-    format!("{sign}{hour:02}:{minute:02}:{second:02}{}", fraction(nanos))
+    let mut text = String::with_capacity(TEXT_BYTES);
+    push_time(&mut text, nanos);
+    text
 }
 
 /// Formats nanoseconds since the Unix epoch without a time zone: `2026-12-20T10:00:00.25`.
@@ -43,19 +47,20 @@ pub fn format_instant(nanos: i128) -> String {
 pub fn format_duration(nanos: i128) -> String {
     let sign = if nanos < 0 { "-" } else { "" };
     let seconds = (nanos / NANOS_PER_SECOND).abs();
-    format!("PT{sign}{seconds}{}S", fraction(nanos))
+    let mut text = format!("PT{sign}{seconds}");
+    push_fraction(&mut text, nanos);
+    text + "S"
 }
 
 fn format_timestamp(nanos: i128, iso_zone: &str, postgres_zone: &str) -> String {
     // Even a 64-bit count of seconds has fewer days than this.
     let days = nanos.div_euclid(NANOS_PER_DAY).clamp(-(1 << 48), 1 << 48);
-    let (date, era) = date_and_era(days as i64);
-    let time = format_time(nanos.rem_euclid(NANOS_PER_DAY));
-    if era.is_empty() && date.len() == "2026-12-20".len() {
-        format!("{date}T{time}{iso_zone}")
-    } else {
-        format!("{date} {time}{postgres_zone}{era}")
-    }
+    let (mut text, era) = date_and_era(days as i64);
+    let is_iso = era.is_empty() && text.len() == "2026-12-20".len();
+
+    text.push(if is_iso { 'T' } else { ' ' });
+    push_time(&mut text, nanos.rem_euclid(NANOS_PER_DAY));
+    text + if is_iso { iso_zone } else { postgres_zone } + era
 }
 
 fn date_and_era(days: i64) -> (String, &'static str) {
@@ -65,16 +70,32 @@ fn date_and_era(days: i64) -> (String, &'static str) {
     } else {
         (year, "")
     };
-    (format!("{year:04}-{month:02}-{day:02}"), era)
+    let mut date = String::with_capacity(TEXT_BYTES);
+    write!(date, "{year:04}-{month:02}-{day:02}").ok();
+    (date, era)
 }
 
-/// Returns the fraction of a second with its point and without trailing zeros.
-fn fraction(nanos: i128) -> String {
-    let digits = format!(".{:09}", (nanos % NANOS_PER_SECOND).abs());
-    digits
-        .trim_end_matches('0')
-        .trim_end_matches('.')
-        .to_owned()
+fn push_time(text: &mut String, nanos: i128) {
+    let sign = if nanos < 0 { "-" } else { "" };
+    let seconds = (nanos / NANOS_PER_SECOND).unsigned_abs() as u64;
+    write!(
+        text,
+        "{sign}{:02}:{:02}:{:02}",
+        seconds / 3600,
+        seconds / 60 % 60,
+        seconds % 60
+    )
+    .ok();
+    push_fraction(text, nanos);
+}
+
+/// Appends the fraction of a second with its point and without trailing zeros.
+fn push_fraction(text: &mut String, nanos: i128) {
+    let fraction = (nanos % NANOS_PER_SECOND).unsigned_abs() as u32;
+    if fraction != 0 {
+        write!(text, ".{fraction:09}").ok();
+        text.truncate(text.trim_end_matches('0').len());
+    }
 }
 
 /// Parses a date into days since 1970-01-01. Returns `None` for `infinity` and zero dates.

@@ -7,21 +7,20 @@
 //! - [`text`]: lines, CSV, keys and templates; [`unreadable`]: payloads that cannot be decoded.
 //! - [`offset`] and [`outcome`]: committed offsets and per-message outcomes of transactional sinks;
 //!   [`idempotency`]: deduplication settings.
-//! - [`value`]: whether a column holds a value; [`notices`]: what a sink reports about tables.
+//! - [`value`]: whether a column holds a value.
 //! - [`schedule`]: cron schedules; [`finding`]: errors as preflight findings.
 //! - [`block`] and [`postgres_json`]: conversions of rows that the engine shares.
 
 pub use hermod_connection as connection;
 pub use hermod_formats::internal::{block, value_json as postgres_json};
+pub use hermod_formats::value;
 
 pub mod disk;
 pub mod finding;
 pub mod http_status;
 pub mod idempotency;
-pub mod notices;
 pub mod offset;
 pub mod outcome;
 pub mod schedule;
 pub mod text;
 pub mod unreadable;
-pub mod value;

@@ -25,7 +25,7 @@ pub use backend::{offset_table, origins, read_back, store};
 pub use config::{SqlDelete, SqlMapping, SqlNewColumn, SqlUnsupportedValue};
 pub use history::SqlHistory;
 pub use model::{
-    alteration, block, config, configured, error, history, notices, replica, step, table, value,
+    alteration, block, config, configured, error, history, replica, step, table, value,
 };
 pub use replica::SqlApplyMode;
 pub use rows::documents::is_complete as is_complete_document;

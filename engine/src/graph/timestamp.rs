@@ -246,21 +246,10 @@ fn parse_compact(text: &str, zone: &TimeZone) -> Option<Timestamp> {
 }
 
 fn parse_unix(text: &str) -> Option<Timestamp> {
-    let places_of = |whole: i128| {
-        UNIX_UNITS
-            .into_iter()
-            .find_map(|(limit, places)| (whole.unsigned_abs() < limit).then_some(places))
-    };
-    let nanoseconds = if let Ok(whole) = text.parse::<i128>() {
-        whole * 10_i128.pow(places_of(whole)? as u32)
-    } else {
-        let number = Decimal::parse(text)?.canonical()?;
-        let (whole, fraction) = number.split_once('.').unwrap_or((&number, ""));
-        let places = places_of(whole.parse().ok()?)?;
-        format!("{whole}{fraction:0<places$.places$}")
-            .parse()
-            .ok()?
-    };
+    let number = Decimal::parse(text)?;
+    let whole = number.truncated(0)?.unsigned_abs();
+    let (_, places) = UNIX_UNITS.into_iter().find(|(limit, _)| whole < *limit)?;
+    let nanoseconds = number.truncated(places as u32)?;
 
     let seconds = i64::try_from(nanoseconds / 1_000_000_000).ok()?;
     Timestamp::new(seconds, (nanoseconds % 1_000_000_000) as i32).ok()

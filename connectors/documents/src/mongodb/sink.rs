@@ -15,12 +15,12 @@ mod tables;
 mod unchanged;
 
 use async_trait::async_trait;
-use hermod_connectors_kit::notices::TableNotices;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, ErrorKind, Message, PreflightFinding, ReadBack, RecordOutcome,
     Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
     TableNotice, TargetRowId,
+    internal::TableNotices,
     internal::{OutputLocator, OutputRole, SinkOutput},
 };
 

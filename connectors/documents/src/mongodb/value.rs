@@ -1,6 +1,6 @@
 //! Converts JSON to BSON, choosing for each value a type that represents it exactly.
 
-use std::sync::Arc;
+use std::{fmt, sync::Arc};
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bson::{
@@ -38,16 +38,35 @@ const NESTING_MAX: usize = 100;
 const DECIMAL_DIGITS_MAX: i128 = 34;
 
 /// Why a value has no BSON form.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug)]
 enum ConversionError {
-    #[error("is a number that no BSON type can represent exactly; decimals have at most 34 digits")]
     LongNumber,
-    #[error("is a timestamp that is finer than the milliseconds of a BSON date")]
     FineTimestamp,
-    #[error("is nested more than {NESTING_MAX} levels deep, which MongoDB does not allow")]
     TooDeep,
-    #[error("has a field name with the character U+0000, which MongoDB does not allow")]
     FieldName,
+}
+
+impl fmt::Display for ConversionError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::LongNumber => write!(
+                f,
+                "is a number that no BSON type can represent exactly; decimals have at most 34 digits"
+            ),
+            Self::FineTimestamp => write!(
+                f,
+                "is a timestamp that is finer than the milliseconds of a BSON date"
+            ),
+            Self::TooDeep => write!(
+                f,
+                "is nested more than {NESTING_MAX} levels deep, which MongoDB does not allow"
+            ),
+            Self::FieldName => write!(
+                f,
+                "has a field name with the character U+0000, which MongoDB does not allow"
+            ),
+        }
+    }
 }
 
 impl From<ConversionError> for String {
@@ -72,7 +91,7 @@ pub(crate) fn append_fields(
         // Fields usually arrive in column order.
         let column = columns.get(index).filter(|column| column.name == *name);
         let column = column.or_else(|| columns.iter().find(|column| column.name == *name));
-        let converted = converter.convert_field(value, column).or_else(|error| {
+        let bson = converter.convert_field(value, column).or_else(|error| {
             let Some(other) = converter.replacement(value, column, &error, policy) else {
                 return Err(error);
             };
@@ -86,7 +105,7 @@ pub(crate) fn append_fields(
         });
         document.append(
             field_name(name)?,
-            converted.map_err(|error| format!("`{name}` {error}"))?,
+            bson.map_err(|error| format!("`{name}` {error}"))?,
         );
     }
     Ok(replaced)

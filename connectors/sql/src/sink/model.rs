@@ -10,5 +10,3 @@ pub mod replica;
 pub mod step;
 pub mod table;
 pub mod value;
-
-pub use hermod_connectors_kit::notices;

@@ -5,8 +5,11 @@ use std::{
     sync::Arc,
 };
 
-use hermod_connectors_sql::sink::{SchemaInference, SqlMapping, notices::TableNotices};
-use hermod_sdk::{ConnectorError, ErrorKind, Message, Operation, TableEvent, TableNoticeKind};
+use hermod_connectors_sql::sink::{SchemaInference, SqlMapping};
+use hermod_sdk::{
+    ConnectorError, ErrorKind, Message, Operation, TableEvent, TableNoticeKind,
+    internal::TableNotices,
+};
 
 use super::{
     client::ClickHouseClient,

@@ -7,8 +7,7 @@
 
 use std::collections::HashSet;
 
-use hermod_connectors_sql::sink::notices::TableNotices;
-use hermod_sdk::{Message, TableNoticeKind};
+use hermod_sdk::{Message, TableNoticeKind, internal::TableNotices};
 
 use super::{
     error::RequestError,

@@ -4,8 +4,7 @@
 
 use std::collections::HashMap;
 
-use hermod_connectors_sql::sink::notices::TableNotices;
-use hermod_sdk::{Message, TableNoticeKind};
+use hermod_sdk::{Message, TableNoticeKind, internal::TableNotices};
 
 use super::{
     syntax::TableName,

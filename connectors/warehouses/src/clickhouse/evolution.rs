@@ -1,9 +1,10 @@
 //! Alters a table to follow its source. Every step can be repeated after an interruption.
 
 use hermod_connectors_kit::value::SourceType;
-use hermod_connectors_sql::sink::{SqlNewColumn, notices::TableNotices};
+use hermod_connectors_sql::sink::SqlNewColumn;
 use hermod_sdk::{
     Column, ColumnKind, ConnectorError, ErrorKind, Message, RowSchema, SchemaChangePolicy,
+    internal::TableNotices,
 };
 use serde_json::Value;
 

@@ -1,10 +1,11 @@
 //! Relates values to column types.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use hermod_sdk::{Column, ColumnKind, Decimal, parse_number, temporal};
+use hermod_formats::value::{Domain, SourceType, SourceValue};
+use hermod_sdk::{Column, ColumnKind, parse_number, temporal};
 use serde_json::{Value, json};
 
-/// Returns whether a column's type holds a value exactly.
+/// Returns whether a value is in a column's domain, and in the notation of its kind.
 pub(super) fn fits(column: &Column, value: &Value) -> bool {
     match value {
         Value::Null => column.nullable,
@@ -30,38 +31,33 @@ fn fits_element(column: &Column, value: &Value) -> bool {
     }
 }
 
+fn is_admitted(column: &Column, value: SourceValue<'_>) -> bool {
+    Domain::of(column)
+        .admit(value, SourceType::of(column))
+        .is_ok()
+}
+
 fn fits_number(column: &Column, text: &str) -> bool {
-    let bits = column.size.unwrap_or(64).clamp(1, 64);
-    let within = |low: i128, end: i128| text.parse().is_ok_and(|n: i128| (low..end).contains(&n));
-    match (column.kind, column.size, column.scale) {
-        (ColumnKind::Integer, ..) => within(-(1_i128 << (bits - 1)), 1_i128 << (bits - 1)),
-        (ColumnKind::Unsigned, ..) => within(0, 1_i128 << bits),
-        (ColumnKind::Decimal, Some(size), Some(scale @ 0..)) => {
-            let digits = Decimal::parse(text).and_then(|number| number.unscaled(scale as u32));
-            digits.is_some_and(|digits| digits.trim_start_matches('-').len() <= size as usize)
+    match column.kind {
+        ColumnKind::Integer | ColumnKind::Unsigned if text.contains(['.', 'e']) => false,
+        ColumnKind::Integer | ColumnKind::Unsigned | ColumnKind::Decimal => {
+            is_admitted(column, SourceValue::Json(text))
         }
-        (kind, ..) => matches!(kind, ColumnKind::Decimal | ColumnKind::Float),
+        kind => kind == ColumnKind::Float,
     }
 }
 
 fn fits_text(column: &Column, text: &str) -> bool {
     let is_special = matches!(text, "infinity" | "-infinity") || text.starts_with("0000-00-00");
     match column.kind {
-        ColumnKind::Text => column
-            .size
-            .is_none_or(|size| text.chars().count() <= size as usize),
+        ColumnKind::Text => is_admitted(column, SourceValue::Text(text)),
         ColumnKind::Decimal | ColumnKind::Float => matches!(text, "NaN" | "Infinity" | "-Infinity"),
         ColumnKind::Bytes => BASE64_STANDARD.decode(text).is_ok(),
         ColumnKind::Date => is_special || temporal::parse_date(text).is_some(),
         ColumnKind::Time => temporal::parse_time(text).is_some(),
         ColumnKind::DateTime => is_special || temporal::parse_date_time(text).is_some(),
         ColumnKind::Instant => is_special || temporal::parse_instant(text).is_some(),
-        ColumnKind::Uuid => {
-            text.len() == 36
-                && text
-                    .bytes()
-                    .all(|byte| byte == b'-' || byte.is_ascii_hexdigit())
-        }
+        ColumnKind::Uuid => text.len() == 36 && is_admitted(column, SourceValue::Text(text)),
         ColumnKind::TimeOffset | ColumnKind::Interval | ColumnKind::Other => true,
         _ => false,
     }

@@ -29,10 +29,6 @@ impl ExactDecimal {
 
     /// Parses a number. Returns `None` if it has more than [`Decimal::DIGITS_MAX`] digits (I9).
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        if let Some(number) = Self::parse_short(text) {
-            return Some(number);
-        }
-
         let (number, exponent) = match text.split_once(['e', 'E']) {
             Some((number, exponent)) => (number, exponent.parse::<i32>().ok()?),
             None => (text, 0),
@@ -44,29 +40,12 @@ impl ExactDecimal {
             .ok()
             .filter(|scale| *scale as usize <= Decimal::DIGITS_MAX)?;
 
-        let units = Decimal::parse(text)?.unscaled(scale)?.parse().ok()?;
+        let number = Decimal::parse(text)?;
+        let units = match number.truncated(scale) {
+            Some(units) => units.into(),
+            None => number.unscaled(scale)?.parse().ok()?,
+        };
         Some(Self { units, scale })
-    }
-
-    /// Parses a number without an exponent whose digits fit into 64 bits, as nearly all do.
-    fn parse_short(text: &str) -> Option<Self> {
-        let unsigned = text.strip_prefix('-').unwrap_or(text);
-        let (integer, decimals) = unsigned.split_once('.').unwrap_or((unsigned, ""));
-        if integer.is_empty() || unsigned.len() > 18 {
-            return None;
-        }
-
-        let mut units = 0_i64;
-        for digit in integer.chars().chain(decimals.chars()) {
-            units = units * 10 + i64::from(digit.to_digit(10)?);
-        }
-        if text.starts_with('-') {
-            units = -units;
-        }
-        Some(Self {
-            units: units.into(),
-            scale: decimals.len() as u32,
-        })
     }
 
     pub(crate) fn read(reader: &mut StateDecoder<'_>) -> Self {

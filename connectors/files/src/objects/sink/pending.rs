@@ -8,9 +8,10 @@ use std::{
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
-use hermod_connectors_kit::notices::TableNotices;
 use hermod_connectors_kit::text::csv_records::{CsvRecordEncoder, row};
-use hermod_sdk::{Column, Message, Operation, OutputFormat, Payload, RowSchema, Text};
+use hermod_sdk::{
+    Column, Message, Operation, OutputFormat, Payload, RowSchema, Text, internal::TableNotices,
+};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 use tempfile::{SpooledTempFile, spooled_tempfile, spooled_tempfile_in};

@@ -2,11 +2,10 @@
 
 use std::{collections::HashMap, io, sync::Arc};
 
-use hermod_connectors_kit::notices::TableNotices;
 use hermod_connectors_kit::text::{interpolation::TemplateMessageContext, lines::OutcomeCollector};
 use hermod_sdk::{
     Batch, ConnectorError, ErrorKind, SinkContext, SinkRecord, SinkWriteResult, TableNotice, Text,
-    fingerprint,
+    fingerprint, internal::TableNotices,
 };
 
 use super::{

@@ -169,7 +169,7 @@ pub struct HistoryColumns {
 }
 
 /// Returns the time of a message's change, in milliseconds since the Unix epoch.
-fn change_time_ms(message: &Message) -> i64 {
+pub(crate) fn change_time_ms(message: &Message) -> i64 {
     message.event_time_ms.unwrap_or(message.ingest_time_ms)
 }
 
@@ -193,8 +193,8 @@ pub(crate) fn valid_to_cell(message: &Message) -> SqlRowCell<'static> {
 }
 
 /// Returns the start of a version's validity. As text it has a fixed width, so that it sorts.
-pub(crate) fn valid_from_cell(message: &Message, domain: &Domain) -> SqlRowCell<'static> {
-    let millis = i128::from(change_time_ms(message));
+pub(crate) fn valid_from_cell(time_ms: i64, domain: &Domain) -> SqlRowCell<'static> {
+    let millis = i128::from(time_ms);
     if matches!(domain, Domain::Timestamp(_)) {
         return SqlRowCell::Value(ExactValue::Timestamp(millis * 1_000_000));
     }

@@ -2,9 +2,11 @@
 
 use std::collections::HashMap;
 
-use hermod_sdk::{RecordOutcome, SinkRecord, SinkWriteResult, TableNoticeKind};
+use hermod_sdk::{
+    RecordOutcome, SinkRecord, SinkWriteResult, TableNoticeKind, internal::TableNotices,
+};
 
-use crate::sink::{backend::origins::source_hash, model::notices::TableNotices};
+use crate::sink::backend::origins::source_hash;
 
 /// I9: maximum number of tables that are tracked.
 const STREAKS_MAX: usize = 10_000;

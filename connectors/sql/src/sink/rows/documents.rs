@@ -2,9 +2,7 @@
 
 use std::borrow::Cow;
 
-use hermod_sdk::{Batch, Message, Operation, OutputFormat, SourceSystem};
-
-use crate::sink::model::notices::TableNotices;
+use hermod_sdk::{Batch, Message, Operation, OutputFormat, SourceSystem, internal::TableNotices};
 
 /// The metadata key of a MongoDB update whose document was deleted before it could be read.
 const DOCUMENT_GONE_KEY: &str = "document_gone";

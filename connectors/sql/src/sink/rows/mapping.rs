@@ -9,7 +9,9 @@ mod role;
 use std::{borrow::Cow, collections::HashSet, sync::Arc};
 
 use hermod_connectors_kit::value::SourceValue;
-use hermod_sdk::{Column, Message, Operation, OutputFormat, RowSchema, TableEvent, Text};
+use hermod_sdk::{
+    Column, Message, Operation, OutputFormat, RowSchema, TableEvent, Text, internal::TableNotices,
+};
 
 use super::{
     change::{RowOperation, SqlRowChange},
@@ -28,7 +30,6 @@ use crate::{
             },
             configured::ConfiguredTable,
             history,
-            notices::TableNotices,
             table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
             value::{RawCell, SqlRowCell},
         },
@@ -525,8 +526,10 @@ impl SqlTableMapping {
     /// Sets the validity columns of a history table.
     fn set_validity(&self, message: &Message, cells: &mut [SqlRowCell<'_>]) {
         if let Some(versions) = &self.table.versions {
-            cells[versions.from] =
-                history::valid_from_cell(message, &self.table.columns[versions.from].domain);
+            cells[versions.from] = history::valid_from_cell(
+                history::change_time_ms(message),
+                &self.table.columns[versions.from].domain,
+            );
             cells[versions.to] = history::valid_to_cell(message);
         }
     }

@@ -5,7 +5,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use hermod_sdk::{ConnectorError, ErrorKind, Message};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, internal::TableNotices};
 
 use super::catalog::SqlTableCatalog;
 use crate::{
@@ -15,7 +15,6 @@ use crate::{
         model::{
             config::SqlWriteSettings,
             error::{SqlTransactionError, TableWriteFault},
-            notices::TableNotices,
         },
         rows::change::{RowOperation, SqlRowChange},
     },

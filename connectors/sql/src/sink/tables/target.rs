@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use hermod_sdk::{
     Batch, Column, ColumnKind, ConnectorError, ErrorKind, Message, Operation, SchemaChangePolicy,
-    SinkContext, TableEvent,
+    SinkContext, TableEvent, internal::TableNotices,
 };
 
 use super::{
@@ -20,7 +20,6 @@ use crate::{
             alteration::TableAlteration,
             config::{SqlMapping, SqlNewColumn, SqlWriteSettings},
             error::SqlTransactionError,
-            notices::TableNotices,
             table::SqlTargetTable,
         },
         rows::{documents::is_document, inference::is_inferred},

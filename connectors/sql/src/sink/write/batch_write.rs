@@ -14,7 +14,7 @@ mod streaming;
 use hermod_connectors_kit::outcome::{TransactionProgress, batch_outcome, offset_to_commit};
 use hermod_sdk::{
     Batch, ConnectorError, ErrorKind, Operation, RecordOutcome, SinkContext, SinkRecord,
-    SinkWriteResult, TableEvent,
+    SinkWriteResult, TableEvent, internal::TableNotices,
 };
 
 use self::{
@@ -30,7 +30,6 @@ use crate::sink::{
     model::{
         config::{SqlDialect, SqlWriteSettings},
         error::SqlTransactionError,
-        notices::TableNotices,
     },
     rejection::{
         bisect::bisect, deferred::DeferredViolations, fault::FaultAttribution,

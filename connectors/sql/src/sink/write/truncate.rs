@@ -6,7 +6,10 @@ use hermod_sdk::{ConnectorError, ErrorKind};
 
 use crate::sink::{
     backend::store::SqlSinkConnection,
-    model::{error::SqlTransactionError, table::SqlTargetTable, value::SqlRowCell},
+    model::{
+        error::SqlTransactionError, history::valid_from_cell, table::SqlTargetTable,
+        value::SqlRowCell,
+    },
     rows::coalesce::{sort_by_foreign_keys, truncate_step},
 };
 
@@ -21,7 +24,8 @@ pub(crate) async fn truncate_tables(
     for table in tables {
         let mut cells = vec![SqlRowCell::Absent; table.columns.len()];
         if let Some(versions) = &table.versions {
-            cells[versions.from] = SqlRowCell::Time(now.as_millis() as i64);
+            cells[versions.from] =
+                valid_from_cell(now.as_millis() as i64, &table.columns[versions.from].domain);
         }
         let mut step = truncate_step(table, cells.into(), false);
         step.as_replica = as_replica;

@@ -1,11 +1,10 @@
 //! Turns a message into the line that is buffered for a Parquet file.
 
 use bytes::Bytes;
-use hermod_connectors_kit::{
-    notices::TableNotices,
-    value::{SourceType, UnsupportedValuePolicy},
+use hermod_connectors_kit::value::{SourceType, UnsupportedValuePolicy};
+use hermod_sdk::{
+    Message, Operation, OutputFormat, Payload, RowMetadata, internal::TableNotices, parse_json,
 };
-use hermod_sdk::{Message, Operation, OutputFormat, Payload, RowMetadata, parse_json};
 use serde_json::{Map, Value};
 
 use super::{cell::ParquetValueKind, shred::shred};

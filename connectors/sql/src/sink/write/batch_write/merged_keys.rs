@@ -3,10 +3,10 @@
 //! A plain insert proves that a key is free. Any other write cannot tell a row that is sent again
 //! from one whose key differs in case, so it marks the table as diverged.
 
-use hermod_sdk::{SinkRecord, TableNoticeKind};
+use hermod_sdk::{SinkRecord, TableNoticeKind, internal::TableNotices};
 
 use crate::sink::{
-    model::{notices::TableNotices, value::SqlRowCell},
+    model::value::SqlRowCell,
     rows::change::{RowOperation, SqlRowChange},
     tables::catalog::ResolvedTableMapping,
 };

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use hermod_sdk::{Message, SinkRecord, TableNotice, TableNoticeKind, Text, fingerprint};
+use crate::{Message, SinkRecord, TableNotice, TableNoticeKind, Text, fingerprint};
 
 /// I9: maximum number of notices that wait for the engine, and of problems that are remembered.
 const NOTICES_MAX: usize = 10_000;
