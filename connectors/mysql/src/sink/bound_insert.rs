@@ -80,16 +80,16 @@ fn bind(cell: &SqlRowCell<'_>, parameters: &mut MysqlParameterList) {
     match cell.value() {
         None => parameters.push(MysqlParameter::Null),
         Some(ExactValue::Fixed { unscaled, scale: 0 }) if i64::try_from(*unscaled).is_ok() => {
-            parameters.push(MysqlParameter::Signed(*unscaled as i64))
+            parameters.push(MysqlParameter::Signed(*unscaled as i64));
         }
         Some(ExactValue::Fixed { unscaled, scale: 0 }) if u64::try_from(*unscaled).is_ok() => {
-            parameters.push(MysqlParameter::Unsigned(*unscaled as u64))
+            parameters.push(MysqlParameter::Unsigned(*unscaled as u64));
         }
         Some(number @ (ExactValue::Fixed { .. } | ExactValue::Numeral(_))) => {
-            parameters.push(MysqlParameter::Decimal(&number.text()))
+            parameters.push(MysqlParameter::Decimal(&number.text()));
         }
         Some(ExactValue::Single(number)) => {
-            parameters.push(MysqlParameter::Double((*number).into()))
+            parameters.push(MysqlParameter::Double((*number).into()));
         }
         Some(ExactValue::Double(number)) => parameters.push(MysqlParameter::Double(*number)),
         Some(ExactValue::Bytes(bytes)) => parameters.push(MysqlParameter::Bytes(bytes)),

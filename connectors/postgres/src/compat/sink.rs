@@ -142,6 +142,8 @@ impl From<PostgresSinkConfig> for PostgresOptions {
     /// Preserves the behavior of this configuration type, in which a missing field writes NULL.
     fn from(config: PostgresSinkConfig) -> Self {
         Self {
+            infer_columns: None,
+            primary_key: None,
             connection_string: config.connection_string,
             host: config.host,
             port: config.port,

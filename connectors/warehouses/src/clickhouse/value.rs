@@ -22,7 +22,7 @@ pub(super) fn put(out: &mut Vec<u8>, data_type: &DataType, value: Option<&ExactV
         (ExactValue::Double(number), _) => out.extend(number.to_le_bytes()),
         (ExactValue::Uuid(id), _) => out.extend(id.rotate_left(64).to_le_bytes()),
         (ExactValue::Fixed { unscaled, .. }, _) => {
-            put_integer(out, data_type, &unscaled.to_le_bytes())
+            put_integer(out, data_type, &unscaled.to_le_bytes());
         }
         (ExactValue::Numeral(text), _) => {
             let mut bytes = decimal_to_unscaled(text, data_type.scale())
