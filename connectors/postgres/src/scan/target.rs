@@ -66,7 +66,7 @@ impl TableTarget for PgTableTarget {
         };
         let database = PgSinkBackend::from_options(options, &settings)?;
         let connect = PgScanReader::connect(options.connection_fields());
-        open_target(&database, &settings, request, connect).await
+        Box::pin(open_target(&database, &settings, request, connect)).await
     }
 }
 

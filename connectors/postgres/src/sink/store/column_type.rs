@@ -58,7 +58,7 @@ pub(crate) fn domain(column: &Column) -> Domain {
 
     match &mut domain {
         Domain::Decimal { digits, non_finite } => {
-            *non_finite = digits.map_or(NonFinite::All, |_| NonFinite::Nan)
+            *non_finite = digits.map_or(NonFinite::All, |_| NonFinite::Nan);
         }
         Domain::Json { has_nul, .. } => *has_nul = native == "json",
         Domain::Text(text) => {

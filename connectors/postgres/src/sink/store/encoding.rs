@@ -31,7 +31,7 @@ pub(crate) fn copy_rows(step: &SqlWriteStep<'_>, rows: Range<usize>) -> Bytes {
 pub(crate) fn column_array(step: &SqlWriteStep<'_>, index: usize) -> String {
     let values = step.rows.iter().map(|row| row[index].value());
     array_literal(values, ',', |value, text| {
-        quote(&encode(value, &step.table.columns[index]), text)
+        quote(&encode(value, &step.table.columns[index]), text);
     })
 }
 
