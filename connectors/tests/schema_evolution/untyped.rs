@@ -117,6 +117,10 @@ async fn check_inferred_table(target: &mut Target<'_>) {
         );
     }
 
+    target.sql("DROP TABLE o");
+    assert_eq!(target.send("o", r#"{"id": 1, "fresh": 2}"#).await, "w");
+    assert_eq!(target.sql("SELECT * FROM o"), "1|2");
+
     for (table, key, count) in [
         ("appended", json!([]), "3"),
         ("keyed", json!(["id", "n"]), "2"),

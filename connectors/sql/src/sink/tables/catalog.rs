@@ -318,7 +318,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             Some(&settings.document_columns[..])
         };
         let are_inferred = is_auto && is_document(message);
-        let (name, known) = self.find(message).await?;
+        let (name, known) = self.find_for_fields(message).await?;
         if let Some(reason) = self.catalog.unwritable.reason(&name) {
             return Err(TableResolveError::Message(reason.clone()));
         }

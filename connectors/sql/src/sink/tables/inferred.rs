@@ -3,7 +3,7 @@
 //! With `infer_columns`, they create a missing table, and that table keeps following them. They never
 //! alter any other, because their sender chooses the names and types of their fields.
 
-use hermod_sdk::{Batch, ConnectorError, Message};
+use hermod_sdk::{Batch, Column, ConnectorError, Message};
 
 use super::{
     catalog::TableResolveError,
@@ -38,6 +38,35 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             Err(TableResolveError::Table(error)) if !is_permanent(&error) => Err(error),
             Err(_) => Ok(None),
         }
+    }
+
+    /// Like [`Self::find`], but describes a table again before it gets a column for an inferred
+    /// field. A user may have added that column, or dropped the table to start over.
+    pub(super) async fn find_for_fields(
+        &mut self,
+        message: &Message,
+    ) -> Result<(SqlTableName, Option<KnownTable>), TableResolveError> {
+        let (name, known) = self.find(message).await?;
+        if let (Some(known), Some(row)) = (&known, message.row())
+            && is_inferred(message)
+            && self.settings.new_column != SqlNewColumn::Ignore
+            && !self.settings.ignores_schema_changes()
+            && !self.catalog.current.contains(&name)
+            && !self
+                .new_columns(&known.table.column_names(), row.shape().columns())
+                .is_empty()
+        {
+            self.catalog.forget(&name);
+            self.catalog.version += 1;
+            return self.find(message).await;
+        }
+        Ok((name, known))
+    }
+
+    fn new_columns(&self, existing: &[&str], columns: &[Column]) -> Vec<Column> {
+        let mut added = with_target_names(self.settings, existing, columns);
+        added.retain(|column| !existing.contains(&&*column.name));
+        added
     }
 
     /// Returns the batch with a row schema for each message whose table follows it, if there is one.
@@ -114,8 +143,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         let existing = known
             .map(|known| known.table.column_names())
             .unwrap_or_default();
-        let mut added = with_target_names(self.settings, &existing, columns);
-        added.retain(|column| !existing.contains(&&*column.name));
+        let added = self.new_columns(&existing, columns);
         match (known, self.settings.new_column) {
             _ if added.is_empty() => Ok(()),
             (Some(known), SqlNewColumn::Refuse) => reject(refusal_reason(
