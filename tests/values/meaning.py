@@ -20,7 +20,7 @@ TEXTUAL = (Kind.TEXT, Kind.PADDED)
 DAY = 86_400
 BOOLEANS = {"true": "1", "t": "1", "yes": "1", "false": "0", "f": "0"}
 JSON_NUMBER = r"-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?"
-NUMERIC_TEXT = rf"{JSON_NUMBER}|\.\d+|NaN|-?Infinity|true|false|yes"
+NUMERIC_TEXT = rf"{JSON_NUMBER}|\.\d+|NaN|-?[Ii]nfinity|true|false|yes"
 MOMENT = r"(\d{4,})-(\d\d)-(\d\d)(?:[T ]([\d:.]+))?(?:Z|([-+][\d:]+))?( BC)?"
 
 
@@ -79,19 +79,24 @@ def compare(sent: Value, stored: Value) -> bool:
 
 
 def is_rounded(sent: Value, stored: Value, step: Decimal) -> bool:
-    """Returns whether a value has moved by less than `step`, or to the nearest float."""
+    """Returns whether a value has moved by less than `step` or to the nearest float, or lost trailing spaces."""
     try:
         if stored.kind == Kind.ARRAY:
             return all(is_same(*pair) or is_rounded(*pair, step) for pair in elements(sent, stored))
         if stored.kind == Kind.JSON:
             return bool(json.loads(sent.text, parse_float=single) == json.loads(stored.text, parse_float=single))
 
-        text = scalar(sent).text
+        text = (decoded(sent) if sent.kind == Kind.BYTES else scalar(sent)).text
+        if stored.kind in TEXTUAL:
+            return text.rstrip(" ") == stored.text.rstrip(" ")
         if stored.kind in (Kind.SINGLE, Kind.DOUBLE):
             return quantity(stored).is_finite() and is_same(Value(stored.kind, text), stored)
         if stored.kind == Kind.MOMENT and re.fullmatch(JSON_NUMBER, text):
             text = f"@{unix_time(Decimal(text))}"
-        return 0 < abs(quantity(Value(stored.kind, text)) - quantity(stored)) < step
+
+        # MongoDB's decimals have 34 digits, wherever the point is.
+        exact = quantity(Value(stored.kind, text))
+        return 0 < abs(exact - quantity(stored)) < max(step, abs(exact).scaleb(-33))
     except (ValueError, ArithmeticError):
         return False
 

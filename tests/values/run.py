@@ -22,7 +22,7 @@ from targets import TARGETS
 from trial import DEPTHS, MODES, Cell, Trial
 
 SOURCES = ("postgres", "mysql", "file", "webhook")
-SHORT_ROUTES = r"(postgres|file|webhook)/(\w+/fixed|(mongodb|parquet)/created)"
+SHORT_ROUTES = r"(postgres|file|webhook)/(\w+/fixed|(mongodb|parquet)/created)|postgres/clickhouse/coerce"
 
 
 def routes() -> list[str]:

@@ -45,6 +45,7 @@ SOURCE_TYPES = [
     SourceType("text", Kind.TEXT, "text", "text", "text", (
         "a", "", "A", "a ", "abc  ", "abcd", "é😀ß", "a\t\"'\\\nb", "\\x41", "\\N", "null", "YQ==", "x" * 300,
     )),
+    SourceType("padded", Kind.PADDED, "char(3)", "char(3)", None, ("a", "abc")),
     SourceType("nul", Kind.TEXT, None, "text", None, (), ("a\0b",)),
     SourceType("digits", Kind.TEXT, "varchar(40)", "varchar(40)", "text", (
         "-007", "7", "1", "-7", "007", "+7", " 7", "7 ", "\t7", "yes", ".5", "1.5", "1e3", "0x10", "1_000", "1,5", "7up",
@@ -119,7 +120,7 @@ class ColumnType:
             if self.pattern and kind in (*TEXTUAL, Kind.BYTES):
                 if value.kind == Kind.BYTES:
                     return (kind, self.pattern) == (Kind.BYTES, ANY) or self.holds(decoded(value))
-                is_related = value.kind == Kind.TEXT or (kind, self.pattern) == (Kind.TEXT, ANY)
+                is_related = value.kind in (Kind.TEXT, kind) or (kind, self.pattern) == (Kind.TEXT, ANY)
                 return is_related and bool(re.fullmatch(self.pattern, value.text))
             if self.pattern:
                 is_related = value.kind == (Kind.JSON if kind == Kind.ARRAY else kind)

@@ -22,7 +22,7 @@ pub(crate) struct ValueRule {
     notation: Notation,
     /// The side that has bytes, if only one does. They stand for the text that they are.
     binary_side: Option<Side>,
-    /// Whether either side is a `char(n)`, whose trailing spaces have no meaning.
+    /// Whether trailing spaces are the padding of a `char(n)`, and have no meaning.
     is_padded: bool,
 }
 
@@ -35,6 +35,10 @@ enum Notation {
     Text,
     /// An exact number or a Boolean.
     Number,
+    /// Text that the target stores as a number.
+    Numeral {
+        is_integer: bool,
+    },
     /// A word or a digit that the target stores as a Boolean.
     Flag,
     /// A number that the target prints as an amount, such as `-$1,234.50`.
@@ -74,7 +78,9 @@ impl ValueRule {
         Ok(Self {
             notation: Notation::choose(field, target, has_steps)?,
             binary_side,
-            is_padded: is_padded(field) || is_padded(target),
+            // MySQL's `char` returns no padding, and loses a value's own trailing spaces.
+            is_padded: is_padded(field)
+                || (is_padded(target) && !target.native.starts_with("char(")),
         })
     }
 
@@ -165,6 +171,9 @@ impl Notation {
             (Time, _) | (_, Time) => Self::Time,
             (Uuid, _) | (_, Uuid) => Self::Uuid,
             (ColumnKind::Text | Other, Boolean) => Self::Flag,
+            (ColumnKind::Text, Integer | Unsigned | Decimal | Float) => Self::Numeral {
+                is_integer: matches!(target.kind, Integer | Unsigned),
+            },
             (Float, Float) if is_single(field) && is_single(target) => Self::Single,
             (Float, _) | (Other, Float) => Self::Double,
             (Boolean | Integer | Unsigned | Decimal, _)
@@ -187,6 +196,10 @@ impl Notation {
                     side == Side::Expected && hermod_sdk::parse_json(text.as_bytes()).is_ok();
                 return write_document(if is_quoted { text } else { json }, out);
             }
+            Self::Numeral { is_integer } if json.starts_with('"') && is_code(text, is_integer) => {
+                None
+            }
+            Self::Numeral { .. } => return Self::Number.write(side, json, text, out),
             Self::Money if text.trim_start_matches('-').starts_with('$') => {
                 write_number(&text.replace(['$', ','], ""), out)
             }
@@ -204,7 +217,7 @@ impl Notation {
                 "n" | "no" | "off" => write_text("0", out),
                 word => write_text(boolean_as_number(word), out),
             },
-            Self::Double => text.parse().ok().map(|number| write_float(number, out)),
+            Self::Double => parse_double(text).map(|number| write_float(number, out)),
             Self::Single => {
                 let number = text.parse::<f32>().ok();
                 number.map(|number| write_float(number.into(), out))
@@ -226,6 +239,25 @@ fn has_own_spelling(text: &str) -> bool {
         text.strip_prefix('-').unwrap_or(text).as_bytes(),
         [b'+', ..] | [b'0', b'0'..=b'9', ..] | [.., b'.']
     )
+}
+
+/// Returns whether text is rather a code than a number: `12E3` or, for an integer, `5.0` and `-0`.
+fn is_code(text: &str, is_integer: bool) -> bool {
+    let has_bare_exponent = text.contains(['e', 'E'])
+        && text
+            .trim_start_matches('-')
+            .bytes()
+            .all(|byte| matches!(byte, b'0'..=b'9' | b'e' | b'E'));
+    has_bare_exponent || (is_integer && (text == "-0" || text.trim_end_matches('0').ends_with('.')))
+}
+
+/// Parses a double, unless the text is an integer that it would round.
+fn parse_double(text: &str) -> Option<f64> {
+    let number: f64 = text.parse().ok()?;
+    let is_rounded = text
+        .parse::<i128>()
+        .is_ok_and(|integer| integer != number as i128 && number.to_string() != text);
+    (!is_rounded).then_some(number)
 }
 
 fn is_json(column: &Column) -> bool {
@@ -471,6 +503,14 @@ mod tests {
             ((Integer, Integer), "-7", "7"),
             ((Text, Integer), r#""-007""#, "-7"),
             ((Text, Float), r#""+7""#, "7"),
+            ((Text, Decimal), r#""12E3""#, "12000"),
+            ((Text, Integer), r#""5.0""#, "5"),
+            ((Text, Integer), r#""-0""#, "0"),
+            (
+                (ColumnKind::Other, Float),
+                "9007199254740993",
+                "9007199254740992.0",
+            ),
             ((Integer, Text), "7", r#""007""#),
             ((Bytes, Text), r#""aGk=""#, r#""aGk=""#),
             ((Json, Text), "true", r#""t""#),

@@ -137,6 +137,14 @@ impl SqlScanReader for SqliteScanReader {
                     .or_else(|_| row.try_get_unchecked(position).map(SqliteStoredValue::Blob));
                 match value.map_err(query_error)? {
                     SqliteStoredValue::Null => scanned.push(b""),
+                    // In a column of another kind, base64 would be taken for the text itself.
+                    SqliteStoredValue::Blob(bytes)
+                        if reader.columns[*column].kind != ColumnKind::Bytes
+                            && std::str::from_utf8(&bytes).is_ok() =>
+                    {
+                        let text = SqliteStoredValue::Text(String::from_utf8_lossy(&bytes).into());
+                        scanned.push_with(|out| text.write(&reader.columns[*column], out));
+                    }
                     value => scanned.push_with(|out| value.write(&reader.columns[*column], out)),
                 }
             }
