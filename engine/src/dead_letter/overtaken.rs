@@ -6,16 +6,17 @@
 
 use std::collections::BTreeMap;
 
-use hermod_sdk::Message;
+use hermod_sdk::{Message, Text};
 use hermod_wal::Batch;
 
 use super::{DeadLetter, DeadLetterQueue, marks::MARKS_PER_CHUNK};
 use crate::storage::{keys, log::LogError};
 
-/// Kind for a replay that was not written, because it would have overwritten a newer row.
+/// Kind for a message that was not written, and whose row has a newer message.
 pub(crate) const OVERTAKEN: &str = "overtaken";
 
-const MARK_KEY: &str = "_hermod_newer_row";
+/// Starts the metadata key of a mark. The ID of the sink follows.
+const MARK_PREFIX: &str = "_hermod_newer_row/";
 
 /// What a replay does if its row has been written again since the message failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,37 +30,45 @@ pub enum NewerRowPolicy {
 }
 
 impl NewerRowPolicy {
-    /// Returns the policy for a message that is marked as overtaken.
-    pub(crate) fn of(message: &Message) -> Option<Self> {
-        Some(match &**message.metadata.get(MARK_KEY)? {
+    /// Returns the policy for a message that is marked as overtaken in a sink.
+    pub(crate) fn of(message: &Message, sink: &str) -> Option<Self> {
+        let (_, value) = message
+            .metadata
+            .iter()
+            .find(|(key, _)| key.strip_prefix(MARK_PREFIX) == Some(sink))?;
+        Some(match &**value {
             "overwrite" => Self::Overwrite,
             _ => Self::Keep,
         })
     }
 
-    pub(crate) fn mark(self, message: &mut Message) {
+    pub(crate) fn mark(self, message: &mut Message, sink: &str) {
         let value = match self {
             Self::Keep => "keep",
             Self::Overwrite => "overwrite",
         };
-        message.metadata.set(MARK_KEY, value);
+        message.metadata.set(format!("{MARK_PREFIX}{sink}"), value);
     }
 
-    pub(crate) fn unmark(message: &mut Message) {
-        message.metadata.remove(MARK_KEY);
+    /// Returns the metadata keys of a message's marks, for all sinks.
+    pub(crate) fn mark_keys(message: &Message) -> impl Iterator<Item = &Text> {
+        message
+            .metadata
+            .iter()
+            .map(|(key, _)| key)
+            .filter(|key| key.starts_with(MARK_PREFIX))
     }
 }
 
 impl DeadLetterQueue {
     /// Marks the message of a dead letter that is about to leave the queue, if it is overtaken.
     pub(super) fn mark_if_overtaken(&self, dead_letter: &mut DeadLetter, policy: NewerRowPolicy) {
-        if NewerRowPolicy::of(&dead_letter.message).is_some()
-            || dead_letter
-                .sinks
-                .iter()
-                .any(|sink| self.is_overtaken(sink, dead_letter.seq))
-        {
-            policy.mark(&mut dead_letter.message);
+        for sink in &dead_letter.sinks {
+            if NewerRowPolicy::of(&dead_letter.message, sink).is_some()
+                || self.is_overtaken(sink, dead_letter.seq)
+            {
+                policy.mark(&mut dead_letter.message, sink);
+            }
         }
     }
 

@@ -47,7 +47,7 @@ impl SinkDelivery {
                 RecordOutcome::Rejected { reason } if self.tables.take_refusal(&pending.record) => {
                     let mut entry = self.dead_letter_entry(pending, ErrorKind::Rejected, &reason);
                     entry.kind = Text::from_static(OVERTAKEN);
-                    NewerRowPolicy::Keep.mark(&mut entry.message);
+                    NewerRowPolicy::Keep.mark(&mut entry.message, &self.id);
                     tally.rejected = true;
                     tally.dead_letters.push(entry);
                 }

@@ -136,3 +136,26 @@ async fn i12_replay_behind_a_newer_row_in_the_backlog_is_refused_after_a_crash()
     assert_eq!(sink.ids(), ["other", "new"]);
     crash(third).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_later_row_of_the_same_batch_overtakes_a_rejected_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let sink = MemorySink::new().with_responder(reject("old"));
+    let messages = vec![event("old", "1"), event("new", "1")];
+    let source = ScriptedSource::new([source_batch(messages, position_at(1))]);
+    let workflow = engine(Some(&log))
+        .start(scripted_plan(&source, &sink))
+        .await
+        .unwrap();
+    wait_until("both are settled", || {
+        open(&workflow).len() == 1 && sink.ids() == ["new"]
+    })
+    .await;
+
+    sink.set_responder(|_| WriteAction::Write);
+    workflow.replay(&[0]).await.unwrap();
+    wait_for_refusal(&workflow).await;
+    assert_eq!(sink.ids(), ["new"]);
+    crash(workflow).await;
+}

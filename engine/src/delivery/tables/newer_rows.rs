@@ -31,7 +31,7 @@ const REFUSAL_REASON: &str = "not replayed, because a newer message has the same
 #[derive(Default)]
 pub(super) struct NewerRowGuard {
     watched: tokio::sync::Mutex<WatchedRows>,
-    /// The sequence numbers and IDs of the refused replays that are not dead letters yet.
+    /// The sequence numbers and IDs of the overtaken records that are not dead letters yet.
     refused: Mutex<HashSet<(u64, Text)>>,
 }
 
@@ -50,15 +50,44 @@ struct BatchConflicts {
 }
 
 impl SinkTables {
-    /// Returns whether a record was just rejected as an overtaken replay, which no retry changes.
+    /// Returns whether a record that was just rejected is overtaken, so that it must not be retried.
     pub(in crate::delivery) fn take_refusal(&self, record: &SinkRecord) -> bool {
         self.newer_rows
             .refused()
             .remove(&(record.seq, record.message.id.clone()))
     }
 
-    /// Writes a batch, unless it has overtaken replays. Those are then rejected first.
+    /// Writes a batch, and notes the rejected records that a later one of the batch has overtaken.
     pub(super) async fn write_keeping_newer_rows(
+        &self,
+        sink: &mut dyn Sink,
+        batch: &Batch,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let result = self.write_unless_overtaken(sink, batch).await?;
+        if let SinkWriteResult::Each(outcomes) = &result
+            && has_write_after_rejection(outcomes)
+        {
+            let rows = identify(sink, batch).await?;
+            let mut written = HashSet::new();
+            for ((record, outcome), row) in batch.records.iter().zip(outcomes).zip(rows).rev() {
+                let Some(row) = row else { continue };
+
+                if *outcome == RecordOutcome::Written {
+                    written.insert(row);
+                } else if matches!(outcome, RecordOutcome::Rejected { .. })
+                    && written.contains(&row)
+                {
+                    self.newer_rows
+                        .refused()
+                        .insert((record.seq, record.message.id.clone()));
+                }
+            }
+        }
+        Ok(result)
+    }
+
+    /// Writes a batch, unless it has overtaken replays. Those are then rejected first.
+    async fn write_unless_overtaken(
         &self,
         sink: &mut dyn Sink,
         batch: &Batch,
@@ -71,10 +100,19 @@ impl SinkTables {
             return sink.write(batch).await;
         };
 
+        let marked: Vec<_> = (0..batch.records.len())
+            .filter(|index| {
+                NewerRowPolicy::of(&batch.records[*index].message, &self.sink)
+                    == Some(NewerRowPolicy::Keep)
+            })
+            .collect();
+        if !marked.is_empty() {
+            return Ok(self.refuse(batch, &marked));
+        }
+
         let unmarked = without_marks(batch);
-        let has_marks = matches!(unmarked, Cow::Owned(_));
-        if !has_marks && self.newer_rows.watched.lock().await.is_idle(queue) {
-            return sink.write(batch).await;
+        if self.newer_rows.watched.lock().await.is_idle(queue) {
+            return sink.write(&unmarked).await;
         }
         let rows = identify(sink, &unmarked).await?;
         if rows.iter().all(Option::is_none) {
@@ -135,13 +173,12 @@ impl SinkTables {
                 .may_be_replay(row, message)
                 .then(|| self.buffer.replay_of(*seq))
                 .flatten();
-            let is_refused = match NewerRowPolicy::of(message) {
-                Some(policy) => policy == NewerRowPolicy::Keep,
-                None => replay_of.is_some_and(|origin| {
+            let is_refused = NewerRowPolicy::of(message, &self.sink)
+                != Some(NewerRowPolicy::Overwrite)
+                && replay_of.is_some_and(|origin| {
                     overtaken_here.contains(&origin.seq)
                         || queue.is_overtaken(&self.sink, origin.seq)
-                }),
-            };
+                });
             if is_refused {
                 conflicts.refused.push(index);
                 continue;
@@ -176,12 +213,22 @@ impl SinkTables {
     }
 }
 
+fn has_write_after_rejection(outcomes: &[RecordOutcome]) -> bool {
+    outcomes
+        .iter()
+        .skip_while(|outcome| !matches!(outcome, RecordOutcome::Rejected { .. }))
+        .any(|outcome| *outcome == RecordOutcome::Written)
+}
+
 /// Removes the marks of overtaken messages, which are not meant for the target.
 fn without_marks(batch: &Batch) -> Cow<'_, Batch> {
     let mut unmarked = Cow::Borrowed(batch);
     for (index, record) in batch.records.iter().enumerate() {
-        if NewerRowPolicy::of(&record.message).is_some() {
-            NewerRowPolicy::unmark(&mut unmarked.to_mut().records[index].message);
+        for key in NewerRowPolicy::mark_keys(&record.message) {
+            unmarked.to_mut().records[index]
+                .message
+                .metadata
+                .remove(key);
         }
     }
     unmarked

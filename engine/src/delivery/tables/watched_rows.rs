@@ -17,6 +17,9 @@ use crate::{
 /// Number of messages to read and identify at a time.
 const SCAN_CHUNK: usize = 256;
 
+/// I9: the index is rebuilt without the closed dead letters when it has doubled and grown by this many.
+const GROWTH_MIN: usize = 4096;
+
 /// The order in which the messages of one row arrived.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct ArrivalRank {
@@ -62,6 +65,8 @@ pub(super) struct WatchedRows {
     ranks: HashMap<u64, ArrivalRank>,
     /// The number after the dead letters that were read.
     end: u64,
+    /// The number of dead letters with which the index was last built.
+    built_len: usize,
 }
 
 impl WatchedRows {
@@ -157,6 +162,10 @@ impl SinkTables {
             }
         }
 
+        if watched.ranks.len() > 2 * watched.built_len + GROWTH_MIN {
+            *watched = WatchedRows::default();
+        }
+
         let mut from = watched.end;
         let mut open = 0;
         while from < end {
@@ -192,6 +201,9 @@ impl SinkTables {
         // The closed ones may be replays that are still in the buffer, behind newer messages.
         if watched.end + open < end {
             self.watch_pending_replays(watched, queue, sink).await?;
+        }
+        if watched.end == 0 {
+            watched.built_len = watched.ranks.len();
         }
         watched.end = end;
         Ok(())
