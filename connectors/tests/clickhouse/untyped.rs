@@ -49,3 +49,27 @@ async fn i12_replacing_table_identifies_rows_and_may_be_altered() {
     writer.write(&messages[..1]).await;
     assert_eq!(target.current("v"), "19.99");
 }
+
+#[tokio::test]
+async fn i13_fields_that_an_inferred_table_cannot_take_reject_only_their_message() {
+    let wide = |prefix: &str| {
+        let fields: serde_json::Value = (0..300)
+            .map(|number| (format!("{prefix}{number}"), 1))
+            .collect();
+        Message::new("m", fields.to_string())
+    };
+    for (policy, messages) in [
+        (
+            "refuse",
+            [r#"{"a0": 1}"#, r#"{"a0": 1, "b": 1}"#].map(event),
+        ),
+        ("add", ["a", "b"].map(wide)),
+    ] {
+        let target = Target::new(
+            json!({"table": "t", "mapping": "auto", "infer_columns": true, "on_new_column": policy}),
+        );
+        let mut writer = target.open().await;
+        assert_eq!(writer.try_write(&messages).await.unwrap().len(), 1);
+        assert_eq!(target.query("SELECT sum(a0) FROM $.t"), "1");
+    }
+}

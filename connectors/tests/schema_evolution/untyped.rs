@@ -95,15 +95,18 @@ async fn check_inferred_table(target: &mut Target<'_>) {
     target.write(std::slice::from_ref(&first)).await;
     assert_eq!(target.sink.identify_rows(&[&first]).await.unwrap(), row);
 
+    let lettered = untyped("o", r#"{"id": "AB-1"}"#);
+    let row = target.sink.identify_rows(&[&lettered]).await.unwrap();
     target.reopen().await;
     let later = [
-        r#"{"id": 2, "total": 19.99, "zip": "00501", "tags": ["a"]}"#,
+        r#"{"id": 2, "total": 19.99, "zip": "00501", "tags": ["a"], "at": "2026-03-02T17:45:10.123456789Z"}"#,
         r#"{"id": 1, "note": "x"}"#,
         r#"{"id": "a-3", "total": 1, "zip": 7}"#,
     ];
     target
         .write(&later.map(|payload| untyped("o", payload)))
         .await;
+    assert_eq!(target.sink.identify_rows(&[&lettered]).await.unwrap(), row);
     assert_eq!(target.send("o", r#"{"total": 5}"#).await, "x");
     assert_eq!(
         target.sql("SELECT id, zip, COALESCE(note, '-') FROM o ORDER BY id"),

@@ -259,6 +259,10 @@ impl RowMapping {
             findings.need(column);
             return false;
         }
+        // The message would have a row schema if the table could take its fields.
+        if self.config.infers_columns() && self.table.is_own_event_table() {
+            return false;
+        }
         if policy == SqlNewColumn::Add
             && findings.unknown.len() < FINDINGS_MAX
             && !findings.unknown.contains(name)

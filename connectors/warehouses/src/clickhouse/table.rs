@@ -99,6 +99,11 @@ pub(super) struct TargetTable {
 }
 
 impl TargetTable {
+    /// Returns whether the sink has created the table to append events.
+    pub(super) fn is_own_event_table(&self) -> bool {
+        self.is_own && self.versioning.is_none()
+    }
+
     /// Returns `None` if the table does not exist.
     pub(super) async fn describe(
         client: &ClickHouseClient,

@@ -1,15 +1,18 @@
 //! Finds the types and keys of messages that have no row schema, such as webhook payloads.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
-use hermod_connectors_sql::sink::{INFERRED_COLUMNS_MAX, SchemaInference};
+use hermod_connectors_sql::sink::{INFERRED_COLUMNS_MAX, SchemaInference, SqlNewColumn};
 use hermod_sdk::{
-    Batch, ConnectorError, Message, Operation, TargetRowId, internal::for_each_field,
+    Batch, ConnectorError, Message, Operation, RowSchema, TargetRowId, internal::for_each_field,
 };
 
 use super::{
     catalog::Catalog,
-    origins::Origin,
+    origins::{self, Origin},
     table::{TargetTable, source_schema},
 };
 
@@ -46,22 +49,57 @@ pub(super) async fn with_inferred_schemas(
 
     let mut tables = MessageTables::default();
     let mut inference = SchemaInference::default();
-    let mut typed = None;
+    let mut planned: HashMap<_, HashSet<String>> = HashMap::new();
+    let mut typed: Option<Batch> = None;
     for (index, record) in batch.records.iter().enumerate() {
         let message = &record.message;
         if source_schema(message).is_some() || message.operation != Operation::Event {
             continue;
         }
 
-        let follows = tables.of(catalog, message).await?.is_none_or(|table| {
-            table.is_own && table.versioning.is_none() && table.columns.len() < INFERRED_COLUMNS_MAX
+        let table = tables.of(catalog, message).await?;
+        let name = match &table {
+            Some(table) if !table.is_own_event_table() => continue,
+            Some(table) => Some(table.name.clone()),
+            None => origins::render(&catalog.config, message).ok(),
+        };
+        let columns = planned.entry(name).or_insert_with(|| {
+            table
+                .iter()
+                .flat_map(|table| &table.columns)
+                .map(|column| column.name.clone())
+                .collect()
         });
-        if follows {
-            let typed = typed.get_or_insert_with(|| batch.clone());
-            inference.apply(&mut typed.records[index].message, &[]);
+
+        let mut inferred = message.clone();
+        if inference.apply(&mut inferred, &[])
+            && plan_columns(columns, &inferred, catalog.config.on_new_column)
+        {
+            typed.get_or_insert_with(|| batch.clone()).records[index].message = inferred;
         }
     }
     Ok(typed)
+}
+
+/// Adds a message's fields to the columns that its table will have, or returns `false` if it may not
+/// add them. Without a row schema it is then rejected, so that no sender can pause the sink (I13).
+fn plan_columns(columns: &mut HashSet<String>, message: &Message, policy: SqlNewColumn) -> bool {
+    let added: Vec<_> = source_schema(message)
+        .into_iter()
+        .flat_map(RowSchema::columns)
+        .filter(|column| !columns.contains(&*column.name))
+        .map(|column| column.name.to_string())
+        .collect();
+    if added.is_empty() || policy == SqlNewColumn::Ignore {
+        return true;
+    }
+
+    let may_add = (columns.is_empty() || policy == SqlNewColumn::Add)
+        && columns.len() + added.len() <= INFERRED_COLUMNS_MAX;
+    if may_add {
+        columns.extend(added);
+    }
+    may_add
 }
 
 /// Returns the row that each message would replace in a `ReplacingMergeTree`.
@@ -78,7 +116,7 @@ pub(super) async fn identify_rows(
     Ok(rows)
 }
 
-/// Expressions in the sorting key are left out, so different rows may be taken for the same.
+/// Case and the expressions in the sorting key are left out, so different rows may be taken for the same.
 fn identify(table: &TargetTable, message: &Message) -> Option<TargetRowId> {
     if table.key.is_empty() || !table.engine.contains("ReplacingMergeTree") {
         return None;
@@ -89,7 +127,7 @@ fn identify(table: &TargetTable, message: &Message) -> Option<TargetRowId> {
     for_each_field(&payload, |name, json| {
         for (value, index) in key.iter_mut().zip(&table.key) {
             if table.columns[*index].name.eq_ignore_ascii_case(&name) {
-                *value = Some(json.trim_matches('"'));
+                *value = Some(json.trim_matches('"').to_lowercase());
             }
         }
     })

@@ -179,11 +179,13 @@ pub(crate) fn change_time_ms(message: &Message) -> i64 {
 /// A CDC source delivers a row's changes in commit order, which its timestamps can contradict: a
 /// snapshot has Hermod's clock, and MySQL logs the second in which a statement began. Placing those
 /// by time would leave a stale version current (I12). They are the typed rows that were not decoded
-/// from a Debezium event. Only the replay of a dead letter leaves that order.
-pub(crate) fn valid_to_cell(message: &Message) -> SqlRowCell<'static> {
-    let is_captured = message
-        .origin()
-        .is_some_and(|it| it.capture != CaptureMethod::Relayed);
+/// from a Debezium event, and whose types the sink has not inferred. Only the replay of a dead letter
+/// leaves that order.
+pub(crate) fn valid_to_cell(message: &Message, is_inferred: bool) -> SqlRowCell<'static> {
+    let is_captured = !is_inferred
+        && message
+            .origin()
+            .is_some_and(|it| it.capture != CaptureMethod::Relayed);
     let is_overtaken = message.metadata.get(MessageMetadata::OVERTAKEN).is_some();
     if (is_captured && !is_overtaken) || message.event_time_ms.is_none() {
         SqlRowCell::Absent

@@ -136,12 +136,8 @@ fn row_id(
             .or_else(|_| any_text().admit(raw, source))
             .ok()?;
 
-        if column.spec.kind == ColumnKind::Text && !column.ignores_case {
-            key.extend_from_slice(value.text().as_bytes());
-            key.push(0);
-        } else {
-            append_normalized(&value, &value.text(), &mut key);
-        }
+        // Case never counts, so that the ID stays the same if the column gets another type.
+        append_normalized(&value, &value.text(), &mut key);
     }
     (!key.is_empty()).then(|| TargetRowId::new(table, key))
 }

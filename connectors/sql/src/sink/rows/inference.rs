@@ -93,7 +93,7 @@ fn row_schema(fields: &[InferredField]) -> Arc<RowSchema> {
     RowSchema::with_origin(columns, RowOrigin::RECORD)
 }
 
-/// Recognizes an ISO 8601 date, or a timestamp with an offset that databases store exactly.
+/// Recognizes an ISO 8601 date or timestamp.
 fn time_kind(json: &str) -> Option<ColumnKind> {
     let text = json.strip_prefix('"')?.strip_suffix('"')?;
     temporal::parse_date(text.get(.."2026-12-20".len())?)?;
@@ -101,5 +101,8 @@ fn time_kind(json: &str) -> Option<ColumnKind> {
     if text.len() == "2026-12-20".len() {
         return Some(ColumnKind::Date);
     }
-    (temporal::parse_instant(text)? % 1000 == 0).then_some(ColumnKind::Instant)
+    if temporal::parse_instant(text).is_some() {
+        return Some(ColumnKind::Instant);
+    }
+    temporal::parse_date_time(text).map(|_| ColumnKind::DateTime)
 }

@@ -530,7 +530,7 @@ impl SqlTableMapping {
                 history::change_time_ms(message),
                 &self.table.columns[versions.from].domain,
             );
-            cells[versions.to] = history::valid_to_cell(message);
+            cells[versions.to] = history::valid_to_cell(message, is_inferred(message));
         }
     }
 
