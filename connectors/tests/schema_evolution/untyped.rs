@@ -16,7 +16,10 @@ impl Target<'_> {
         self.sql(&match self.kind {
             "postgres" => format!("ALTER TABLE t ALTER v TYPE {to} USING NULL"),
             "mysql" => format!("DELETE FROM t; ALTER TABLE t MODIFY v {to}"),
-            _ => format!("ALTER TABLE t DROP v; ALTER TABLE t ADD v {to}"),
+            _ if matches!(to, "int" | "decimal(10,1)") => {
+                "ALTER TABLE t DROP v; ALTER TABLE t ADD v int".to_owned()
+            }
+            _ => "ALTER TABLE t DROP v; ALTER TABLE t ADD v real".to_owned(),
         });
     }
 }
@@ -140,7 +143,11 @@ async fn check_inferred_table(target: &mut Target<'_>) {
 async fn check(kind: &'static str, mut config: Value, client: &dyn Fn(&str) -> String) {
     config["infer_columns"] = true.into();
     let mut target = Target::new(kind, config, client).await;
-    target.sql("CREATE TABLE t (id int PRIMARY KEY, v bigint)");
+    // Any other SQLite table stores a fraction in an integer column.
+    let strict = if kind == "sqlite" { "STRICT" } else { "" };
+    target.sql(&format!(
+        "CREATE TABLE t (id int PRIMARY KEY, v int) {strict}"
+    ));
 
     check_row_ids(&mut target).await;
     check_altered_table(&mut target).await;
