@@ -153,14 +153,55 @@ async fn missing_fields_get_defaults_and_unknown_ones_can_be_refused() {
 }
 
 #[tokio::test]
-async fn i12_replacing_a_value_with_null_marks_the_table() {
+async fn i12_replacing_a_value_with_null_is_counted() {
     let target = Target::new(json!({"on_unsupported_value": "set_null"}));
     let row = SourceTable::new("*id:integer d:date").insert(r#"{"id":1,"d":"0000-00-00"}"#);
 
     let mut writer = target.open().await;
     writer.write(&[row]).await;
     assert_eq!(target.current("id, d"), r"1,\N");
-    assert_contains(&writer.divergences(), "column `d`");
+    let notices = writer.sink.take_notices();
+    let replaced = notices.iter().find(|notice| notice.values == Some(1));
+    assert_contains(&replaced.unwrap().detail, "column `d`");
+}
+
+#[tokio::test]
+async fn coerce_rounds_events_and_lets_a_default_replace_null() {
+    let mut target = Target::with_table(
+        "(at DateTime('UTC'), v Array(Float32), n Int8 DEFAULT 7) ENGINE = MergeTree ORDER BY at",
+    );
+    target.config["on_unsupported_value"] = "coerce".into();
+
+    let row = event(r#"{"at":"2026-01-05T10:00:00.123Z","v":[0.3333333333333333],"n":null}"#);
+    target.open().await.write(&[row]).await;
+    assert_eq!(
+        target.query("SELECT at, v, n FROM $.t"),
+        "2026-01-05 10:00:00,[0.33333334],7"
+    );
+}
+
+#[tokio::test]
+async fn i12_plain_decimals_can_be_multiplied_and_widen_only_without_loss() {
+    let table = SourceTable::new("*id:integer a:decimal b:decimal");
+    let target = Target::new(json!({}));
+    let mut writer = target.open().await;
+    writer
+        .write(&[table.insert(r#"{"id":1,"a":19.99,"b":3}"#)])
+        .await;
+    assert_eq!(target.current("a * b"), "59.97");
+
+    let long = "0.33333333333333333333";
+    writer
+        .write(&[table.insert(&format!(r#"{{"id":2,"a":{long},"b":-1e38}}"#))])
+        .await;
+    assert_eq!(target.current("id, a"), format!("1,19.99 2,{long}"));
+
+    let row = table.insert(&format!(r#"{{"id":3,"a":0,"b":{long}}}"#));
+    assert_contains(&writer.try_write(&[row]).await.unwrap()[0], "column `b`");
+    assert_eq!(
+        target.current("id, b"),
+        format!("1,3 2,-1{}", "0".repeat(38))
+    );
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use super::{
     domain::NonFinite,
     exact::ExactValue,
     misfit::Misfit,
-    source::{Scalar, SourceType, TextRole},
+    source::{Conversion, Scalar, SourceType, TextRole},
 };
 
 type Admission<'a> = Result<ExactValue<'a>, Misfit>;
@@ -43,12 +43,7 @@ pub(super) fn integer(
     };
 
     // A file may write the number 5 as `5.0`, but in a text column that is rather a version.
-    let marks: &[char] = if source.text == TextRole::Notation {
-        &['e', 'E']
-    } else {
-        &['e', 'E', '.']
-    };
-    if is_text && (text.contains(marks) || text == "-0") {
+    if is_text && source.text != TextRole::Notation && exact.text() != text {
         return Err(Misfit::Spelling);
     }
 
@@ -95,6 +90,10 @@ pub(super) fn decimal(
     let text = numeral(value, source)?;
     match digits {
         Some((precision, scale)) => fixed(&text, precision, scale, source),
+        None if source.conversion == Conversion::Reversible => Decimal::parse(&text)
+            .and_then(|number| number.canonical())
+            .map(|number| ExactValue::Numeral(number.into()))
+            .ok_or(Misfit::Range),
         None => Ok(ExactValue::Numeral(text)),
     }
 }
@@ -152,7 +151,10 @@ pub(super) fn float(
         .filter(|number: &f32| number.is_finite())
         .ok_or(Misfit::Range)?;
     let is_native = source.kind == Some(ColumnKind::Float) && source.size == Some(32);
-    if !is_native && exact_float(&text).is_none() {
+    let is_exact = is_native
+        || exact_float(&text).is_some()
+        || (source.kind.is_none() && is_printed_in_full(number.into(), &text) == Some(true));
+    if !is_exact {
         source.allow_rounding()?;
     }
     match scale {
@@ -195,23 +197,25 @@ fn is_printed_in_full(number: f64, text: &str) -> Option<bool> {
 pub(super) fn money(value: Scalar<'_>, scale: Option<i32>, source: SourceType) -> Admission<'_> {
     let is_number = matches!(value, Scalar::Number(_));
     let text = value.into_text()?;
-    if is_number || Decimal::parse(&text).is_some() {
-        let text = if is_number {
-            text
-        } else {
-            numeral(Scalar::Text(text), source)?
-        };
-        let is_misread =
-            scale.is_none() && source.kind.is_none() && !is_number && text.contains('.');
-        return if is_misread {
-            Err(Misfit::Kind)
-        } else {
-            fixed(
-                &text,
-                Decimal::DIGITS_MAX as u32,
-                scale.unwrap_or(0),
-                source,
-            )
+    if Decimal::parse(&text).is_some() {
+        if !is_number {
+            numeral(Scalar::Text(text.clone()), source)?;
+        }
+        if scale.is_none() && source.kind.is_none() && !is_number && text.contains('.') {
+            return Err(Misfit::Kind);
+        }
+
+        // An amount is a 64-bit count of the smallest unit.
+        return match fixed(
+            &text,
+            Decimal::DIGITS_MAX as u32,
+            scale.unwrap_or(0),
+            source,
+        )? {
+            amount @ ExactValue::Fixed { unscaled, .. } if i64::try_from(unscaled).is_ok() => {
+                Ok(amount)
+            }
+            _ => Err(Misfit::Range),
         };
     }
 
@@ -307,12 +311,13 @@ pub(super) fn numeral(value: Scalar<'_>, source: SourceType) -> Result<Cow<'_, s
         return Ok(text.into());
     }
     source.allow_conversion()?;
-    if let Scalar::Boolean(flag) = value {
-        return Ok(if flag { "1" } else { "0" }.into());
-    }
 
     let text = value.into_text()?;
-    Decimal::parse(&text).ok_or(Misfit::Kind)?;
+    match &*text {
+        "true" => return Ok("1".into()),
+        "false" => return Ok("0".into()),
+        _ => Decimal::parse(&text).ok_or(Misfit::Kind)?,
+    };
 
     let magnitude = text.strip_prefix('-').unwrap_or(&text);
     let has_prefix = matches!(magnitude.as_bytes(), [b'+', ..] | [b'0', b'0'..=b'9', ..]);

@@ -178,6 +178,7 @@ fn i12_timestamps_in_any_notation_are_the_same_instant() {
         r#""2024/2/29 15:30 +0530""#,
         r#""2024-02-29 08:00:00-02""#,
         r#""1709200800""#,
+        r#""20240229T120000+02:00""#,
         "1.7092008e9",
         "1709200800000",
         "1709200800000000",
@@ -200,11 +201,36 @@ fn i12_timestamps_in_any_notation_are_the_same_instant() {
             (r#""5 Jan 2026 10:00 GMT""#, Ok("5 Jan 2026 10:00 GMT")),
             (r#""5 Jan 2026 10:00 +1000""#, Err(Misfit::Kind)),
             (r#""2016-12-31T23:59:60Z""#, Err(Misfit::Kind)),
+            (r#""01/02/2026""#, Err(Misfit::Kind)),
             (r#""today""#, Err(Misfit::Kind)),
             (r#""2026-02-30""#, Err(Misfit::InvalidDate)),
             (r#""0000-00-00""#, Err(Misfit::InvalidDate)),
         ],
     );
+}
+
+#[test]
+fn i12_an_interval_keeps_all_its_fields() {
+    for (fields, digits, fitting, cut) in [
+        (2, 6, "P1Y2M", "P1YT2M"),
+        (3, 6, "1 mon 2 days 00:00:00", "1.5 days"),
+        (4, 6, "-04:00:00", "90 MINUTES"),
+        (5, 6, "90m", "04:05:06"),
+        (6, 0, "1.5 hours", "04:05:06.7"),
+        (6, 6, "5 ms", "PT0.0000001S"),
+    ] {
+        let domain = Domain::Interval { fields, digits };
+        let outcomes = [fitting, cut].map(|text| {
+            domain
+                .admit(SourceValue::Text(text), SourceType::default())
+                .err()
+        });
+        assert_eq!(
+            outcomes,
+            [None, Some(Misfit::Precision)],
+            "{fitting}, {cut}"
+        );
+    }
 }
 
 #[test]

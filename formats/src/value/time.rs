@@ -28,6 +28,10 @@ pub(super) fn timestamp<'a>(
     domain: &TimestampDomain,
     source: SourceType,
 ) -> Admission<'a> {
+    if matches!(value, Scalar::Document(_)) {
+        return Err(Misfit::Kind);
+    }
+
     let is_number = matches!(value, Scalar::Number(_));
     let text = value.into_text()?;
     // SQL has no year 0, except in MySQL's zero dates.
@@ -121,11 +125,7 @@ fn other_timestamp<'a>(
         return Err(Misfit::InvalidDate);
     }
 
-    // The server would guess the century and the order of `01/02/03`, and evaluate `today`.
-    let has_year = text
-        .split(|ch: char| !ch.is_ascii_digit())
-        .any(|digits| digits.len() >= 4);
-    if !(is_zero || (domain.parses_text && has_year)) {
+    if !is_zero && (!domain.parses_text || needs_guess(&text)) {
         return Err(Misfit::Kind);
     }
 
@@ -138,15 +138,30 @@ fn other_timestamp<'a>(
     Ok(ExactValue::Text(text))
 }
 
+/// Returns whether a server would have to guess the century or the order of a date such as
+/// `01/02/03`, or would evaluate it, as with `today`.
+fn needs_guess(date: &str) -> bool {
+    let numbers: Vec<&str> = date.trim().split(|ch: char| !ch.is_ascii_digit()).collect();
+    let month = |index: usize| {
+        numbers
+            .get(index)?
+            .parse()
+            .ok()
+            .filter(|number: &u8| *number <= 12)
+    };
+    numbers.iter().all(|digits| digits.len() != 4)
+        || month(0)
+            .zip(month(1))
+            .is_some_and(|(first, second)| first != second)
+}
+
 /// Checks what a server would silently drop of the time in a notation that only it can parse.
 fn check_clock(text: &str, unit: i128, keeps_zone: bool, source: SourceType) -> Result<(), Misfit> {
     let is_digit = |ch: char| ch.is_ascii_digit();
-    let start = match text.find(':') {
-        Some(colon) => text[..colon].trim_end_matches(is_digit).len(),
-        // The basic format of ISO 8601, as in `20260105T100000Z`.
-        None if text.as_bytes().get(8) == Some(&b'T') => 9,
-        None => return Ok(()),
+    let Some(colon) = text.find(':') else {
+        return Ok(());
     };
+    let start = text[..colon].trim_end_matches(is_digit).len();
     let (clock, rest) = split_zone(&text[start..]);
 
     let has_zone = rest.split_whitespace().any(|word| {
@@ -178,12 +193,17 @@ pub(super) fn time<'a>(
     has_offset: bool,
     source: SourceType,
 ) -> Admission<'a> {
+    if matches!(value, Scalar::Number(_) | Scalar::Document(_)) {
+        return Err(Misfit::Kind);
+    }
+
     let text = value.into_text()?;
+    let clock = text.trim().trim_start_matches('T');
     let unit = second_unit(digits);
-    let Some(moment) = Moment::parse_time(text.trim()) else {
-        // A server reads `10:00 PM`, but it would drop the date of a timestamp.
+    let Some(moment) = Moment::parse_time(clock) else {
+        // A server reads `10:00 PM` or `1 10:00`, but it would drop the date of a timestamp.
         source.allow_conversion()?;
-        if !split_zone(&text).0.contains(':') {
+        if !text.contains(':') || !needs_guess(&text) || text.contains('/') {
             return Err(Misfit::Kind);
         }
         check_clock(&text, unit, has_offset, source)?;
@@ -200,51 +220,63 @@ pub(super) fn time<'a>(
     let has_own_offset = source.kind == Some(ColumnKind::TimeOffset)
         || moment.offset.is_some_and(|offset| offset != 0);
     if has_own_offset && !has_offset {
-        source.allow_rounding().or(Err(Misfit::Offset))?;
+        return Err(Misfit::Offset);
     }
     if moment.local % unit != 0 || moment.is_finer {
         source.allow_rounding()?;
     }
 
     let rounded = (moment.local + moment.local.signum() * unit / 2) / unit * unit;
-    let zone = if has_offset {
-        split_zone(text.trim()).1
-    } else {
-        ""
-    };
+    let zone = if has_offset { split_zone(clock).1 } else { "" };
     Ok(ExactValue::Text((format_time(rounded) + zone).into()))
 }
 
-/// Admits an interval such as `1 year 2 mons 3 days 04:05:06.7`, which the server parses.
+/// Admits an interval such as `1 year 2 mons 3 days 04:05:06.7` or `P1DT2H`, which the server parses.
 pub(super) fn interval(value: Scalar<'_>, fields: usize, digits: usize) -> Admission<'_> {
-    const UNITS: [&str; 6] = ["year", "mon", "day", "hour", "min", "sec"];
+    const SECOND: usize = 5;
 
     let text = value.into_text()?;
-    let clock = text
-        .split(' ')
-        .find(|word| word.contains(':'))
-        .unwrap_or_default();
-    let mut lost_parts = clock.split(':').skip(fields.saturating_sub(3));
-    let is_cut = lost_parts.any(|part| part.contains(|ch| matches!(ch, '1'..='9')))
-        || UNITS[fields..].iter().any(|unit| text.contains(unit))
-        || (text.starts_with('P') && iso_fields(&text) > fields)
-        || fraction_digits(&text) > digits;
-    if is_cut {
-        Err(Misfit::Precision)
-    } else {
-        Ok(ExactValue::Text(text))
-    }
-}
+    let lower = text.to_ascii_lowercase();
+    let is_digit = |ch: char| ch.is_ascii_digit() || ch == '.';
 
-/// Returns how many fields an ISO 8601 duration such as `P1DT2H` needs.
-fn iso_fields(text: &str) -> usize {
-    match text.chars().last() {
-        _ if text.contains('.') => 6,
-        Some('Y') => 1,
-        Some('M') if !text.contains('T') => 2,
-        Some('W' | 'D') => 3,
-        Some('H') => 4,
-        Some('M') => 5,
-        _ => 6,
+    let mut rest = &*lower;
+    let mut clock_field = 3;
+    while let Some(start) = rest.find(is_digit) {
+        let is_in_clock = rest[..start].ends_with(':');
+        let after = rest[start..].trim_start_matches(is_digit);
+        let number = &rest[start..rest.len() - after.len()];
+        let is_iso_date = lower.starts_with('p') && (!lower.contains('t') || after.contains('t'));
+        rest = after;
+
+        clock_field += usize::from(is_in_clock);
+        let field = match after.trim_start().as_bytes() {
+            _ if is_in_clock => clock_field,
+            [b'y', ..] => 0,
+            [b'm', b'o', ..] => 1,
+            [b'm', ..] if is_iso_date => 1,
+            [b'w' | b'd', ..] => 2,
+            [b'h' | b':', ..] => 3,
+            [b'm', b's', ..] | [b'm', b'i', b'l' | b'c', ..] | [b'u', ..]
+                if digits < 6 || fields <= SECOND =>
+            {
+                return Err(Misfit::Precision);
+            }
+            [b'm', ..] => 4,
+            [b's', ..] => SECOND,
+            _ => fields - 1,
+        };
+        let places = if field == SECOND {
+            digits
+        } else if field + 1 < fields {
+            usize::MAX
+        } else {
+            0
+        };
+        if (field >= fields && number.contains(|ch| matches!(ch, '1'..='9')))
+            || fraction_digits(number) > places
+        {
+            return Err(Misfit::Precision);
+        }
     }
+    Ok(ExactValue::Text(text))
 }

@@ -46,23 +46,16 @@ fn hide_defaults(schema: &mut Value) {
 /// Quotes the bare `NaN` and `Infinity` that Python's JSON encoder writes.
 fn quote_non_finite(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len());
-    let mut in_string = false;
-    for piece in text.split_inclusive('"') {
-        if in_string {
-            quoted.push_str(piece);
-            let backslashes = piece
-                .bytes()
-                .rev()
-                .skip(1)
-                .take_while(|&byte| byte == b'\\');
-            in_string = backslashes.count() % 2 == 1;
-        } else {
-            quoted += &piece
-                .replace("NaN", r#""NaN""#)
-                .replace("Infinity", r#""Infinity""#)
-                .replace(r#"-"Infinity"#, r#""-Infinity"#);
-            in_string = true;
-        }
+    let mut rest = text;
+    while !rest.is_empty() {
+        let start = rest.find('"').unwrap_or(rest.len());
+        let end = hermod_sdk::internal::json_string_end(rest.as_bytes(), start);
+        quoted += &rest[..start]
+            .replace("NaN", r#""NaN""#)
+            .replace("Infinity", r#""Infinity""#)
+            .replace(r#"-"Infinity"#, r#""-Infinity"#);
+        quoted += &rest[start..end];
+        rest = &rest[end..];
     }
     quoted
 }

@@ -144,7 +144,7 @@ async fn load_columns(
             (charset, collation) => format!(" CHARACTER SET {charset} COLLATE {collation}"),
         };
         definition.native = native.clone().into();
-        let domain = super::domain::domain(&definition, session.is_mariadb());
+        let domain = super::domain::domain(&definition, &row.text(6), session.is_mariadb());
         let mut column = sink::table::SqlTableColumn::new(definition, domain, native + &charset);
         column.ignores_case = charset.ends_with("_ci");
         column.has_default = row.text(3) == "1" || extra.contains("auto_increment");

@@ -11,7 +11,7 @@ const DAYS: std::ops::Range<i128> = -719_162..2_932_897;
 /// A `time` is shorter than 839 hours.
 const TIME_END: i128 = 839 * 3600 * NANOS_PER_SECOND;
 
-pub(super) fn domain(column: &Column, is_mariadb: bool) -> Domain {
+pub(super) fn domain(column: &Column, charset: &str, is_mariadb: bool) -> Domain {
     let name = column.native.split(['(', ' ']).next().unwrap_or_default();
     let mut domain = match (name, labels(&column.native)) {
         ("year", _) => Domain::Year,
@@ -29,14 +29,17 @@ pub(super) fn domain(column: &Column, is_mariadb: bool) -> Domain {
         Domain::Bytes { is_padded, .. } => *is_padded = name == "binary",
         Domain::Time { range, .. } => *range = 1 - TIME_END..TIME_END,
         Domain::Text(text) => {
-            text.counts_bytes = name.ends_with("text");
+            text.counts_bytes = name.ends_with("text") && charset.starts_with("utf8");
             text.trims_spaces = name == "char";
         }
         Domain::Timestamp(timestamp) => {
             timestamp.limit(DAYS, NANOS_PER_DAY);
             if column.kind == ColumnKind::Instant {
                 // MariaDB 11.5 has extended the range from 2038 to 2106.
-                timestamp.limit(0..1 << (31 + u32::from(is_mariadb)), NANOS_PER_SECOND);
+                timestamp.limit(
+                    i128::from(!is_mariadb)..1 << (31 + u32::from(is_mariadb)),
+                    NANOS_PER_SECOND,
+                );
             }
             timestamp.has_zero_dates = true;
             timestamp.parses_text = true;

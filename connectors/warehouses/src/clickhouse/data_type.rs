@@ -257,14 +257,26 @@ pub(super) fn type_name(column: &Column, is_nullable: bool) -> String {
 }
 
 /// Gives a decimal column without a declared size the wide scale, if that is what a value needs.
-pub(super) fn sized_for(mut column: Column, json: &str) -> Column {
+pub(super) fn sized_for(column: Column, json: &str) -> Column {
     let needs_wide_scale = Decimal::parse(json).is_some_and(|number| {
         number.scale() > Some(INITIAL_SCALE.into())
             && number.scale().max(number.magnitude()) <= Some(WIDE_SCALE.into())
     });
-    if column.kind == ColumnKind::Decimal && column.size.is_none() && needs_wide_scale {
+    with_scale(
+        column,
+        if needs_wide_scale {
+            WIDE_SCALE
+        } else {
+            INITIAL_SCALE
+        },
+    )
+}
+
+/// Gives a decimal column without a declared size at least this scale.
+pub(super) fn with_scale(mut column: Column, scale: u32) -> Column {
+    if column.kind == ColumnKind::Decimal && column.size.is_none() && scale > INITIAL_SCALE {
         column.size = Some(DECIMAL_DIGITS_MAX);
-        column.scale = Some(WIDE_SCALE as i32);
+        column.scale = Some(scale as i32);
     }
     column
 }

@@ -3,7 +3,7 @@
 use hermod_connectors_kit::value::SourceType;
 use hermod_connectors_sql::sink::SqlNewColumn;
 use hermod_sdk::{
-    Column, ColumnKind, ConnectorError, ErrorKind, Message, RowSchema, SchemaChangePolicy,
+    Column, ConnectorError, ErrorKind, Message, RowSchema, SchemaChangePolicy,
     internal::TableNotices,
 };
 use serde_json::Value;
@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::{
     client::ClickHouseClient,
     config::ClickHouseSinkConfig,
-    data_type::{DataType, WIDE_SCALE, sized_for, type_name},
+    data_type::{DataType, WIDE_SCALE, sized_for, type_name, with_scale},
     definition::{DEDUPLICATION_SETTING, TableDefinition, column_definition},
     error::{RequestError, TableError},
     fence::Fence,
@@ -61,13 +61,11 @@ impl TableEditor<'_> {
             .iter()
             .filter(|column| !column.dynamic)
             .any(|column| {
-                let wanted = DataType::for_column(column);
                 self.table.column(&column.name).is_some_and(|existing| {
                     let existing = existing.data_type.base();
-                    let is_rescaled = column.kind == ColumnKind::Decimal
-                        && column.size.is_none()
-                        && existing.scale() == WIDE_SCALE;
-                    *existing != wanted && !existing.widens_to(&wanted) && !is_rescaled
+                    let wanted =
+                        DataType::for_column(&with_scale(column.clone(), existing.scale()));
+                    *existing != wanted && !existing.widens_to(&wanted)
                 })
             });
         has_other_type || (self.table.versioning.is_some() && !self.table.has_key_of(schema))
@@ -104,6 +102,7 @@ impl TableEditor<'_> {
         };
 
         let existing = &self.table.columns[index].data_type;
+        let column = &with_scale(column.clone(), existing.scale());
         let is_key = self.table.key.contains(&index);
         let wanted = DataType::for_column(column);
         let wider =

@@ -2,7 +2,7 @@
 
 use hermod_sdk::{
     Decimal,
-    temporal::{NANOS_PER_DAY, parse_date, parse_date_time, parse_time},
+    temporal::{NANOS_PER_DAY, parse_date, parse_time},
 };
 
 const NANOS_PER_SECOND: i128 = 1_000_000_000;
@@ -28,7 +28,11 @@ impl Moment {
             .unwrap_or((common_era, "00:00"));
 
         let days = parse_date(date).filter(|_| era.is_empty()).or_else(|| {
-            let (year, rest) = date.split_once(['-', '/'])?;
+            let Some((year, rest)) = date.split_once(['-', '/']) else {
+                // Without a time, `20260105` may as well be a Unix time.
+                let date = Some(date).filter(|date| date.len() == 8 && date.len() < text.len())?;
+                return parse_date(&with_separators(date, 4, '-')?);
+            };
             let (month, day) = rest.split_once(['-', '/'])?;
             parse_date(&format!("{year}-{month:0>2}-{day:0>2}{era}"))
         })?;
@@ -51,7 +55,7 @@ impl Moment {
             offset => Some(parse_offset(offset)?),
         };
         Some(Self {
-            local: parse_time(clock)?,
+            local: parse_time(clock).or_else(|| parse_time(&with_separators(clock, 2, ':')?))?,
             offset,
             is_finer: finer.bytes().any(|digit| digit != b'0'),
         })
@@ -63,14 +67,7 @@ impl Moment {
             return None;
         }
 
-        let mut iso = format!("{text:0<14}");
-        for (index, separator) in [(12, ':'), (10, ':'), (8, 'T'), (6, '-'), (4, '-')] {
-            iso.insert(index, separator);
-        }
-        Some(Self {
-            local: parse_date_time(&iso)?,
-            ..Self::default()
-        })
+        Self::parse_timestamp(&format!("{}T{:0<6}", text.get(..8)?, &text[8..]))
     }
 
     /// Reads a Unix time. Its size tells seconds from milli-, micro- and nanoseconds.
@@ -88,6 +85,13 @@ impl Moment {
             is_finer: number.scale() > Some(scale.into()),
         })
     }
+}
+
+/// Converts a date or time from the basic format of ISO 8601, whose first part has `length` digits.
+fn with_separators(text: &str, length: usize, separator: char) -> Option<String> {
+    let (first, rest) = text.split_at_checked(length)?;
+    let (second, third) = rest.split_at_checked(2)?;
+    Some(format!("{first}{separator}{second}{separator}{third}"))
 }
 
 /// Splits a time, which may be negative, from what follows it.

@@ -1,6 +1,6 @@
 //! Relates a target column to the source of its values, and says how to widen it for one (I12).
 
-use hermod_connectors_kit::value::{Misfit, SourceType, SourceValue};
+use hermod_connectors_kit::value::{Conversion, Domain, Misfit, SourceType, SourceValue};
 use hermod_sdk::{Column, ColumnKind};
 
 use super::widening::{covers, has_date, is_number, second_digits, widened};
@@ -59,8 +59,24 @@ impl ColumnCheck {
             {
                 Err(Misfit::Kind)
             }
+            // The keys `1.1` and `1.10` must not become one.
+            _ if column.spec.key
+                && matches!(column.domain, Domain::Decimal { .. })
+                && self.has_text_key() =>
+            {
+                cell.admit(
+                    column,
+                    self.source_type.with_conversion(Conversion::Reversible),
+                )
+            }
             _ => cell.admit(column, self.source_type),
         }
+    }
+
+    fn has_text_key(&self) -> bool {
+        self.source
+            .as_ref()
+            .is_some_and(|source| source.key && source.kind == ColumnKind::Text)
     }
 
     fn lacks_null(&self, target: &Column) -> bool {
@@ -77,11 +93,7 @@ impl ColumnCheck {
             Misfit::Duration => {
                 let mut interval = Column::new(target.name.clone(), ColumnKind::Interval);
                 interval.key = target.key;
-                return self
-                    .source
-                    .as_ref()
-                    .filter(|source| source.kind == ColumnKind::Time)
-                    .and(Some(interval));
+                return self.source.is_some().then_some(interval);
             }
             _ => false,
         };
