@@ -267,7 +267,7 @@ async fn maps_payload_fields_to_typed_columns() {
     );
     let update = message(
         "y",
-        r#"{"customer": {"id": "9007199254740993"}, "no": "01", "total": null}"#,
+        r#"{"customer": {"id": "9007199254740993"}, "no": "1.0", "total": null}"#,
     )
     .with_operation(Operation::Update);
     assert_eq!(
@@ -279,7 +279,7 @@ async fn maps_payload_fields_to_typed_columns() {
         shared().psql(&select),
         r#"9007199254740993|1|0.10|2024-02-29 10:00:00+00|[{"sku": "é"}]|event"#
     );
-    // `01` parses as 1, so it matches both the other message in the batch and the existing row.
+    // `1.0` parses as 1, so it matches both the other message in the batch and the existing row.
     let updates = batch(
         2,
         [insert.clone().with_operation(Operation::Update), update],

@@ -198,7 +198,7 @@ async fn values_are_stored_exactly_or_rejected() {
     let outcomes = write(&mut sink, &batch(1, messages.clone())).await;
     assert_eq!(outcome_codes(&outcomes), "wxr");
     assert!(
-        format!("{:?}", outcomes[1]).contains("declared as STRING"),
+        format!("{:?}", outcomes[1]).contains("of type `STRING`"),
         "{outcomes:?}"
     );
     let [.., last] = messages;

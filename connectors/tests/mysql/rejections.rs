@@ -68,11 +68,8 @@ async fn narrow_column_error_includes_alter_statement() {
     let outcomes = write(&mut sink, &batch(1, changes.clone())).await;
     assert_eq!(outcome_codes(&outcomes), "wxr");
     let reason = format!("{:?}", outcomes[1]);
-    assert!(
-        reason.contains("`note` holds 3 characters, but the value has 4"),
-        "{reason}"
-    );
-    assert!(reason.contains("MODIFY `note` varchar(4)"), "{reason}");
+    assert!(reason.contains("`note` of type `varchar(3)`"), "{reason}");
+    assert!(reason.contains("MODIFY `note` longtext"), "{reason}");
     let [.., last] = changes;
     let outcomes = write(&mut sink, &batch(3, [last.clone()])).await;
     let reason = format!("{outcomes:?}");
@@ -354,7 +351,7 @@ async fn integer_column_rejects_fractions_instead_of_rounding() {
         let message = hermod_sdk::Message::new("x", payload);
         let outcomes = write(&mut sink, &batch(1 + index as u64, [message])).await;
         assert_eq!(outcome_codes(&outcomes), expected, "{value}");
-        let is_reported = format!("{outcomes:?}").contains("is an integer");
+        let is_reported = format!("{outcomes:?}").contains("without rounding");
         assert_eq!(is_reported, expected == "x", "{value}: {outcomes:?}");
     }
     assert_eq!(rows(&database, "SELECT id, n FROM t"), "0|5 1|20");

@@ -221,8 +221,8 @@ fn random_messages(state: &mut u32, count: usize) -> Vec<Message> {
         (*state >> 8) % limit
     };
     let mut next_message = || {
-        // `01` and `1` are the same key.
-        let key = ["1", "\"01\"", "2", "3"][next_below(4) as usize];
+        // `1.0` and `1` are the same key.
+        let key = ["1", "\"1.0\"", "2", "3"][next_below(4) as usize];
         let mut payload = format!("{{\"id\": {key}");
         for (name, value) in [
             ("n", "7"),
@@ -399,7 +399,7 @@ async fn binary_source_columns_are_written_as_bytes() {
     let messages = [
         row(
             Operation::Create,
-            r#"{"id": "AP8=", "raw": "3q2+7w==", "list": ["AQ==", null], "word": "AQ=="}"#,
+            r#"{"id": "AP8=", "raw": "w6k=", "list": ["AQ==", null], "word": "AQ=="}"#,
         ),
         row(Operation::Create, r#"{"id": "AA==", "raw": null}"#),
         row(Operation::Delete, r#"{"id": "AA=="}"#),
@@ -410,10 +410,13 @@ async fn binary_source_columns_are_written_as_bytes() {
     let outcomes = write(&mut sink, &batch(1, messages)).await;
     assert_eq!(outcome_codes(&outcomes), "wwwwx");
     let reason = format!("{:?}", outcomes[4]);
-    assert!(reason.contains("`raw` is not valid base64"), "{reason}");
+    assert!(
+        reason.contains("`raw`") && reason.contains("not valid base64"),
+        "{reason}"
+    );
     let rows = shared().psql(&format!("SELECT * FROM {table} ORDER BY id"));
     let expected = [
-        r#"\x00ff|\xdeadbeef|{"\\x01",NULL}|3q2+7w==|\x41513d3d"#,
+        r#"\x00ff|\xc3a9|{"\\x01",NULL}|é|\x41513d3d"#,
         r"\x4150383d|\x4150383d||AP8=|",
     ];
     assert_eq!(rows, expected.join("\n"));

@@ -325,7 +325,12 @@ pub(super) fn numeral(value: Scalar<'_>, source: SourceType) -> Result<Cow<'_, s
         && (magnitude.ends_with('.')
             || (magnitude.contains(['e', 'E']) && !magnitude.contains(['.', '+', '-'])));
     if has_prefix || is_code || text.trim() != text {
-        return Err(Misfit::Spelling);
+        // On request, a sender's `01` is the number 1. A text column's never is.
+        let is_coerced =
+            source.conversion == Conversion::Rounding && source.text == TextRole::Notation;
+        return is_coerced
+            .then(|| text.trim().to_owned().into())
+            .ok_or(Misfit::Spelling);
     }
     Ok(text)
 }

@@ -239,6 +239,7 @@ fn coerce_rounds_or_else_writes_null() {
     for (domain, json, expected) in [
         (&price, "1.5", None),
         (&price, "-1.235", Some("-1.24")),
+        (&price, r#"" 01""#, Some("1")),
         (&price, "9.995", Some("null")),
         (
             &price.clone().into_list(true),

@@ -114,8 +114,9 @@ fn unchanged_error_is_logged_once_while_it_is_retried() {
     let dead_letter = node.wait_for_log("message sent to the dead-letter queue");
     assert_eq!(
         dead_letter["reason"],
-        "a value is invalid for its column's type (column `total` of type `numeric(10,2)` in table \
-         `public.Orders`, SQLSTATE 22P02); correct the value, or convert it in a step"
+        "column `total` of type `numeric(10,2)` in table `public.Orders` cannot hold a value of this \
+         type or notation; change the column's type, convert the value in a step, or set \
+         `on_unsupported_value`"
     );
     assert!(!node.stderr().contains("hunter2"));
 }

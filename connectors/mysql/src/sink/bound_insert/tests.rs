@@ -2,7 +2,7 @@
 
 use hermod_connectors_kit::value::{SourceType, SourceValue};
 use hermod_connectors_sql::{name::SqlTableName, sink::table::SqlTableColumn};
-use hermod_sdk::Secret;
+use hermod_sdk::{ColumnKind, Secret};
 use hermod_testkit::MariaDbTestServer;
 
 use super::*;

@@ -1,11 +1,14 @@
 //! Admits the values of a row to their columns, and handles those that do not fit (I12).
 
 use hermod_connectors_kit::value::{Conversion, Misfit, Replacement, SourceType, SourceValue};
-use hermod_sdk::{Column, Message};
+use hermod_sdk::{Column, ColumnKind, Message};
 
 use super::{ColumnNeed, DecodeFindings, SqlTableMapping};
 use crate::sink::{
-    model::value::{RawCell, RowCell, SqlRowCell},
+    model::{
+        config::SqlDialect,
+        value::{RawCell, RowCell, SqlRowCell},
+    },
     schema::fit::is_time,
 };
 
@@ -144,13 +147,38 @@ impl SqlTableMapping {
         )
     }
 
+    /// Suggests an unlimited type for a text column, because the next value may be longer still.
+    fn lengthening(&self, column: &Column) -> Option<String> {
+        let change = match self.dialect {
+            _ if column.kind != ColumnKind::Text || column.list => return None,
+            SqlDialect::Postgres => format!(
+                "ALTER COLUMN \"{}\" TYPE text",
+                column.name.replace('"', "\"\"")
+            ),
+            SqlDialect::Mysql if !column.key => {
+                format!("MODIFY `{}` longtext", column.name.replace('`', "``"))
+            }
+            _ => return None,
+        };
+        Some(format!(
+            "to fix it, run: ALTER TABLE {} {change}",
+            self.table.sql
+        ))
+    }
+
     fn rejection(&self, column: &Column, misfit: Misfit) -> String {
         let remedy = if column.key {
             "change the column's type, or convert the value in a step"
         } else {
             "change the column's type, convert the value in a step, or set `on_unsupported_value`"
         };
-        let advice = self.failure(&column.name).unwrap_or(remedy);
+        let statement = self
+            .lengthening(column)
+            .filter(|_| misfit == Misfit::TooLong);
+        let advice = self
+            .failure(&column.name)
+            .or(statement.as_deref())
+            .unwrap_or(remedy);
         format!("{}; {advice}", self.problem(column, misfit))
     }
 }
