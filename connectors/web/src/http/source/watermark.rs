@@ -96,9 +96,9 @@ impl ChangeWatermark {
 /// Parses a decimal number of any length as fixed point with nine decimal places. Further digits
 /// are truncated.
 fn parse_fixed_point(text: &str) -> Option<i128> {
-    // With an exponent, it is more likely a hexadecimal ID.
+    // In any other notation, such as `12e3`, it is more likely an opaque ID.
     hermod_sdk::Decimal::parse(text)
-        .filter(|_| !text.contains(['e', 'E']))?
+        .filter(|_| !text.contains(['e', 'E', '+', ' ']) && !text.starts_with('.'))?
         .truncated(9)
 }
 
