@@ -5289,6 +5289,12 @@ export interface components {
              */
             correct?: string | null;
             /**
+             * @description Whether a replay overwrites a row that a newer message with the same key has written. Otherwise
+             *     the message becomes a dead letter of the kind `overtaken`.
+             * @default null
+             */
+            overwrite?: boolean | null;
+            /**
              * Format: uint32
              * @description Maximum number of dead letters per second. Unlimited if omitted.
              * @default null
