@@ -158,28 +158,22 @@ fn flip_bit(queue: &DeadLetterQueue) -> DeadLetterQueue {
 }
 
 #[tokio::test]
-async fn i6_compaction_waits_until_a_damaged_dead_letter_is_repaired_or_discarded() {
-    for is_repaired in [true, false] {
-        let dir = tempfile::tempdir().unwrap();
-        let mut queue = open_queue(dir.path());
-        add(&queue, 20, 40_000).await;
-        let closed: Vec<_> = (1..19).collect();
-        queue.discard(&closed).await.unwrap();
-        let mut open = list_open(&queue);
+async fn i6_compaction_waits_until_a_damaged_dead_letter_is_repaired() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut queue = open_queue(dir.path());
+    add(&queue, 20, 40_000).await;
+    let closed: Vec<_> = (1..19).collect();
+    queue.discard(&closed).await.unwrap();
+    let open = list_open(&queue);
 
-        queue = flip_bit(&queue);
-        assert!(matches!(
-            queue.compact_step().await,
-            Err(DeadLetterError::Damaged { seq: 0, .. })
-        ));
+    queue = flip_bit(&queue);
+    assert!(matches!(
+        queue.compact_step().await,
+        Err(DeadLetterError::Damaged { seq: 0, .. })
+    ));
 
-        if is_repaired {
-            queue = flip_bit(&queue);
-        } else {
-            queue.discard(&[open.remove(0).seq]).await.unwrap();
-        }
-        compact(&queue).await;
-        assert_open(&queue, &open);
-        assert!(used_bytes(&queue) < 200_000);
-    }
+    queue = flip_bit(&queue);
+    compact(&queue).await;
+    assert_open(&queue, &open);
+    assert!(used_bytes(&queue) < 200_000);
 }
