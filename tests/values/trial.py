@@ -2,6 +2,7 @@
 
 import base64
 import itertools
+import re
 import uuid
 from dataclasses import dataclass
 from functools import partial
@@ -192,7 +193,7 @@ class Trial:
             cell.outcome = cell.fault = "refused but written" if refusal else "lost"
         elif stored and is_same(cell.value, stored):
             cell.outcome = "exact"
-        elif is_rounded(cell.value, stored, cell.column.step) and self.may_round(stored) if stored else self.replaces:
+        elif self.may_replace(cell, stored):
             cell.outcome = "replaced"
         else:
             cell.outcome = cell.fault = "changed"
@@ -204,10 +205,20 @@ class Trial:
         elif refusal and self.replaces:
             cell.fault = "refused instead of replaced"
 
-    def may_round(self, stored: Value) -> bool:
-        # The manual: by default, times are rounded if they have no declared type, and in MongoDB.
-        rounds_times = isinstance(self.source, Webhook) or (isinstance(self.target, Mongodb) and not self.replaces)
-        return self.mode == "coerce" or (rounds_times and stored.kind in (Kind.MOMENT, Kind.TIME))
+    def may_replace(self, cell: Cell, stored: Value | None) -> bool:
+        """Source: the manual, "Values that a column cannot hold"."""
+        if stored is None:
+            return self.replaces
+
+        sent = cell.value
+        is_untyped = isinstance(self.source, Webhook)
+        if self.mode == "coerce":
+            if is_untyped and stored.kind in (*NUMERIC, Kind.ARRAY):
+                sent = Value(sent.kind, re.sub(r"^\+|(?<![\d.])0+(?=\d)", "", sent.text.strip()))
+            return is_same(sent, stored) or is_rounded(sent, stored, cell.column.step)
+
+        rounds_times = is_untyped or (isinstance(self.target, Mongodb) and not self.replaces)
+        return rounds_times and stored.kind in (Kind.MOMENT, Kind.TIME) and is_rounded(sent, stored, cell.column.step)
 
     def check_verify(self) -> None:
         """Requires `hermod verify` to report exactly the rows that differ."""
