@@ -104,7 +104,7 @@ async fn check_inferred_table(target: &mut Target<'_>) {
     let later = [
         r#"{"id": 2, "total": 19.99, "zip": "00501", "tags": ["a"], "at": "2026-03-02T17:45:10.123456789Z"}"#,
         r#"{"id": 1, "note": "x"}"#,
-        r#"{"id": "a-3", "total": 1, "zip": 7}"#,
+        r#"{"id": "a-3", "total": "1", "zip": 7}"#,
     ];
     target
         .write(&later.map(|payload| untyped("o", payload)))

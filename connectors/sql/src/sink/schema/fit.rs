@@ -57,7 +57,18 @@ impl ColumnCheck {
             RowCell::Value(SourceValue::Json(text))
                 if self.mixes_types && !self.is_related(text, &column.spec) =>
             {
-                Err(Misfit::Kind)
+                // A sender that quotes a number has not changed its type.
+                let may_be_quoted = self.source.is_some()
+                    && !self.is_typed()
+                    && text.starts_with('"')
+                    && is_number(column.spec.kind);
+                cell.admit(
+                    column,
+                    self.source_type.with_conversion(Conversion::Reversible),
+                )
+                .ok()
+                .filter(|_| may_be_quoted)
+                .ok_or(Misfit::Kind)
             }
             // The keys `1.1` and `1.10` must not become one.
             _ if column.spec.key
