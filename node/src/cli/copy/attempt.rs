@@ -8,7 +8,7 @@ use hermod_sdk::Message;
 use super::{
     caveats,
     document::{self, source_of},
-    endpoint::{CopyEndpoint, CopySide, partial_path},
+    endpoint::{CopyEndpoint, CopySide, FileLayout, partial_path},
     error::{ConnectorResult, FOREIGN_ROWS_HINT, refused},
     guard::TargetGuard,
     ownership::{Entitlement, OwnershipError, TableOwnership},
@@ -65,6 +65,7 @@ impl CopyAttempt {
             input_version: request.input_version(),
             follows: request.arguments.follow,
             target_name: request.target_name.clone(),
+            text_columns: Vec::new(),
             has_claims: true,
             rows_before: 0,
             has_target_key: false,
@@ -125,6 +126,7 @@ impl CopyAttempt {
         }
 
         self.record = earlier.clone();
+        self.request.text_columns.clone_from(&earlier.text_columns);
         // A complete copy is only verified, but a file's count does not show whose rows they are.
         if !earlier.is_complete || self.request.loads_file() {
             self.reclaim(&occupied).await?;
@@ -199,13 +201,7 @@ impl CopyAttempt {
         })?;
         preflight::check_source(&plan).await?;
         preflight::check_target(&self.request, &plan, &self.tables).await?;
-        if self.request.loads_file()
-            && self.target_database_exists()
-            && let [table] = &self.tables[..]
-        {
-            self.record.has_target_key =
-                target::check_file_fits(&plan, table, self.request.arguments.replace).await?;
-        }
+        self.fit_file(&plan).await?;
 
         let request = &self.request;
         let deletes_rows = request.arguments.replace && !occupied.is_empty();
@@ -252,6 +248,26 @@ impl CopyAttempt {
             self.guard = Some(TargetGuard::new(self.ownership(Entitlement::Nothing)?));
         }
         self.state.write(&self.record)
+    }
+
+    /// Checks a source file against its table, if that exists, and reads it accordingly.
+    async fn fit_file(&mut self, plan: &WorkflowPlan) -> Result<(), CommandError> {
+        if self.request.loads_file()
+            && self.target_database_exists()
+            && let [table] = &self.tables[..]
+        {
+            let fit = target::check_file_fits(plan, table, self.request.arguments.replace).await?;
+            self.record.has_target_key = fit.has_key;
+
+            // In SQLite, `TEXT` is also the type of dates and decimals.
+            if matches!(self.request.from, CopyEndpoint::File(_, FileLayout::Cells))
+                && self.request.to.server_kind().is_some()
+            {
+                self.request.text_columns.clone_from(&fit.text_columns);
+                self.record.text_columns = fit.text_columns;
+            }
+        }
+        Ok(())
     }
 
     fn ensure_may_write(&self, occupied: &[OccupiedTable]) -> Result<(), CommandError> {

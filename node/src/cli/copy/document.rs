@@ -180,6 +180,24 @@ pub(super) fn with_options(
     Ok(connector)
 }
 
+/// Adds to a `file` source's `text_columns`, except for the columns that the user has given a type.
+fn with_text_columns(mut source: Value, names: &[String]) -> Value {
+    for name in names {
+        if source["column_types"].get(name).is_some() {
+            continue;
+        }
+
+        let mut listed = match source["text_columns"].take() {
+            Value::Array(listed) => listed,
+            Value::String(listed) => listed.split(',').map(|name| name.trim().into()).collect(),
+            _ => Vec::new(),
+        };
+        listed.push(name.as_str().into());
+        source["text_columns"] = listed.into();
+    }
+    source
+}
+
 fn workflow(request: &CopyRequest, id: &str, follow: bool) -> Result<Value, CommandError> {
     let arguments = &request.arguments;
     let sources = match &request.from {
@@ -194,7 +212,10 @@ fn workflow(request: &CopyRequest, id: &str, follow: bool) -> Result<Value, Comm
     };
     let sources = sources
         .into_iter()
-        .map(|source| with_options(source, &arguments.from_option))
+        .map(|source| {
+            with_options(source, &arguments.from_option)
+                .map(|source| with_text_columns(source, &request.text_columns))
+        })
         .collect::<Result<Vec<_>, _>>()?;
 
     let mut document = json!({});

@@ -91,6 +91,8 @@ pub(super) struct CopyRequest {
     pub(super) arguments: CopyArgs,
     /// The name or name template of the target tables, unless they are named as at the source.
     pub(super) target_name: Option<String>,
+    /// The columns of a source file whose target is text, so that their cells keep their spelling.
+    pub(super) text_columns: Vec<String>,
     /// The selected tables of a SQLite source, which each need a source of their own.
     pub(super) sqlite_tables: Vec<Dataset>,
 }
@@ -101,6 +103,7 @@ impl CopyRequest {
             from: CopyEndpoint::parse(&arguments.from, CopySide::From)?,
             to: CopyEndpoint::parse(&arguments.to, CopySide::To)?,
             target_name: arguments.into.clone(),
+            text_columns: Vec::new(),
             sqlite_tables: Vec::new(),
             arguments,
         };

@@ -42,6 +42,8 @@ pub(super) struct CopyRecord {
     pub(super) input_version: u64,
     pub(super) follows: bool,
     pub(super) target_name: Option<String>,
+    #[serde(default)]
+    pub(super) text_columns: Vec<String>,
     /// Whether the attempt has a claim on each table that it has written. Version 0.3.0 had none.
     #[serde(default)]
     pub(super) has_claims: bool,

@@ -157,15 +157,24 @@ async fn find_row(
     }
 }
 
+/// How an existing table takes a file.
+#[derive(Default)]
+pub(super) struct FileFit {
+    /// Whether the table has a key, with which rows overwrite each other.
+    pub(super) has_key: bool,
+    /// The fields that look like numbers, dates or booleans, but whose column is text.
+    pub(super) text_columns: Vec<String>,
+}
+
 /// Reads the whole source file if its table already exists, so that a file that cannot be loaded
-/// changes nothing. Returns whether the table has a key, with which rows overwrite each other.
+/// changes nothing.
 pub(super) async fn check_file_fits(
     plan: &WorkflowPlan,
     table: &Message,
     replaces_rows: bool,
-) -> Result<bool, CommandError> {
+) -> Result<FileFit, CommandError> {
     let Some(scan) = open(plan, table, &[]).await.at_target()?.scan else {
-        return Ok(false);
+        return Ok(FileFit::default());
     };
     let existing = scan.description().clone();
     drop(scan);
@@ -173,8 +182,13 @@ pub(super) async fn check_file_fits(
     let file = source_of(plan).0.discover().await.at_source()?.pop();
     let shape = file.and_then(|file| file.shape).unwrap_or_default();
     let target = open(plan, table, shape.columns()).await.at_target()?;
+    let mut text_columns = Vec::new();
     for (field, index) in shape.columns().iter().zip(target.columns) {
         let kind = index.and_then(|index| Some(existing.columns.get(index)?.kind));
+        if kind == Some(ColumnKind::Text) && field.kind != ColumnKind::Text {
+            text_columns.push(field.name.to_string());
+        }
+
         let has_text = field.kind == ColumnKind::Text && !field.native.is_empty();
         // I12: the database would read `01/02/2026` or `1.234` by its own convention.
         if has_text && kind.is_some_and(depends_on_notation) {
@@ -184,7 +198,7 @@ pub(super) async fn check_file_fits(
                     field.name, target.name
                 ),
                 "correct the file, use `--into` for a new table, or add `--from-option` with \
-                 `date_order=day_first|month_first` or `decimal_comma=true|false`",
+                 `date_order=day_first|month_first`, `decimal_comma=true|false` or `null_values`",
             ));
         }
 
@@ -199,7 +213,10 @@ pub(super) async fn check_file_fits(
             ));
         }
     }
-    Ok(!existing.key.is_empty())
+    Ok(FileFit {
+        has_key: !existing.key.is_empty(),
+        text_columns,
+    })
 }
 
 fn has_fractions_or_dates(field: &Column) -> bool {

@@ -66,10 +66,25 @@ fn i12_hazards_of_a_postgres_table_are_reported() {
         "as JSON strings",
         "`t_n_key`",
         "are discarded",
-        "as base64",
     ] {
         assert!(log.contains(warning), "{warning}: {log}");
     }
+    assert_eq!(target.sql("SELECT raw FROM t"), "a");
+}
+
+#[test]
+fn i12_cells_keep_their_spelling_in_text_columns() {
+    let target = PostgresTestServer::shared().database();
+    target.sql("CREATE TABLE t (code text, flag text, day text, amount numeric)");
+    let directory = CopyDirectory::new();
+    directory.write(
+        "t.csv",
+        "code;flag;day;amount\n1.200;TRUE;31.01.2026;9,50\n",
+    );
+
+    directory.output(&format!("t.csv {} --verify", target.url()), 0);
+
+    assert_eq!(target.sql("TABLE t"), "1.200|TRUE|31.01.2026|9.50");
 }
 
 #[test]

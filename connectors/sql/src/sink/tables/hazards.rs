@@ -49,8 +49,6 @@ fn column_hazard(table: &SqlTargetTable, column: &Column, source: &Message) -> O
         "is generated, so the source's values are discarded"
     } else if is_text && target.spec.kind == ColumnKind::Json {
         "stores the source's text as JSON strings; to store documents, parse it in a step"
-    } else if column.kind == ColumnKind::Bytes && target.spec.kind == ColumnKind::Text {
-        "stores the source's binary values as base64; to store the bytes, use a binary type"
     } else {
         return None;
     };
