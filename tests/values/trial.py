@@ -202,7 +202,8 @@ class Trial:
             cell.fault = f"{cell.outcome} although it fits"
         elif refusal and cell.row.field not in refusal:
             cell.fault = "refused without the field's name"
-        elif refusal and self.replaces:
+        # Only the server knows which texts are amounts in its locale.
+        elif refusal and self.replaces and (cell.column.name != "money" or cell.value.kind in NUMERIC):
             cell.fault = "refused instead of replaced"
 
     def may_replace(self, cell: Cell, stored: Value | None) -> bool:
