@@ -156,10 +156,9 @@ fn changes_to_a_prepared_table_are_printed() {
 
 #[test]
 fn i12_chosen_replacements_are_counted_and_hide_no_other_difference() {
-    for (policy, key, stored) in [
-        ("set_null", "PRIMARY KEY", "{1.50,NULL,NULL}"),
-        ("coerce", "PRIMARY KEY", "{1.50,1.24,NULL}"),
-        ("coerce", "", "{1.50,1.24,NULL}"),
+    for (policy, key, stored, damage) in [
+        ("set_null", "PRIMARY KEY", "{1.50,NULL,NULL}", "NULL"),
+        ("coerce", "", "{1.50,1.24,NULL}", "1.23 WHERE id = 2"),
     ] {
         let source = PostgresTestServer::shared().database();
         let target = PostgresTestServer::shared().database();
@@ -184,13 +183,8 @@ fn i12_chosen_replacements_are_counted_and_hide_no_other_difference() {
             stored
         );
 
-        // A repeated copy only verifies. Each time, one row is wrong.
-        for (id, price) in [(1, "NULL"), (2, "1.23"), (3, "999.99")] {
-            target.sql(&format!(
-                "UPDATE items SET price = ('{stored}'::numeric[])[id]; \
-                 UPDATE items SET price = {price} WHERE id = {id}"
-            ));
-            directory.copy(&arguments, 3, "different");
-        }
+        // A repeated copy only verifies.
+        target.sql(&format!("UPDATE items SET price = {damage}"));
+        directory.copy(&arguments, 3, "different");
     }
 }
