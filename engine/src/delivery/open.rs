@@ -114,7 +114,8 @@ impl SinkDelivery {
                 if has_failed {
                     self.reporter.status.set_sink_error(self.index, None);
                 }
-                return self.tables.track(sink).await.map(Some);
+                let values_replaced = self.reporter.values_replaced.clone();
+                return self.tables.track(sink, values_replaced).await.map(Some);
             }
             has_failed = true;
         }

@@ -8,6 +8,7 @@ use hermod_sdk::{
     MessageMetadata, RecordOutcome, Sink, SinkRecord, SinkWriteResult, TableEventKind, TableNotice,
     Text,
 };
+use prometheus::IntCounter;
 
 use super::SinkTables;
 use crate::{primitives::stop::StopReason, tables::is_table_change};
@@ -16,6 +17,7 @@ use crate::{primitives::stop::StopReason, tables::is_table_change};
 struct TrackedSink {
     inner: Box<dyn Sink>,
     tables: SinkTables,
+    values_replaced: IntCounter,
 }
 
 impl SinkTables {
@@ -23,6 +25,7 @@ impl SinkTables {
     pub(in crate::delivery) async fn track(
         &self,
         sink: Box<dyn Sink>,
+        values_replaced: IntCounter,
     ) -> Result<Box<dyn Sink>, StopReason> {
         if self.commits_tables {
             self.store
@@ -33,6 +36,7 @@ impl SinkTables {
         Ok(Box::new(TrackedSink {
             inner: sink,
             tables: self.clone(),
+            values_replaced,
         }))
     }
 
@@ -124,6 +128,8 @@ impl BlockStream for TalliedBlocks<'_> {
 impl TrackedSink {
     fn apply_notices(&mut self) -> Vec<TableNotice> {
         let notices = self.inner.take_notices();
+        self.values_replaced
+            .inc_by(notices.iter().filter_map(|notice| notice.values).sum());
         self.tables
             .store
             .tracker
