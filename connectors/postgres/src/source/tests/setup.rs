@@ -430,7 +430,10 @@ async fn discovered_columns_match_row_schema() {
         .await
         .unwrap();
     let sampled_schema = sample[0].row().unwrap().shape();
-    assert_eq!(listed.shape.as_deref(), Some(&**sampled_schema));
+    assert_eq!(
+        listed.shape.as_ref().unwrap().columns(),
+        sampled_schema.columns()
+    );
     assert_eq!(sampled_schema.columns().len(), 4);
 }
 
