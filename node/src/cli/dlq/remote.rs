@@ -105,7 +105,13 @@ pub(super) fn run(
             selection: selected,
             overwrite,
         } => {
-            context.replay_or_discard(&workflow, JobAction::Replay, selected, *overwrite, format)?;
+            context.replay_or_discard(
+                &workflow,
+                JobAction::Replay,
+                selected,
+                *overwrite,
+                format,
+            )?;
         }
         DlqOperation::Discard {
             selection: selected,
