@@ -49,7 +49,7 @@ mod tests {
     fn columns(kind: SchemaKind, text: &str) -> Value {
         let schema = Schema::compile(&SchemaDefinition::new(kind, text)).unwrap();
         schema.row_schema().map_or(Value::Null, |row_schema| {
-            serde_json::to_value(&**row_schema).unwrap()
+            serde_json::to_value(row_schema.columns()).unwrap()
         })
     }
 
