@@ -77,19 +77,7 @@ pub(super) fn run(
                 CliOutputFormat::Table => print_list(&workflow, *limit, &parse_page(response)?),
             }
         }
-        DlqOperation::Groups => {
-            let path = ["workflows", &workflow, "dead-letters", "groups"];
-            let response = context.client.get(&path)?.body;
-            match format {
-                CliOutputFormat::Json => output::json(&response),
-                CliOutputFormat::Table => {
-                    let result: ExtendedDeadLetterGroups = serde_json::from_value(response)
-                        .map_err(|error| invalid_response(&error))?;
-                    print::groups(&result);
-                    warn_unreachable(&result.nodes);
-                }
-            }
-        }
+        DlqOperation::Groups => print_groups(context, &workflow, format)?,
         DlqOperation::Show { seq } => {
             let node = context.node_of(&workflow, *seq)?;
             let path = [
@@ -116,6 +104,25 @@ pub(super) fn run(
         DlqOperation::Discard {
             selection: selected,
         } => context.replay_or_discard(&workflow, JobAction::Discard, selected, false, format)?,
+    }
+    Ok(())
+}
+
+fn print_groups(
+    context: &RemoteDlq<'_>,
+    workflow: &str,
+    format: CliOutputFormat,
+) -> Result<(), CommandError> {
+    let path = ["workflows", workflow, "dead-letters", "groups"];
+    let response = context.client.get(&path)?.body;
+    match format {
+        CliOutputFormat::Json => output::json(&response),
+        CliOutputFormat::Table => {
+            let result: ExtendedDeadLetterGroups =
+                serde_json::from_value(response).map_err(|error| invalid_response(&error))?;
+            print::groups(&result);
+            warn_unreachable(&result.nodes);
+        }
     }
     Ok(())
 }
