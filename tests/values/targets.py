@@ -186,7 +186,7 @@ class Sqlite(SqlTarget):
     def connect(self) -> None:
         self.path = self.directory / "copy.db"
         self.client = sqlite3.connect(self.path, isolation_level=None, timeout=60)
-        self.client.executescript("PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF")
+        self.client.executescript("PRAGMA journal_mode = WAL")
 
     def sql(self, statement: str) -> list[Any]:
         return self.client.execute(statement).fetchall()

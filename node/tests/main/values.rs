@@ -22,13 +22,8 @@ fn i12_values_are_exact_or_refused_in_postgres_mysql_8_4_sqlite_clickhouse_mongo
         ("wal_level", "logical"),
         ("max_replication_slots", "50"),
         ("max_wal_senders", "50"),
-        ("fsync", "off"),
     ]);
-    let mysql = MySqlTestServer::start_with(&[
-        ("sync-binlog", "0"),
-        ("innodb-flush-log-at-trx-commit", "0"),
-        ("innodb-file-per-table", "0"),
-    ]);
+    let mysql = MySqlTestServer::start_with(&[]);
     let clickhouse = ClickHouseTestServer::start();
     let mongodb = MongodbTestServer::start();
     let s3 = S3TestServer::start();
