@@ -5,8 +5,9 @@ use serde_json::{Value, json};
 
 use crate::{
     documents::{directory_with, webhook_to_file},
+    http::get,
     platform::{TestPlatform, post},
-    process::{NodeProcess, run_json, wait_for},
+    process::{NodeProcess, run_json, text, wait_for},
 };
 
 const DEAD_LETTERS: &str = "/api/workflows/orders/dead-letters";
@@ -103,4 +104,30 @@ fn i12_job_overwrites_a_newer_row_of_an_inferred_table_only_on_request() {
     wait_for("the older row", || {
         database.sql("SELECT total FROM orders") == "0"
     });
+}
+
+#[test]
+fn i12_replaced_values_of_a_webhook_are_counted() {
+    let database = PostgresTestServer::shared().database();
+    database.sql("CREATE TABLE orders (fits numeric(3,2), rounded numeric(3,2), nulled int)");
+    let directory = directory_with(&webhook_to_postgres(json!({
+        "connection_string": database.url(), "table": "orders", "mapping": "auto",
+        "on_unsupported_value": "coerce",
+    })));
+    let node = NodeProcess::run(directory.path(), "w.json");
+
+    let body = br#"{"fits": 1.5, "rounded": 1.235, "nulled": "many"}"#;
+    assert_eq!(post(node.address, "in", body), 200);
+
+    let series = wait_for("the count", || {
+        text(&get(node.address, "/metrics").body)
+            .lines()
+            .find(|line| {
+                line.starts_with("hermod_engine_values_replaced_total") && !line.ends_with(" 0")
+            })
+            .map(str::to_owned)
+    });
+    assert!(series.ends_with(" 2"), "{series}");
+    assert_eq!(database.sql("TABLE orders"), "1.50|1.24|");
+    node.stop();
 }
