@@ -4,7 +4,7 @@
 //! values. Any other column is text, exactly as written. If the user sets a type, a record whose
 //! value does not have it becomes a dead letter.
 //!
-//! - [`number`] and [`timestamp`] parse single values.
+//! - [`record`] splits a record into values, which [`number`] and [`timestamp`] parse.
 //! - [`mod@column`] narrows down the type of one column, and [`profile`] those of a table.
 //! - [`table`] holds the result, and converts records.
 
@@ -12,6 +12,7 @@ mod column;
 mod column_type;
 mod number;
 mod profile;
+mod record;
 mod table;
 mod timestamp;
 mod warning;

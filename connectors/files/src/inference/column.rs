@@ -1,10 +1,10 @@
 //! Narrows down the types that all values of a column can have.
 
-use hermod_sdk::ColumnKind;
-use serde_json::Value;
+use hermod_sdk::{ColumnKind, parse_json};
 
 use super::{
     number::{DecimalMark, NumberRange, ParsedNumber, digits},
+    record::FieldValue,
     table::{excerpt, parse_boolean},
     timestamp::{DateOrder, ParsedTimestamp, common_kind},
 };
@@ -35,8 +35,10 @@ impl ColumnProfile {
         }
     }
 
-    pub(super) fn add(&mut self, value: &Value, is_cell: bool, record: u64) {
-        let Some(readings) = ColumnReadings::of(value, is_cell) else {
+    /// Adds a value, given as normalized JSON.
+    pub(super) fn add(&mut self, json: &str, null_values: &[String], is_cell: bool, record: u64) {
+        let value = FieldValue::read(json, null_values);
+        let Some(readings) = ColumnReadings::of(&value, is_cell) else {
             return;
         };
         // A value that will be rejected says nothing about how the others are written.
@@ -57,10 +59,12 @@ impl ColumnProfile {
 
         if readings.is_measure() {
             self.measures += 1;
-        } else if value.as_str().and_then(digits).is_none() {
+        } else if !matches!(&value, FieldValue::Text(text) if digits(text).is_some()) {
             self.exceptions += 1;
-            self.first_exception
-                .get_or_insert_with(|| (record, excerpt(value)));
+            self.first_exception.get_or_insert_with(|| {
+                let value = parse_json(json.as_bytes()).unwrap_or_default();
+                (record, excerpt(&value))
+            });
         }
     }
 
@@ -96,18 +100,17 @@ pub(super) struct ColumnReadings {
 
 impl ColumnReadings {
     /// Returns the readings of one value, or `None` if it is missing.
-    fn of(value: &Value, is_cell: bool) -> Option<Self> {
+    fn of(value: &FieldValue<'_>, is_cell: bool) -> Option<Self> {
         let mut readings = Self::default();
         match value {
-            Value::Null => return None,
-            Value::Bool(_) => readings.is_boolean = true,
-            Value::Array(_) | Value::Object(_) => readings.is_nested = true,
-            Value::Number(number) => {
-                readings.with_point =
-                    ParsedNumber::from_json(number.to_string()).map(|number| number.range);
+            FieldValue::Null => return None,
+            FieldValue::Boolean => readings.is_boolean = true,
+            FieldValue::Nested => readings.is_nested = true,
+            FieldValue::Number(json) => {
+                readings.with_point = ParsedNumber::from_json(json).map(|number| number.range);
             }
-            Value::String(text) if is_cell => return Self::of_cell(text.trim()),
-            Value::String(text) => readings.read_timestamp(text),
+            FieldValue::Text(text) if is_cell => return Self::of_cell(text.trim()),
+            FieldValue::Text(text) => readings.read_timestamp(text),
         }
         Some(readings)
     }
@@ -135,7 +138,7 @@ impl ColumnReadings {
             return;
         }
 
-        let kind = |order| ParsedTimestamp::parse(text, order).map(|parsed| parsed.kind);
+        let kind = |order| ParsedTimestamp::parse(text, order).map(|parsed| parsed.kind());
         self.in_any_order = kind(None);
         self.day_first = self
             .in_any_order

@@ -35,60 +35,108 @@ impl NumberRange {
     }
 }
 
-/// A number in JSON notation.
-pub(super) struct ParsedNumber {
-    pub(super) json: String,
+/// The parts of a number, as they are written.
+pub(super) struct ParsedNumber<'a> {
+    is_negative: bool,
+    /// With any group separators. It is `0` if the number starts with its decimal mark.
+    integer: &'a str,
+    fraction: Option<&'a str>,
+    exponent: Option<&'a str>,
     pub(super) range: NumberRange,
 }
 
-impl ParsedNumber {
+impl<'a> ParsedNumber<'a> {
     /// Parses a cell. What is more likely a code is not a number: `007`, `+4917012`, `12E3`, or a
     /// run of digits that no integer type holds.
-    pub(super) fn from_cell(text: &str, mark: DecimalMark) -> Option<Self> {
+    pub(super) fn from_cell(text: &'a str, mark: DecimalMark) -> Option<Self> {
         let (mark, group) = match mark {
             DecimalMark::Point => ('.', ','),
             DecimalMark::Comma => (',', '.'),
         };
         let magnitude = text.strip_prefix(['-', '−']);
-        let (mantissa, exponent) = split(magnitude.unwrap_or(text), &['e', 'E']);
-        let (integer, fraction) = split(mantissa, &[mark]);
+        let (integer, rest) = split_integer(magnitude.unwrap_or(text), mark, group)?;
+        let number = Self::from_parts(magnitude.is_some(), integer, rest, mark)?;
 
-        let mut json = String::with_capacity(text.len() + 1);
-        json.extend(magnitude.map(|_| '-'));
-        let is_grouped = push_integer(&mut json, integer, group, fraction.is_some())?;
-        if let Some(fraction) = fraction {
-            json.push('.');
-            json.push_str(digits(fraction)?);
-        }
-        if let Some(exponent) = exponent {
-            if is_grouped || (fraction.is_none() && !exponent.starts_with(['+', '-'])) {
-                return None;
-            }
-            json.push('e');
-            json.push_str(exponent);
-        }
-
-        let mut number = Self::from_json(json)?;
-        number.range.is_grouped = is_grouped;
-        let is_code = fraction.is_none() && exponent.is_none() && number.range.exceeds_integer;
+        let is_code = match (number.fraction, number.exponent) {
+            (_, Some(_)) if number.range.is_grouped => true,
+            (None, Some(exponent)) => !exponent.starts_with(['+', '-']),
+            (None, None) => number.range.exceeds_integer,
+            (Some(_), _) => false,
+        };
         (!is_code).then_some(number)
     }
 
     /// Measures a JSON number. Returns `None` if no database could store its exponent.
-    pub(super) fn from_json(json: String) -> Option<Self> {
-        let (mantissa, exponent) = split(json.trim_start_matches('-'), &['e', 'E']);
-        let (integer, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-        let exponent = i64::from(exponent.unwrap_or("0").parse::<i16>().ok()?);
-        let is_short = exponent == 0 && mantissa.len() <= f64::DIGITS as usize;
+    pub(super) fn from_json(json: &'a str) -> Option<Self> {
+        let magnitude = json.strip_prefix('-');
+        let (integer, rest) = split_digits(magnitude.unwrap_or(json));
+        Self::from_parts(magnitude.is_some(), integer, rest, '.')
+    }
 
-        let range = NumberRange {
-            integer_digits: (integer.len() as i64 + exponent).max(1) as u32,
-            scale: (fraction.len() as i64 - exponent).max(0) as u32,
-            is_grouped: false,
-            exceeds_integer: json.parse::<i64>().is_err(),
-            exceeds_float: !is_short && hermod_sdk::exact_double(&json).is_none(),
+    /// Parses what follows the integer part, and measures the number.
+    fn from_parts(is_negative: bool, integer: &'a str, rest: &'a str, mark: char) -> Option<Self> {
+        let (fraction, rest) = match rest.strip_prefix(mark).map(split_digits) {
+            Some(("", _)) => return None,
+            Some((fraction, rest)) => (Some(fraction), rest),
+            None => (None, rest),
         };
-        Some(Self { json, range })
+        let exponent = match rest {
+            "" => None,
+            _ => Some(rest.strip_prefix(['e', 'E'])?),
+        };
+
+        let mut number = Self {
+            is_negative,
+            integer,
+            fraction,
+            exponent,
+            range: NumberRange::default(),
+        };
+        number.range = number.measure()?;
+        Some(number)
+    }
+
+    fn measure(&self) -> Option<NumberRange> {
+        let integer_len = self.integer.bytes().filter(u8::is_ascii_digit).count();
+        let fraction_len = self.fraction.map_or(0, str::len);
+        let exponent = match self.exponent {
+            Some(exponent) => i64::from(exponent.parse::<i16>().ok()?),
+            None => 0,
+        };
+
+        // A short number fits a 64-bit integer or float whatever its digits are.
+        let mantissa_len = integer_len + usize::from(self.fraction.is_some()) + fraction_len;
+        let is_short = exponent == 0 && mantissa_len <= f64::DIGITS as usize;
+        let mut json = String::new();
+        if !is_short {
+            self.push_json(&mut json);
+        }
+
+        let is_integer = self.fraction.is_none() && self.exponent.is_none();
+        Some(NumberRange {
+            integer_digits: (integer_len as i64 + exponent).max(1) as u32,
+            scale: (fraction_len as i64 - exponent).max(0) as u32,
+            is_grouped: integer_len < self.integer.len(),
+            exceeds_integer: !is_integer || (!is_short && json.parse::<i64>().is_err()),
+            exceeds_float: !is_short && hermod_sdk::exact_double(&json).is_none(),
+        })
+    }
+
+    /// Appends the number in JSON notation.
+    pub(super) fn push_json(&self, json: &mut String) {
+        if self.is_negative {
+            json.push('-');
+        }
+        json.extend(self.integer.chars().filter(char::is_ascii_digit));
+        if let Some(fraction) = self.fraction {
+            json.push('.');
+            json.push_str(fraction);
+        }
+        if let Some(exponent) = self.exponent {
+            let is_signed = exponent.starts_with(['+', '-']);
+            json.push_str(if is_signed { "e" } else { "e+" });
+            json.push_str(exponent);
+        }
     }
 }
 
@@ -97,36 +145,39 @@ pub(super) fn digits(text: &str) -> Option<&str> {
     (!text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())).then_some(text)
 }
 
-/// Splits text at the first separator, if it has one.
-pub(super) fn split<'a>(text: &'a str, separators: &[char]) -> (&'a str, Option<&'a str>) {
-    text.split_once(separators)
-        .map_or((text, None), |(head, tail)| (head, Some(tail)))
+/// Splits text after its leading digits, of which there may be none.
+pub(super) fn split_digits(text: &str) -> (&str, &str) {
+    text.split_at(text.bytes().take_while(u8::is_ascii_digit).count())
 }
 
-/// Appends the digits of an integer part, and returns whether they were grouped.
-fn push_integer(json: &mut String, integer: &str, group: char, has_fraction: bool) -> Option<bool> {
-    if integer.is_empty() && has_fraction {
-        json.push('0');
-        return Some(false);
+/// Splits an unsigned cell after its integer part, which may be grouped in thousands.
+fn split_integer(text: &str, mark: char, group: char) -> Option<(&str, &str)> {
+    let (first, mut rest) = split_digits(text);
+    if first.is_empty() {
+        return rest.starts_with(mark).then_some(("0", rest));
     }
-    if integer.len() > 1 && integer.starts_with('0') {
+
+    let separator = rest
+        .chars()
+        .next()
+        .filter(|next| *next == group || GROUP_SEPARATORS.contains(next));
+    if first.starts_with('0') && (first.len() > 1 || separator.is_some()) {
         return None;
     }
-    let Some(separator) = integer.chars().find(|c| !c.is_ascii_digit()) else {
-        json.push_str(digits(integer)?);
-        return Some(false);
+    let Some(separator) = separator else {
+        return Some((first, rest));
     };
 
-    let is_phone_or_ip_address =
-        !has_fraction && (separator == ' ' || integer.matches('.').count() == 3);
-    if is_phone_or_ip_address || (separator != group && !GROUP_SEPARATORS.contains(&separator)) {
-        return None;
-    }
-    for (index, part) in integer.split(separator).enumerate() {
-        if part.len() > 3 || (index > 0 && part.len() < 3) {
+    let mut separators = 0;
+    while let Some((part, after)) = rest.strip_prefix(separator).map(split_digits) {
+        if part.len() != 3 {
             return None;
         }
-        json.push_str(digits(part)?);
+        separators += 1;
+        rest = after;
     }
-    Some(true)
+
+    let is_phone_or_ip_address =
+        !rest.starts_with(mark) && (separator == ' ' || (separator == '.' && separators == 3));
+    (first.len() <= 3 && !is_phone_or_ip_address).then(|| text.split_at(text.len() - rest.len()))
 }

@@ -1,20 +1,15 @@
 //! Collects what a table's records have in common, and chooses its column types.
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    sync::Arc,
-};
+use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 
-use hermod_sdk::{
-    Column, ColumnKind, ConnectorError, ErrorKind, Message, RowOrigin, RowSchema, parse_json,
-};
-use serde_json::Value;
+use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind, Message, RowOrigin, RowSchema};
 
 use super::{
     column::{ColumnProfile, ColumnReadings},
     column_type::FileColumnType,
     number::{DecimalMark, NumberRange},
-    table::{InferredTable, Notation, is_null_marker},
+    record::ColumnNames,
+    table::{InferredTable, Notation, field_prefix},
     timestamp::DateOrder,
     warning::{Ambiguity, InferenceWarning},
 };
@@ -43,11 +38,11 @@ pub(crate) struct InferenceOptions {
 pub(crate) struct TableProfile {
     /// The field delimiter if values are untyped cells, and `None` for JSON.
     pub(crate) delimiter: Option<u8>,
-    /// In order of appearance.
-    columns: Vec<(String, ColumnProfile)>,
+    names: ColumnNames,
+    /// One for each name.
+    columns: Vec<ColumnProfile>,
     null_values: Vec<String>,
     column_types: BTreeMap<String, FileColumnType>,
-    indexes: HashMap<String, usize>,
     /// The schema of a file that declares its own.
     declared: Option<Arc<RowSchema>>,
     rows: u64,
@@ -74,42 +69,41 @@ impl TableProfile {
             self.declared = Some(row.shape().clone());
             return Ok(());
         }
-        let (None, Ok(Value::Object(fields))) =
-            (message.unreadable(), parse_json(&message.payload.bytes()))
-        else {
+        if message.unreadable().is_some() {
             return Ok(());
-        };
+        }
 
-        for (name, value) in fields {
-            let index = self.index_of(name)?;
-            if !is_null_marker(&value, &self.null_values) {
-                let (_, column) = &mut self.columns[index];
-                column.add(&value, self.delimiter.is_some(), self.rows);
-            }
+        let record = message.payload.bytes();
+        let mut fields = self.names.split(&record);
+        if let Some(extended) = fields.take_if(|fields| !fields.unknown.is_empty()) {
+            self.add_columns(extended.unknown)?;
+            fields = self.names.split(&record);
+        }
+
+        let values = fields.iter().flat_map(|fields| &fields.values);
+        for (column, json) in self.columns.iter_mut().zip(values) {
+            column.add(json, &self.null_values, self.delimiter.is_some(), self.rows);
         }
         Ok(())
     }
 
-    fn index_of(&mut self, name: String) -> Result<usize, ConnectorError> {
-        if let Some(index) = self.indexes.get(&name) {
-            return Ok(*index);
-        }
-        let index = self.columns.len();
-        if index == COLUMNS_MAX {
-            let message =
-                format!("the records have over {COLUMNS_MAX} fields, too many for a table");
-            return Err(ConnectorError::new(ErrorKind::Corrupt, message));
-        }
+    fn add_columns(&mut self, names: Vec<Cow<'_, str>>) -> Result<(), ConnectorError> {
+        for name in names {
+            if self.names.contains(&name) {
+                continue;
+            }
+            if self.columns.len() == COLUMNS_MAX {
+                let message =
+                    format!("the records have over {COLUMNS_MAX} fields, too many for a table");
+                return Err(ConnectorError::new(ErrorKind::Corrupt, message));
+            }
 
-        let assigned = self
-            .column_types
-            .get(name.as_str())
-            .copied()
-            .map(FileColumnType::kind);
-        self.columns
-            .push((name.clone(), ColumnProfile::new(assigned)));
-        self.indexes.insert(name, index);
-        Ok(index)
+            let assigned = self.column_types.get(&*name).copied();
+            self.columns
+                .push(ColumnProfile::new(assigned.map(FileColumnType::kind)));
+            self.names.push(name.into_owned());
+        }
+        Ok(())
     }
 
     /// Chooses the types.
@@ -123,7 +117,7 @@ impl TableProfile {
         let mut columns = Vec::new();
         let mut notations = Vec::new();
         let mut warnings: Vec<_> = self.header_warning().into_iter().collect();
-        for (name, profile) in &self.columns {
+        for (name, profile) in self.names.iter().zip(&self.columns) {
             let readings = profile.readings;
             let mut column = Column::new(name.as_str(), ColumnKind::Text);
             let mut notation = Notation::default();
@@ -166,6 +160,8 @@ impl TableProfile {
             schema: declared.unwrap_or_else(|| RowSchema::with_origin(columns, RowOrigin::RECORD)),
             rows: self.rows,
             warnings,
+            names: self.names.clone(),
+            prefixes: self.names.iter().map(|name| field_prefix(name)).collect(),
             notations,
             null_values: self.null_values.clone(),
         })
@@ -177,7 +173,7 @@ impl TableProfile {
         mut names: impl Iterator<Item = &'a String>,
     ) -> Result<(), ConnectorError> {
         if !self.columns.is_empty()
-            && let Some(name) = names.find(|name| !self.indexes.contains_key(*name))
+            && let Some(name) = names.find(|name| !self.names.contains(name))
         {
             let message = format!("`{option}` names `{name}`, but the file has no such column");
             return Err(ConnectorError::new(ErrorKind::Corrupt, message));
@@ -187,9 +183,10 @@ impl TableProfile {
 
     /// Returns a warning if a column is named like a number or a date.
     fn header_warning(&self) -> Option<InferenceWarning> {
-        let (name, _) = self.columns.iter().find(|(name, _)| {
-            name.contains(char::is_numeric) && !name.contains(char::is_alphabetic)
-        })?;
+        let name = self
+            .names
+            .iter()
+            .find(|name| name.contains(char::is_numeric) && !name.contains(char::is_alphabetic))?;
         self.delimiter.is_some().then(|| InferenceWarning::Header {
             column: name.clone(),
         })
@@ -334,7 +331,7 @@ impl TableProfile {
         let mut proofs = self
             .columns
             .iter()
-            .filter_map(|(_, column)| proven(column.readings.as_ref()?));
+            .filter_map(|column| proven(column.readings.as_ref()?));
         let first = proofs.next()?;
         proofs.all(|other| other == first).then_some(first)
     }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use hermod_formats::internal::notation::mark_typed_fields;
 use hermod_sdk::{
     Column, ColumnKind, Message, MessageMetadata, Payload, RowMetadata, RowSchema, parse_json,
-    parse_number,
 };
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::{
     number::{DecimalMark, ParsedNumber},
+    record::{ColumnNames, FieldValue},
     timestamp::{DateOrder, ParsedTimestamp},
     warning::InferenceWarning,
 };
@@ -36,6 +36,9 @@ pub(crate) struct InferredTable {
     pub(crate) rows: u64,
     /// Why columns that look typed are text.
     pub(crate) warnings: Vec<InferenceWarning>,
+    pub(super) names: ColumnNames,
+    /// The [`field_prefix`] of each column.
+    pub(super) prefixes: Vec<String>,
     /// One for each column.
     pub(super) notations: Vec<Notation>,
     pub(super) null_values: Vec<String>,
@@ -69,7 +72,7 @@ impl InferredTable {
 
         match self.row(&message.payload.bytes()) {
             Ok(row) => {
-                message.payload = Payload::from(Value::Object(row).to_string().into_bytes());
+                message.payload = Payload::from(row.into_bytes());
                 message.set_row(Some(RowMetadata::new(self.schema.clone())));
             }
             Err(error) => {
@@ -90,20 +93,15 @@ impl InferredTable {
         };
 
         for (column, notation) in self.schema.columns().iter().zip(&self.notations) {
+            let mut json = String::new();
             if let Some(value) = fields.get_mut(&*column.name)
-                && let Some(typed) = self.typed(value.clone(), column, *notation)
+                && let Some(()) = self.push_typed(&mut json, &value.to_string(), column, *notation)
+                && let Ok(typed) = parse_json(json.as_bytes())
             {
                 *value = typed;
             }
         }
         message.payload = Payload::from(Value::Object(fields).to_string().into_bytes());
-    }
-
-    fn typed(&self, value: Value, column: &Column, notation: Notation) -> Option<Value> {
-        if is_null_marker(&value, &self.null_values) {
-            return Some(Value::Null);
-        }
-        typed_value(value, column, notation)
     }
 
     /// Returns the column whose value keeps a record from being a row.
@@ -130,30 +128,73 @@ impl InferredTable {
         conventions.all(|other| other == first).then_some(first)
     }
 
-    fn row(&self, record: &[u8]) -> Result<Map<String, Value>, RowError> {
-        let Ok(Value::Object(mut fields)) = parse_json(record) else {
-            return Err(RowError::NotAnObject);
-        };
+    /// Returns a record as a JSON object with a typed value for each column.
+    fn row(&self, record: &[u8]) -> Result<String, RowError> {
+        let fields = self.names.split(record).ok_or(RowError::NotAnObject)?;
 
-        let mut row = Map::with_capacity(self.notations.len());
-        for (column, notation) in self.schema.columns().iter().zip(&self.notations) {
-            let (name, value) = fields
-                .swap_remove_entry(&*column.name)
-                .unwrap_or_else(|| (column.name.to_string(), Value::Null));
-            let Some(value) = self.typed(value, column, *notation) else {
+        // Typed cells lose their quotes, so most rows are no longer than their records.
+        let mut row = String::with_capacity(record.len());
+        row.push('{');
+        for (index, json) in fields.values.iter().enumerate() {
+            let column = &self.schema.columns()[index];
+            let notation = self.notations[index];
+            if index > 0 {
+                row.push(',');
+            }
+            row.push_str(&self.prefixes[index]);
+            if self.push_typed(&mut row, json, column, notation).is_none() {
+                let name = column.name.to_string();
                 return Err(if notation.is_assigned {
                     RowError::NotAssignedType(name)
                 } else {
                     RowError::OtherType(name)
                 });
-            };
-            row.insert(name, value);
+            }
         }
-        match fields.into_iter().next() {
-            Some((name, _)) => Err(RowError::NewField(name)),
+        row.push('}');
+
+        match fields.unknown.first() {
+            Some(name) => Err(RowError::NewField(name.to_string())),
             None => Ok(row),
         }
     }
+
+    /// Appends a value, given as normalized JSON, in its column's type. Fails if it has another.
+    fn push_typed(
+        &self,
+        row: &mut String,
+        json: &str,
+        column: &Column,
+        notation: Notation,
+    ) -> Option<()> {
+        // Most text need not be unescaped.
+        if column.kind == ColumnKind::Text && self.null_values.is_empty() && json.starts_with('"') {
+            row.push_str(json);
+            return Some(());
+        }
+
+        match (column.kind, FieldValue::read(json, &self.null_values)) {
+            (_, FieldValue::Null) => row.push_str("null"),
+            (ColumnKind::Json, _)
+            | (ColumnKind::Text, FieldValue::Text(_))
+            | (ColumnKind::Boolean, FieldValue::Boolean) => row.push_str(json),
+            (ColumnKind::Text, _) => row.push_str(&Value::from(json).to_string()),
+            (_, FieldValue::Number(json)) => {
+                push_number(row, &ParsedNumber::from_json(json)?, column)?;
+            }
+            (_, FieldValue::Text(text)) if notation.is_cell => {
+                push_cell(row, text.trim(), column, notation)?;
+            }
+            (_, FieldValue::Text(text)) => push_timestamp(row, &text, column, notation)?,
+            (_, FieldValue::Boolean | FieldValue::Nested) => return None,
+        }
+        Some(())
+    }
+}
+
+/// Returns what precedes a column's value in a row: its name as a JSON string, and a colon.
+pub(super) fn field_prefix(name: &str) -> String {
+    format!("{}:", Value::from(name))
 }
 
 /// Returns a value as text, shortened for a preview.
@@ -165,10 +206,6 @@ pub(crate) fn excerpt(value: &Value) -> String {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,
     }
-}
-
-pub(super) fn is_null_marker(value: &Value, markers: &[String]) -> bool {
-    markers.iter().any(|marker| value == marker)
 }
 
 pub(super) fn parse_boolean(text: &str) -> Option<bool> {
@@ -185,42 +222,31 @@ fn parse_assigned_boolean(text: &str) -> Option<bool> {
     }
 }
 
-fn typed_value(value: Value, column: &Column, notation: Notation) -> Option<Value> {
-    match (column.kind, &value) {
-        (_, Value::Null)
-        | (ColumnKind::Json, _)
-        | (ColumnKind::Text, Value::String(_))
-        | (ColumnKind::Boolean, Value::Bool(_)) => Some(value),
-        (ColumnKind::Text, _) => Some(value.to_string().into()),
-        (_, Value::Number(number)) => {
-            typed_number(&ParsedNumber::from_json(number.to_string())?, column)
-        }
-        (_, Value::String(text)) if notation.is_cell => typed_cell(text.trim(), column, notation),
-        (_, Value::String(text)) => typed_timestamp(text, column, notation),
-        _ => None,
-    }
-}
-
-fn typed_cell(text: &str, column: &Column, notation: Notation) -> Option<Value> {
+fn push_cell(row: &mut String, text: &str, column: &Column, notation: Notation) -> Option<()> {
     match column.kind {
-        _ if text.is_empty() => Some(Value::Null),
-        ColumnKind::Boolean if notation.is_assigned => {
-            parse_assigned_boolean(text).map(Value::Bool)
+        _ if text.is_empty() => row.push_str("null"),
+        ColumnKind::Boolean => {
+            let is_true = if notation.is_assigned {
+                parse_assigned_boolean(text)?
+            } else {
+                parse_boolean(text)?
+            };
+            row.push_str(if is_true { "true" } else { "false" });
         }
-        ColumnKind::Boolean => parse_boolean(text).map(Value::Bool),
         ColumnKind::Integer | ColumnKind::Decimal | ColumnKind::Float => {
             // If the column has shown no decimal mark, a later `1,000` is ambiguous.
             if notation.mark.is_none() && text.contains(['.', ',']) {
                 return None;
             }
             let mark = notation.mark.unwrap_or(DecimalMark::Point);
-            typed_number(&ParsedNumber::from_cell(text, mark)?, column)
+            push_number(row, &ParsedNumber::from_cell(text, mark)?, column)?;
         }
-        _ => typed_timestamp(text, column, notation),
+        _ => push_timestamp(row, text, column, notation)?,
     }
+    Some(())
 }
 
-fn typed_number(number: &ParsedNumber, column: &Column) -> Option<Value> {
+fn push_number(row: &mut String, number: &ParsedNumber<'_>, column: &Column) -> Option<()> {
     let range = number.range;
     let fits = match column.kind {
         ColumnKind::Integer => !range.exceeds_integer,
@@ -231,15 +257,13 @@ fn typed_number(number: &ParsedNumber, column: &Column) -> Option<Value> {
         }
         _ => false,
     };
-    parse_number(&number.json)
-        .filter(|_| fits)
-        .map(Value::Number)
+    fits.then(|| number.push_json(row))
 }
 
-fn typed_timestamp(text: &str, column: &Column, notation: Notation) -> Option<Value> {
-    let parsed = ParsedTimestamp::parse(text, notation.order)?;
-    match (parsed.kind, column.kind) {
-        (ColumnKind::Date, ColumnKind::DateTime) => Some((parsed.text + "T00:00:00").into()),
-        (found, expected) => (found == expected).then(|| parsed.text.into()),
-    }
+fn push_timestamp(row: &mut String, text: &str, column: &Column, notation: Notation) -> Option<()> {
+    let timestamp = ParsedTimestamp::parse(text, notation.order)?.into_kind(column.kind)?;
+    row.push('"');
+    timestamp.push_iso(row);
+    row.push('"');
+    Some(())
 }

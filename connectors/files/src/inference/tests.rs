@@ -59,6 +59,12 @@ fn column_gets_the_type_that_all_its_values_have() {
             "2026-01-02T10:00:00+02:00",
             "Instant 2026-01-02T08:00:00Z",
         ),
+        (
+            b',',
+            "2024-02-29 1:00:00.50 PM +00|2000-02-29T10:00Z",
+            "Instant 2024-02-29T13:00:00.5Z|2000-02-29T10:00:00Z",
+        ),
+        (b',', "1.5E3|−2e-1", "Decimal 1.5e+3|-2e-1"),
     ] {
         assert_eq!(
             column(delimiter, cells, &InferenceOptions::default()),
@@ -82,6 +88,9 @@ fn i12_codes_and_mixed_or_ambiguous_columns_stay_as_written() {
         "1/2/2026",
         "13/1/2026|1/13/2026",
         "2026-02-30",
+        "1900-02-29",
+        "2026-04-31",
+        "0000-01-01",
         "2026-01-02T10:00:00.123456789",
         "2026-01-02T10:00:00|2026-01-02T10:00:00Z",
     ] {
@@ -126,7 +135,11 @@ fn warning_names_the_record_that_keeps_numbers_text() {
 
 #[test]
 fn json_values_keep_their_types() {
-    let records = [json!({"a": "1", "b": 1}), json!({"c": [1]})];
+    let records = [
+        json!({"$serde_json::private::Number": "5"}),
+        json!({"a": "1", "b": 1}),
+        json!({"c": [1]}),
+    ];
     let table = infer(None, &records, &InferenceOptions::default());
     let kinds: Vec<_> = table
         .schema
@@ -138,6 +151,34 @@ fn json_values_keep_their_types() {
         kinds,
         [ColumnKind::Text, ColumnKind::Integer, ColumnKind::Json]
     );
+}
+
+#[test]
+fn row_does_not_depend_on_how_its_record_is_spelled() {
+    let table = infer(
+        None,
+        &[json!({"day": "2026-01-02", "n": 1.5, "list": [], "note": "a"})],
+        &InferenceOptions::default(),
+    );
+    let deep = format!(r#"{{"list":{}{}}}"#, "[".repeat(127), "]".repeat(127));
+    for (text, row) in [
+        (
+            r#" {"list": [1, "\u0041"], "n": "x", "d\u0061y": "2026\/1\/2", "n": 1E1}"#,
+            Some(r#"{"day":"2026-01-02","n":1e+1,"list":[1,"A"],"note":null}"#),
+        ),
+        (
+            "\u{feff}{\"note\":\"\\u00e4\\\"\"}",
+            Some(r#"{"day":null,"n":null,"list":null,"note":"ä\""}"#),
+        ),
+        (r#"{"note":"\ud800"}"#, None),
+        (r#"{"note":"a""#, None),
+        (&deep, None),
+    ] {
+        let mut message = Message::new("id", text.as_bytes().to_vec());
+        table.convert(&mut message);
+        assert_eq!(message.unreadable().is_none(), row.is_some(), "{text}");
+        assert_eq!(message.payload.bytes(), row.unwrap_or(text));
+    }
 }
 
 #[test]

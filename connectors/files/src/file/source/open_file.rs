@@ -1,6 +1,7 @@
 //! Reads records from one open file.
 
 use std::{
+    fmt::Write as _,
     io,
     path::{Path, PathBuf},
     sync::Arc,
@@ -35,6 +36,9 @@ use crate::uneven_row;
 use oversized::SkippedRecord;
 
 mod oversized;
+
+/// The longest message ID: 24 hexadecimal digits, two hyphens and a 64-bit offset.
+const ID_BYTES_MAX: usize = 46;
 
 /// An open file, positioned at a record boundary.
 pub(super) struct OpenSourceFile {
@@ -507,7 +511,8 @@ impl OpenSourceFile {
             parsed.is_damaged && !std::mem::replace(&mut parser.said, parsed.is_damaged);
         let checksum = crc32fast::hash(record);
         let series = self.series()?;
-        let id = format!("{series:016x}-{}-{checksum:08x}", self.text.position());
+        let mut id = String::with_capacity(ID_BYTES_MAX);
+        write!(id, "{series:016x}-{}-{checksum:08x}", self.text.position()).ok();
         let mut payload = Payload::from(parsed.payload);
         let path = config.key_field.as_deref();
         let key = path.and_then(|path| ordering_key(&mut payload, path));
