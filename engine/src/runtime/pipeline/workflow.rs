@@ -160,8 +160,14 @@ impl Workflow {
         for ingress in ingresses {
             ingress.refresh_backpressure();
         }
-        let (_, next) = buffer.bounds();
+
+        // A message moves from the buffer to the dead letters and back. Read in this order, it is
+        // counted at least once, so that a status never says wrongly that nothing is pending.
+        let low = progress.low().next;
         let cursors = progress.cursors();
+        let dead_letters = dead_letters.as_ref().map(DeadLetterQueue::count);
+        let (_, next) = buffer.bounds();
+
         let sink_status = |(index, cursor): (usize, &u64)| {
             let mut status = SinkStatus {
                 id: plan.sinks[index].id.clone(),
@@ -179,7 +185,7 @@ impl Workflow {
             state: reporter.state(),
             reason: reporter.reason(),
             epoch: *epoch,
-            buffered: next.saturating_sub(progress.low().next),
+            buffered: next.saturating_sub(low),
             next,
             source: SourceStatus {
                 id: plan.source.id.clone(),
@@ -188,7 +194,7 @@ impl Workflow {
                 trouble: reporter.source_error(),
             },
             sinks: cursors.iter().enumerate().map(sink_status).collect(),
-            dead_letters: dead_letters.as_ref().map(DeadLetterQueue::count),
+            dead_letters,
         }
     }
 
