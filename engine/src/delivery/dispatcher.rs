@@ -101,7 +101,7 @@ impl Dispatcher {
         loop {
             let next = self.membership.claimed();
             if end.borrow_and_update().is_some_and(|end| next >= end) {
-                return self.drain_parallel().await.map(drop);
+                return self.complete().await;
             }
             let read = tokio::select! {
                 read = self.reader.next(), if !self.parallel.is_full() => read?,
@@ -113,7 +113,7 @@ impl Dispatcher {
                 }
                 changed = end.changed() => match changed {
                     Ok(()) => continue,
-                    Err(_) => return self.drain_parallel().await.map(drop),
+                    Err(_) => return self.complete().await,
                 },
             };
             match read {
@@ -137,6 +137,13 @@ impl Dispatcher {
                 }
             }
         }
+    }
+
+    /// Dispatches the remaining chunks, after which the sinks may flush and close.
+    async fn complete(&mut self) -> Result<(), StopReason> {
+        self.drain_parallel().await?;
+        self.membership.mark_complete();
+        Ok(())
     }
 
     /// Evaluates and dispatches claimed entries, in several chunks if the steps produce a lot of

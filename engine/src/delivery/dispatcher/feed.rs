@@ -79,8 +79,8 @@ impl SinkFeed {
         self.try_reattach(cursor);
     }
 
-    /// Waits for the next unit of work. Returns `None` once the dispatcher has stopped and all work
-    /// is consumed.
+    /// Waits for the next unit of work. Returns `None` once the dispatcher has completed and all
+    /// work is consumed.
     ///
     /// Not cancel-safe: a caller that drops the future must stop permanently.
     pub(crate) async fn next(&mut self) -> Result<Option<SinkWork>, StopReason> {
@@ -94,6 +94,10 @@ impl SinkFeed {
             if work.next > self.caught_up_to {
                 return Ok(Some(work));
             }
+        }
+        if !self.membership.is_complete() {
+            // The workflow is being aborted, which must not look like the end of its input.
+            return std::future::pending().await;
         }
         Ok(self.try_next())
     }

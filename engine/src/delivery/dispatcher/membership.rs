@@ -24,6 +24,8 @@ struct MembershipState {
     sinks: Vec<SinkAttachment>,
     // The dispatcher has claimed everything below this sequence number.
     claimed: u64,
+    // Whether the dispatcher has reached the end of the buffer, as opposed to being canceled.
+    is_complete: bool,
 }
 
 impl DispatcherMembership {
@@ -38,12 +40,25 @@ impl DispatcherMembership {
         };
         let sinks = cursors.iter().map(attachment).collect();
         Self {
-            state: Mutex::new(MembershipState { sinks, claimed }),
+            state: Mutex::new(MembershipState {
+                sinks,
+                claimed,
+                is_complete: false,
+            }),
         }
     }
 
     pub(crate) fn claimed(&self) -> u64 {
         self.lock().claimed
+    }
+
+    /// Records that the dispatcher has handed out all work.
+    pub(crate) fn mark_complete(&self) {
+        self.lock().is_complete = true;
+    }
+
+    pub(crate) fn is_complete(&self) -> bool {
+        self.lock().is_complete
     }
 
     /// Claims everything below `next` and returns the sinks that are currently attached.
