@@ -33,6 +33,24 @@ pub trait ClaimStore: Send {
         rows: usize,
     ) -> Result<TableSample, ConnectorError>;
 
+    /// Samples several tables, in as few round trips as the target allows.
+    async fn sample_all(
+        &mut self,
+        sources: &[&Message],
+        rows: usize,
+    ) -> Result<Vec<TableSample>, ConnectorError> {
+        let mut samples = Vec::with_capacity(sources.len());
+        for source in sources {
+            samples.push(self.sample(source, rows).await?);
+        }
+        Ok(samples)
+    }
+
+    /// Adds the indexes and defaults that the sink has accepted but not yet applied.
+    async fn finish_tables(&mut self) -> Result<(), ConnectorError> {
+        Ok(())
+    }
+
     /// Fails if the sink would refuse one of these source tables, given that it copies them all.
     async fn admit(&mut self, _sources: &[Message]) -> Result<(), ConnectorError> {
         Ok(())
@@ -52,4 +70,12 @@ pub trait ClaimStore: Send {
 
     /// Replaces a source table's claim.
     async fn save(&mut self, source: &Message, claim: &str) -> Result<(), ConnectorError>;
+
+    /// Replaces the claims of several distinct tables.
+    async fn save_all(&mut self, claims: &[(&Message, String)]) -> Result<(), ConnectorError> {
+        for (source, claim) in claims {
+            self.save(source, claim).await?;
+        }
+        Ok(())
+    }
 }

@@ -269,6 +269,19 @@ pub trait TableTarget: Send + Sync {
     /// `Invalid` if the sink does not store these rows column by column.
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError>;
 
+    /// Returns, for a message of each source table, whether [`open`](Self::open) may find a table.
+    /// No release promises this.
+    #[doc(hidden)]
+    async fn may_exist(
+        &self,
+        workflow: &str,
+        sink: &str,
+        sources: &[Message],
+    ) -> Result<Vec<bool>, ConnectorError> {
+        let _ = (workflow, sink);
+        Ok(vec![true; sources.len()])
+    }
+
     /// Connects to the place where `hermod copy` records its tables. No release promises this.
     #[doc(hidden)]
     async fn claim_store(
