@@ -7,7 +7,10 @@ use std::{cell::RefCell, collections::HashMap, rc::Rc, sync::Arc, thread, time::
 
 use futures_util::{StreamExt as _, stream};
 use hermod_engine::{RowSteps, SinkPlan, StepDocument, WorkflowPlan};
-use hermod_sdk::{Dataset, FindingSeverity, SourceContext, SourceOpener, scan::TableSource};
+use hermod_sdk::{
+    Dataset, FindingSeverity, SourceContext, SourceOpener,
+    scan::{TableSource, TableTarget},
+};
 use tokio::{
     runtime::Handle,
     sync::{Mutex, oneshot},
@@ -133,13 +136,18 @@ async fn run(
     let stall_timeout = options
         .stall_timeout_seconds
         .unwrap_or(DEFAULT_STALL_TIMEOUT_SECONDS);
+    // The tables of a sink share its connections.
+    let targets: HashMap<_, _> = plan
+        .written()
+        .filter_map(|sink| Some((&*sink.id, sink.factory.table_target()?)))
+        .collect();
     let mut barriers = HashMap::new();
     let mut pending = Vec::new();
     for (index, table) in tables.iter().enumerate() {
         if table.has_ended() {
             continue;
         }
-        let Some((route, dataset)) = find_route(&plan, &sources, table, &options) else {
+        let Some((route, dataset)) = find_route(&plan, &sources, &targets, table, &options) else {
             let table = skipped(table.clone(), "the workflow no longer copies it".to_owned());
             verification.update(|verification| verification.tables[index] = table);
             continue;
@@ -322,6 +330,7 @@ fn listed(mut table: TableComparison, dataset: &Dataset) -> TableComparison {
 fn find_route<'a>(
     plan: &Arc<WorkflowPlan>,
     sources: &'a [Source<'_>],
+    targets: &HashMap<&str, Arc<dyn TableTarget>>,
     table: &TableComparison,
     options: &VerificationOptions,
 ) -> Option<(Route, &'a Dataset)> {
@@ -330,14 +339,13 @@ fn find_route<'a>(
         .find(|source| source.step.ref_id == table.source)?;
     let mut datasets = source.datasets.iter();
     let dataset = datasets.find(|dataset| qualified_name(dataset) == table.table)?;
-    let sink = plan.written().find(|sink| *sink.id == *table.sink)?;
     let route = Route {
         plan: plan.clone(),
         source_step: source.step.id.clone(),
         source: table.source.clone(),
         sink: table.sink.clone(),
         tables: source.tables.clone()?,
-        target: sink.factory.table_target()?,
+        target: targets.get(&*table.sink)?.clone(),
         rows_per_second: options.rows_per_second,
     };
     Some((route, dataset))

@@ -7,28 +7,29 @@ use hermod_connectors_sql::{
     name::SqlTableName,
     query::{config::SqlReaderConfig, reader::SqlQueryOrigin},
     scan::{
-        STATEMENT_TIMEOUT_MS, claims::open_claim_store, sequences::advance_sequences,
-        table::SqlTableScan, target::open_target,
+        STATEMENT_TIMEOUT_MS, claims::open_claim_store, pool::ConnectionPool,
+        sequences::advance_sequences, table::SqlTableScan, target::TargetConnections,
     },
     tls_mode::PostgresTlsMode,
 };
 use hermod_sdk::{
-    ConnectorError, Dataset, Position, SourceContext, SourceSequence,
+    ConnectorError, Dataset, Message, Position, SourceContext, SourceSequence,
     internal::ClaimStore,
     scan::{
         SourceWatermark, TableScan, TableSource, TableTarget, TargetRequest, TargetTable,
         VerifiableSink, VerifiableSource,
     },
 };
+use tokio::sync::OnceCell;
 
 use crate::{
     MysqlOptions, MysqlSink, MysqlTlsMode,
     client::MysqlSession,
     reader::{MysqlReader, scan::MysqlScanReader},
-    sink::store::MysqlSinkTarget,
+    sink::store::{MysqlSinkConnection, MysqlSinkTarget},
     source::{
-        MysqlCdcConfig, MysqlCdcPosition, MysqlCdcSource, MysqlSnapshot, cutover, setup,
-        stream::replica,
+        MysqlCdcConfig, MysqlCdcPosition, MysqlCdcSource, MysqlSnapshot,
+        catalog::scope::MysqlTableFilter, cutover, setup, stream::replica,
     },
 };
 
@@ -70,32 +71,49 @@ async fn connect(config: SqlReaderConfig) -> Result<MysqlScanReader, ConnectorEr
         .map(MysqlScanReader::new)
 }
 
-struct MysqlTableSource(MysqlCdcConfig);
+struct MysqlTableSource {
+    config: MysqlCdcConfig,
+    scope: OnceCell<MysqlTableFilter>,
+    readers: ConnectionPool<MysqlScanReader>,
+}
 
 impl VerifiableSource for MysqlCdcSource {
     fn table_source(config: &MysqlCdcConfig, _: &SourceContext) -> Arc<dyn TableSource> {
-        Arc::new(MysqlTableSource(config.clone()))
+        Arc::new(MysqlTableSource {
+            config: config.clone(),
+            scope: OnceCell::new(),
+            readers: ConnectionPool::default(),
+        })
+    }
+}
+
+impl MysqlTableSource {
+    /// Returns the selected tables and columns. The server decides whether their case matters.
+    async fn scope(&self) -> Result<&MysqlTableFilter, ConnectorError> {
+        self.scope
+            .get_or_try_init(|| async { Ok(setup::connect(&self.config).await?.1) })
+            .await
     }
 }
 
 #[async_trait]
 impl TableSource for MysqlTableSource {
     async fn tables(&self) -> Result<Vec<Dataset>, ConnectorError> {
-        let (_, scope) = setup::connect(&self.0).await?;
-        let mut tables = setup::discover(&self.0).await?;
+        let scope = self.scope().await?;
+        let mut tables = setup::discover(&self.config).await?;
         tables.retain(|table| scope.contains(&table.schema, &table.name));
         Ok(tables)
     }
 
     async fn open(&self, table: &Dataset) -> Result<Option<Box<dyn TableScan>>, ConnectorError> {
-        let config = &self.0;
-        let (_, scope) = setup::connect(config).await?;
+        let config = &self.config;
+        let scope = self.scope().await?;
         let (database, name) = (&*table.schema, &*table.name);
         let origin = SqlQueryOrigin::Table(SqlTableName {
             schema: Some(database.to_owned()),
             table: name.to_owned(),
         });
-        let reader = connect(reader_config!(config)).await?;
+        let reader = self.readers.lend(connect(reader_config!(config))).await?;
         let Some(mut scan) = SqlTableScan::open(Box::new(reader), &origin).await? else {
             return Ok(None);
         };
@@ -106,20 +124,20 @@ impl TableSource for MysqlTableSource {
     }
 
     async fn cutover_watermark(&self) -> Result<SourceWatermark, ConnectorError> {
-        cutover::watermark(&self.0).await
+        cutover::watermark(&self.config).await
     }
 
     async fn sequences(&self) -> Result<Vec<SourceSequence>, ConnectorError> {
-        cutover::sequences(&self.0).await
+        cutover::sequences(&self.config).await
     }
 
     async fn watermark(&self) -> Result<SourceWatermark, ConnectorError> {
-        if self.0.snapshot == MysqlSnapshot::Only {
+        if self.config.snapshot == MysqlSnapshot::Only {
             // The sinks have caught up only when the workflow has finished.
             return Ok(SourceWatermark::Position(Box::new(|_| false)));
         }
 
-        let options = self.0.connect_options()?;
+        let options = self.config.connect_options()?;
         let mut session = MysqlSession::connect(&options).await?;
         let end = replica::latest_position(&mut session).await?;
         Ok(SourceWatermark::Position(Box::new(
@@ -131,11 +149,17 @@ impl TableSource for MysqlTableSource {
     }
 }
 
-struct MysqlTableTarget(MysqlOptions);
+struct MysqlTableTarget {
+    options: MysqlOptions,
+    connections: TargetConnections<MysqlSinkConnection, MysqlScanReader>,
+}
 
 impl VerifiableSink for MysqlSink {
     fn table_target(options: &MysqlOptions) -> Arc<dyn TableTarget> {
-        Arc::new(MysqlTableTarget(options.clone()))
+        Arc::new(MysqlTableTarget {
+            options: options.clone(),
+            connections: TargetConnections::default(),
+        })
     }
 }
 
@@ -147,9 +171,22 @@ impl TableTarget for MysqlTableTarget {
         sink: &str,
         sequences: &[hermod_sdk::SourceSequence],
     ) -> Result<u64, ConnectorError> {
-        let database = MysqlSinkTarget::new(&self.0)?;
-        let settings = self.0.write_settings()?;
+        let database = MysqlSinkTarget::new(&self.options)?;
+        let settings = self.options.write_settings()?;
         advance_sequences(&database, &settings, workflow, sink, sequences).await
+    }
+
+    async fn may_exist(
+        &self,
+        workflow: &str,
+        sink: &str,
+        sources: &[Message],
+    ) -> Result<Vec<bool>, ConnectorError> {
+        let database = MysqlSinkTarget::new(&self.options)?;
+        let settings = self.options.write_settings()?;
+        self.connections
+            .may_exist(&database, &settings, workflow, sink, sources)
+            .await
     }
 
     async fn claim_store(
@@ -157,16 +194,18 @@ impl TableTarget for MysqlTableTarget {
         workflow: &str,
         sink: &str,
     ) -> Result<Box<dyn ClaimStore>, ConnectorError> {
-        let database = MysqlSinkTarget::new(&self.0)?;
-        let settings = self.0.write_settings()?;
-        let reader = connect(reader_config!(self.0)).await?;
+        let database = MysqlSinkTarget::new(&self.options)?;
+        let settings = self.options.write_settings()?;
+        let reader = connect(reader_config!(self.options)).await?;
         open_claim_store(&database, settings, Box::new(reader), workflow, sink).await
     }
 
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {
-        let options = &self.0;
+        let options = &self.options;
         let (database, settings) = (MysqlSinkTarget::new(options)?, options.write_settings()?);
-        let reader = connect(reader_config!(options));
-        open_target(&database, &settings, request, reader).await
+        let reader = Box::pin(connect(reader_config!(options)));
+        self.connections
+            .open(&database, &settings, request, reader)
+            .await
     }
 }

@@ -13,7 +13,7 @@
 //!   [`cutover`]: what a target needs before it replaces the source.
 //! - [`setup`]: preflight checks; [`connector`]: the source trait implementation.
 
-mod catalog;
+pub(crate) mod catalog;
 pub(crate) mod codec;
 mod config;
 mod connector;

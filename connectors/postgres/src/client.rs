@@ -1,6 +1,7 @@
 //! Connects to a server and configures the session for writing or for read-only use.
 
 pub(crate) mod frame;
+pub(crate) mod pipeline;
 pub(crate) mod pooler;
 mod session;
 pub(crate) mod transport;
@@ -59,11 +60,19 @@ pub(crate) const READ_ONLY_SETTINGS: [(&str, &str); 6] = [
     ("extra_float_digits", "3"),
 ];
 
-/// Queries the limits that are lifted, unless the connection string's `options` set them. They are
-/// meant for the application, and would make the same statement fail every time.
-const INHERITED_LIMITS: &str = "SET LOCAL statement_timeout = 0; SELECT name FROM pg_settings \
+/// Queries the [`InheritedSettings`], one value per row.
+const INHERITED_SETTINGS: &str = "SET LOCAL statement_timeout = 0; SHOW synchronous_commit; \
+    SELECT name FROM pg_settings \
     WHERE name IN ('lock_timeout', 'transaction_timeout', 'idle_session_timeout') \
     AND source <> 'client' AND setting <> '0'";
+
+/// What a session has got from the server's, the database's and the user's settings.
+struct InheritedSettings {
+    synchronous_commit: String,
+    /// The limits that are lifted, unless the connection string's `options` set them. They are meant
+    /// for the application, and would make the same statement fail every time.
+    limits: Vec<String>,
+}
 
 /// Whether a session writes or only reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -174,10 +183,17 @@ async fn connect_to(
         (PgClient::direct(client), tasks)
     };
 
-    if access_mode == PgAccessMode::ReadWrite {
-        ensure_writable(&client, server).await?;
-    }
-    configure_session(&mut client, access_mode, statement_timeout_ms)
+    let (writable, inherited) = tokio::join!(
+        ensure_writable(&client, server, access_mode),
+        client.simple_query(INHERITED_SETTINGS),
+    );
+    writable?;
+    let mut values = first_column(inherited.map_err(connector_error)?).into_iter();
+    let inherited = InheritedSettings {
+        synchronous_commit: values.next().unwrap_or_default(),
+        limits: values.collect(),
+    };
+    configure_session(&mut client, access_mode, statement_timeout_ms, &inherited)
         .await
         .map_err(connector_error)?;
     Ok((client, tasks))
@@ -262,7 +278,15 @@ fn connect_error(settings: &PgConnectSettings, server: &PgHost, error: Error) ->
     ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
 }
 
-async fn ensure_writable(client: &Client, server: &PgHost) -> Result<(), ConnectorError> {
+async fn ensure_writable(
+    client: &Client,
+    server: &PgHost,
+    access_mode: PgAccessMode,
+) -> Result<(), ConnectorError> {
+    if access_mode == PgAccessMode::ReadOnly {
+        return Ok(());
+    }
+
     let query = "SELECT pg_is_in_recovery(), current_setting('transaction_read_only') = 'on'";
     let row = client
         .query_typed_one(query, &[])
@@ -286,6 +310,7 @@ async fn configure_session(
     client: &mut PgClient,
     access_mode: PgAccessMode,
     statement_timeout_ms: u64,
+    inherited: &InheritedSettings,
 ) -> Result<(), Error> {
     let statement_timeout = statement_timeout_ms.to_string();
     let mut settings = vec![("statement_timeout", statement_timeout.as_str())];
@@ -297,12 +322,11 @@ async fn configure_session(
         settings.extend(WRITE_SETTINGS);
         // I3: a commit confirms a write only once it is on disk, on the primary and on its
         // synchronous standbys, so override a weaker default.
-        if first_column(client.simple_query("SHOW synchronous_commit").await?) != ["remote_apply"] {
+        if inherited.synchronous_commit != "remote_apply" {
             settings.push(("synchronous_commit", "on"));
         }
     }
 
-    let limits = first_column(client.simple_query(INHERITED_LIMITS).await?);
-    settings.extend(limits.iter().map(|name| (name.as_str(), "0")));
+    settings.extend(inherited.limits.iter().map(|name| (name.as_str(), "0")));
     client.configure(&settings).await
 }

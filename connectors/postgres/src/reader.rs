@@ -1,6 +1,9 @@
 //! The PostgreSQL backend of the `sql_query` source.
 
 pub mod scan;
+mod table_info;
+
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::BytesMut;
@@ -27,17 +30,15 @@ use crate::{
     config::{
         PgConnectionFields, address::PgConnectSettings, default_application_name, default_port,
     },
-    source::{
-        catalog::IGNORES_CASE,
-        codec::query_columns::{PgValueEncoder, column},
-    },
+    source::codec::query_columns::{PgValueEncoder, column},
 };
+use table_info::PgTableInfo;
 
 /// A read-only session.
 pub struct PostgresReader {
-    client: PgClient,
-    /// Drives the connection, and closes it when dropped.
-    _connection: JoinSet<()>,
+    client: Arc<PgClient>,
+    /// Drives the connection, and closes it when its last reader is dropped.
+    connection: Arc<JoinSet<()>>,
     columns: Vec<(ColumnKind, PgValueEncoder)>,
     /// OID of the table being read, if the source reads a table.
     relation: Option<u32>,
@@ -105,14 +106,23 @@ impl PostgresReader {
     pub async fn connect(config: &SqlReaderConfig) -> Result<Self, ConnectorError> {
         let settings = with_connection_fields(config, PgConnectSettings::resolve)?;
         let (client, connection) = connect_read_only(&settings, config.timeout_ms).await?;
-        Ok(Self {
+        Ok(Self::new(Arc::new(client), Arc::new(connection)))
+    }
+
+    fn new(client: Arc<PgClient>, connection: Arc<JoinSet<()>>) -> Self {
+        Self {
             client,
-            _connection: connection,
+            connection,
             columns: Vec::new(),
             relation: None,
             is_standby: false,
             has_message_params: false,
-        })
+        }
+    }
+
+    /// Returns another reader on the same connection.
+    fn share(&self) -> Self {
+        Self::new(self.client.clone(), self.connection.clone())
     }
 
     async fn rows(&self, sql: &str) -> Result<Vec<SimpleQueryRow>, ConnectorError> {
@@ -151,47 +161,53 @@ impl PostgresReader {
         Ok(rows.iter().map(|row| text(row, 0)).collect())
     }
 
-    /// Adds a table's name, nullability and key from the catalog.
-    async fn load_table_info(
-        &mut self,
-        table: u32,
-        description: &mut SqlResultDescription,
-    ) -> Result<(), ConnectorError> {
-        let rows = self
-            .rows(&format!(
-                "SELECT n.nspname, c.relname, c.relkind IN ('r', 'p') FROM pg_class c \
-                 JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = {table}"
-            ))
-            .await?;
-        if let Some(row) = rows.first() {
-            description.schema = text(row, 0).into();
-            description.table = text(row, 1).into();
-            self.relation = (text(row, 2) == "t").then_some(table);
+    /// Returns the SQL name of each column's type. Only a type that `table` lacks takes a query.
+    async fn column_type_names(
+        &self,
+        columns: &[tokio_postgres::Column],
+        table: Option<&PgTableInfo>,
+    ) -> Result<Vec<String>, ConnectorError> {
+        let known = columns.iter().map(|column| table?.type_name(column));
+        if let Some(names) = known.collect() {
+            return Ok(names);
         }
-        let attributes = self
-            .rows(&format!(
-                "SELECT attname, attnotnull, {IGNORES_CASE} FROM pg_attribute a WHERE attrelid = {table}"
-            ))
-            .await?;
-        for column in &mut description.columns {
-            if let Some(row) = attributes
-                .iter()
-                .find(|row| row.get(0) == Some(&*column.name))
-            {
-                column.nullable = text(row, 1) != "t";
-                column.ignores_case = text(row, 2) == "t";
+
+        let ids: Vec<_> = columns
+            .iter()
+            .map(|it| it.type_().oid().to_string())
+            .collect();
+        let modifiers: Vec<_> = columns
+            .iter()
+            .map(|it| it.type_modifier().to_string())
+            .collect();
+        self.type_names(&ids.join(","), &modifiers.join(",")).await
+    }
+
+    /// Runs a query that has no parameters, and encodes its rows.
+    async fn fetch(&self, sql: &str, rows: &mut SqlRowEncoder) -> Result<(), Error> {
+        let mut messages = std::pin::pin!(self.client.simple_query_raw(sql).await?);
+        let mut buffer = BytesMut::new();
+        while let Some(message) = messages.try_next().await? {
+            let SimpleQueryMessage::Row(row) = message else {
+                continue;
+            };
+            for (index, (kind, encoder)) in self.columns.iter().enumerate() {
+                let Some(value) = row.get(index) else {
+                    rows.null();
+                    continue;
+                };
+                rows.value(
+                    || cursor_value(*kind, value),
+                    |out| {
+                        buffer.clear();
+                        let is_json_null = encoder.write(&mut buffer, value.as_bytes());
+                        out.extend_from_slice(&buffer);
+                        is_json_null
+                    },
+                );
             }
+            rows.finish_row();
         }
-        description.key = self
-            .query_strings(&format!(
-                "SELECT a.attname FROM (SELECT i.indkey, i.indnkeyatts FROM pg_index i WHERE i.indrelid = {table} \
-                 AND i.indisunique AND i.indisvalid AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL \
-                 AND NOT EXISTS (SELECT FROM pg_attribute n WHERE n.attrelid = {table} AND n.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1]) \
-                 AND NOT n.attnotnull) ORDER BY i.indisprimary DESC, i.indexrelid LIMIT 1) i, \
-                 unnest(i.indkey) WITH ORDINALITY AS k (number, at) \
-                 JOIN pg_attribute a ON a.attrelid = {table} AND a.attnum = k.number WHERE k.at <= i.indnkeyatts ORDER BY k.at"
-            ))
-            .await?;
         Ok(())
     }
 }
@@ -218,23 +234,22 @@ impl SqlQueryReader for PostgresReader {
             SqlQueryOrigin::Table(name) => format!("SELECT * FROM {}", name.quoted(quoted)),
             SqlQueryOrigin::Query(query) => query.clone(),
         };
-        let statement = self.client.prepare(&sql).await.map_err(query_error)?;
+        let (statement, server, table) = tokio::join!(
+            self.client.prepare(&sql),
+            self.rows("SELECT current_database(), pg_is_in_recovery()"),
+            PgTableInfo::read(self, origin),
+        );
+        let statement = statement.map_err(query_error)?;
+        let table = table?;
         if !statement.params().is_empty() {
             let message = "`query` contains parameter placeholders, but no values are bound";
             return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
                 .with_remedy("remove `$1`; Hermod wraps the query in its own filter for rows that were already read"));
         }
         let driver_column = statement.columns();
-        let join_with = |value: &dyn Fn(&tokio_postgres::Column) -> String| {
-            driver_column
-                .iter()
-                .map(value)
-                .collect::<Vec<_>>()
-                .join(",")
-        };
-        let ids = join_with(&|column| column.type_().oid().to_string());
-        let modifiers = join_with(&|column| column.type_modifier().to_string());
-        let type_names = self.type_names(&ids, &modifiers).await?;
+        let type_names = self
+            .column_type_names(driver_column, table.as_ref())
+            .await?;
         let described = driver_column
             .iter()
             .zip(type_names)
@@ -248,24 +263,27 @@ impl SqlQueryReader for PostgresReader {
         let (columns, encoders): (Vec<Column>, Vec<PgValueEncoder>) = described.unzip();
         let kinds = columns.iter().map(|column| column.kind);
         self.columns = kinds.zip(encoders).collect();
-        let server = self
-            .rows("SELECT current_database(), pg_is_in_recovery()")
-            .await?;
         let mut description = SqlResultDescription {
             system: SourceSystem::Postgres,
             columns,
             ..SqlResultDescription::default()
         };
-        if let Some(row) = server.first() {
+        if let Some(row) = server?.first() {
             description.database = text(row, 0).into();
             self.is_standby = text(row, 1) == "t";
         }
+
         self.relation = None;
-        let table = driver_column
+        let id = driver_column
             .first()
             .and_then(tokio_postgres::Column::table_oid);
-        if let (SqlQueryOrigin::Table(_), Some(table)) = (origin, table) {
-            self.load_table_info(table, &mut description).await?;
+        if let (SqlQueryOrigin::Table(name), Some(id)) = (origin, id) {
+            let table = table.filter(|table| table.id == id).ok_or_else(|| {
+                let message = format!("table `{name}` was replaced while it was being described");
+                ConnectorError::new(ErrorKind::Unavailable, message)
+            })?;
+            self.relation = table.is_table.then_some(id);
+            table.complete(&mut description);
         }
         Ok(description)
     }
@@ -307,58 +325,32 @@ impl SqlQueryReader for PostgresReader {
         select: &BoundSelect,
         rows: &mut SqlRowEncoder,
     ) -> Result<(), ConnectorError> {
+        if select.values.is_empty() {
+            let fetched = self.fetch(&select.sql, rows).await;
+            return fetched.map_err(|error| self.parameter_error(error));
+        }
+
         // Only the simple query protocol returns values in text format, and it has no parameters,
-        // so bind them to a cursor.
-        let mut fetch = &*select.sql;
-        if !select.values.is_empty() {
-            let texts: Vec<&str> = select.values.iter().map(SqlCursorValue::text).collect();
-            let values = texts
-                .iter()
-                .map(|text| (text as &(dyn ToSql + Sync), Type::TEXT));
-            let values: Vec<_> = values.collect();
-            let declare = format!("DECLARE hermod_rows NO SCROLL CURSOR FOR {}", select.sql);
-            let started = self.client.batch_execute("BEGIN READ ONLY").await;
-            started.map_err(query_error)?;
-            let declared = self.client.execute_typed(&declare, &values).await;
-            declared.map_err(|error| self.parameter_error(error))?;
-            fetch = "FETCH ALL FROM hermod_rows";
-        }
-        let to_error = |error| self.parameter_error(error);
-        let messages = self
-            .client
-            .simple_query_raw(fetch)
-            .await
-            .map_err(to_error)?;
-        let mut messages = std::pin::pin!(messages);
-        let mut buffer = BytesMut::new();
-        while let Some(message) = messages.try_next().await.map_err(to_error)? {
-            let SimpleQueryMessage::Row(row) = message else {
-                continue;
-            };
-            for (index, (kind, encoder)) in self.columns.iter().enumerate() {
-                let Some(value) = row.get(index) else {
-                    rows.null();
-                    continue;
-                };
-                rows.value(
-                    || cursor_value(*kind, value),
-                    |out| {
-                        buffer.clear();
-                        let is_json_null = encoder.write(&mut buffer, value.as_bytes());
-                        out.extend_from_slice(&buffer);
-                        is_json_null
-                    },
-                );
-            }
-            rows.finish_row();
-        }
-        if !select.values.is_empty() {
-            self.client
-                .batch_execute("COMMIT")
-                .await
-                .map_err(to_error)?;
-        }
-        Ok(())
+        // so bind them to a cursor. If that fails, the commit rolls back.
+        let texts: Vec<&str> = select.values.iter().map(SqlCursorValue::text).collect();
+        let values: Vec<_> = texts
+            .iter()
+            .map(|text| (text as &(dyn ToSql + Sync), Type::TEXT))
+            .collect();
+        let declare = format!("DECLARE hermod_rows NO SCROLL CURSOR FOR {}", select.sql);
+        let (started, declared, fetched, committed) = tokio::join!(
+            biased;
+            self.client.batch_execute("BEGIN READ ONLY"),
+            self.client.execute_typed(&declare, &values),
+            self.fetch("FETCH ALL FROM hermod_rows", rows),
+            self.client.batch_execute("COMMIT"),
+        );
+
+        started.map_err(query_error)?;
+        declared
+            .and(fetched)
+            .and(committed)
+            .map_err(|error| self.parameter_error(error))
     }
 
     async fn first_value(

@@ -1,9 +1,10 @@
 //! Reads SQL tables for `hermod verify`.
 //!
 //! Each database implements [`reader`]. [`table`] builds the statements on top of it, and
-//! [`target`] finds the table that a SQL sink writes.
+//! [`target`] finds the table that a SQL sink writes. A [`pool`] keeps their connections open.
 
 pub mod claims;
+pub mod pool;
 pub mod reader;
 pub mod sequences;
 pub mod table;

@@ -3,6 +3,7 @@
 mod blocks;
 mod columns;
 mod privileges;
+mod round_trips;
 mod yugabyte;
 
 use std::sync::Arc;

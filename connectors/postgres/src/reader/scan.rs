@@ -1,5 +1,7 @@
 //! Reads PostgreSQL tables for `hermod verify`.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use bytes::BytesMut;
 use futures_util::TryStreamExt as _;
@@ -39,7 +41,7 @@ const COLLATIONS: &str = "SELECT attname, CASE attcollation WHEN 0 THEN '' WHEN 
     (SELECT concat_ws(' ', datcollate, to_jsonb(d)->>'datlocprovider', to_jsonb(d)->>'datlocale', \
     to_jsonb(d)->>'daticulocale') FROM pg_database d WHERE datname = current_database()) \
     ELSE (SELECT collname::text FROM pg_collation c WHERE c.oid = attcollation) END \
-    FROM pg_attribute WHERE attnum > 0 AND attrelid = ";
+    FROM pg_attribute WHERE attrelid = ";
 
 /// Number of pages in a segment.
 const SEGMENT_PAGES: i64 = 512;
@@ -57,8 +59,8 @@ impl PgScanReader {
         let mut settings = vec![("statement_timeout", timeout.as_str())];
         settings.extend(READ_ONLY_SETTINGS);
         settings.extend(SCAN_SETTINGS);
-        reader
-            .client
+        Arc::get_mut(&mut reader.client)
+            .expect("only a scan shares its connection")
             .configure(&settings)
             .await
             .map_err(connector_error)?;
@@ -75,15 +77,14 @@ impl PgScanReader {
             // The user may be read-only.
             Err(_) => connect_read_only(&settings, STATEMENT_TIMEOUT_MS).await?,
         };
-        let reader = PostgresReader {
-            client,
-            _connection: connection,
+        Self::new(PostgresReader::new(Arc::new(client), Arc::new(connection))).await
+    }
+
+    fn on_same_connection(&self) -> Self {
+        Self {
+            reader: self.reader.share(),
             columns: Vec::new(),
-            relation: None,
-            is_standby: false,
-            has_message_params: false,
-        };
-        Self::new(reader).await
+        }
     }
 
     /// Runs a statement with a small result.
@@ -102,24 +103,19 @@ impl PgScanReader {
         let rows = self.rows(sql).await?;
         Ok(rows.first().and_then(|row| row.get(0)).map(str::to_owned))
     }
+}
 
-    /// Names the sort order of the columns that only PostgreSQL sorts its way.
-    async fn add_orders(
-        &self,
-        table: u32,
-        description: &mut TableDescription,
-    ) -> Result<(), ConnectorError> {
-        let collations = self.rows(&format!("{COLLATIONS}{table}")).await?;
-        let columns = description.columns.iter().zip(&mut description.orders);
-        for (column, order) in columns.filter(|(_, order)| order.is_empty()) {
-            let mut rows = collations.iter();
-            let row = rows.find(|row| row.get(0) == Some(&*column.name));
-            let collation = row.map(|row| text(row, 1)).unwrap_or_default();
-            let is_varchar = column.native.starts_with("character varying");
-            let name = if is_varchar { "text" } else { &*column.native };
-            *order = format!("postgres {name} {collation}").into();
-        }
-        Ok(())
+/// Names the sort order of the columns that only PostgreSQL sorts its way.
+fn add_orders(collations: &[SimpleQueryRow], description: &mut TableDescription) {
+    let columns = description.columns.iter().zip(&mut description.orders);
+    for (column, order) in columns.filter(|(_, order)| order.is_empty()) {
+        let row = collations
+            .iter()
+            .find(|row| row.get(0) == Some(&*column.name));
+        let collation = row.map(|row| text(row, 1)).unwrap_or_default();
+        let is_varchar = column.native.starts_with("character varying");
+        let name = if is_varchar { "text" } else { &*column.native };
+        *order = format!("postgres {name} {collation}").into();
     }
 }
 
@@ -161,19 +157,34 @@ impl SqlScanReader for PgScanReader {
         &mut self,
         origin: &SqlQueryOrigin,
     ) -> Result<Option<TableDescription>, ConnectorError> {
-        if let SqlQueryOrigin::Table(name) = origin {
-            let sql = format!("SELECT to_regclass({})", literal(&name.quoted(quoted)));
-            if self.value(&sql).await?.is_none() {
+        let catalog = self.on_same_connection();
+        let collations = async {
+            let SqlQueryOrigin::Table(name) = origin else {
                 return Ok(None);
-            }
+            };
+            let table = literal(&name.quoted(quoted));
+            let sql = format!("{COLLATIONS}to_regclass({table})");
+            catalog.rows(&sql).await.map(Some)
+        };
+        let (collations, described) = tokio::join!(collations, self.reader.describe(origin));
+
+        // Even a table without columns has those of the system.
+        let collations = collations?;
+        if collations.as_ref().is_some_and(Vec::is_empty) {
+            return Ok(None);
         }
-        let mut description = table_description(self.reader.describe(origin).await?);
-        if let Some(table) = self.reader.relation {
-            self.add_orders(table, &mut description).await?;
+
+        let mut description = table_description(described?);
+        if let Some(collations) = collations.filter(|_| self.reader.relation.is_some()) {
+            add_orders(&collations, &mut description);
         }
         description.checksum = Text::from_static("postgres");
         self.columns.clone_from(&description.columns);
         Ok(Some(description))
+    }
+
+    fn share(&self) -> Option<Box<dyn SqlScanReader>> {
+        Some(Box::new(self.on_same_connection()))
     }
 
     fn row_value_support(&self) -> RowValueSupport {

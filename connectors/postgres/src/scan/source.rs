@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_connectors_sql::{
-    filter::ColumnFilter, name::SqlTableName, query::reader::SqlQueryOrigin,
-    scan::table::SqlTableScan,
+    filter::ColumnFilter,
+    name::SqlTableName,
+    query::reader::SqlQueryOrigin,
+    scan::{pool::ConnectionPool, table::SqlTableScan},
 };
 use hermod_sdk::{
     ConnectorError, Dataset, ErrorKind, Position, SourceContext, SourceSequence,
@@ -25,12 +27,16 @@ use crate::{
 struct PgTableSource {
     config: PostgresCdcConfig,
     cx: SourceContext,
+    readers: ConnectionPool<PgScanReader>,
 }
 
 impl VerifiableSource for PostgresCdcSource {
     fn table_source(config: &PostgresCdcConfig, cx: &SourceContext) -> Arc<dyn TableSource> {
-        let (config, cx) = (config.clone(), cx.clone());
-        Arc::new(PgTableSource { config, cx })
+        Arc::new(PgTableSource {
+            config: config.clone(),
+            cx: cx.clone(),
+            readers: ConnectionPool::default(),
+        })
     }
 }
 
@@ -85,7 +91,7 @@ impl TableSource for PgTableSource {
             literal(schema),
             literal(name)
         );
-        let reader = self.connect().await?;
+        let reader = self.readers.lend(Box::pin(self.connect())).await?;
         let Some(published) = reader.rows(&sql).await?.pop() else {
             return Ok(None);
         };

@@ -10,25 +10,32 @@ use hermod_connectors_sql::{
         claims::open_claim_store,
         sequences::advance_sequences,
         table::SqlTableScan,
-        target::{open_target, stores_documents},
+        target::{TargetConnections, stores_documents},
     },
 };
 use hermod_sdk::{
-    Column, ConnectorError,
+    Column, ConnectorError, Message,
     internal::ClaimStore,
     scan::{TableScan as _, TableTarget, TargetRequest, TargetTable, VerifiableSink},
 };
 
 use crate::{
-    PostgresOperationMode, PostgresOptions, PostgresTable, reader::scan::PgScanReader,
-    sink::store::PgSinkBackend,
+    PostgresOperationMode, PostgresOptions, PostgresTable,
+    reader::scan::PgScanReader,
+    sink::store::{PgSinkBackend, PgStoreConnection},
 };
 
-struct PgTableTarget(PostgresOptions);
+struct PgTableTarget {
+    options: PostgresOptions,
+    connections: TargetConnections<PgStoreConnection, PgScanReader>,
+}
 
 impl VerifiableSink for PostgresTable {
     fn table_target(options: &PostgresOptions) -> Arc<dyn TableTarget> {
-        Arc::new(PgTableTarget(options.clone()))
+        Arc::new(PgTableTarget {
+            options: options.clone(),
+            connections: TargetConnections::default(),
+        })
     }
 }
 
@@ -40,11 +47,26 @@ impl TableTarget for PgTableTarget {
         sink: &str,
         sequences: &[hermod_sdk::SourceSequence],
     ) -> Result<u64, ConnectorError> {
-        let Some(settings) = self.0.write_settings() else {
+        let Some(settings) = self.options.write_settings() else {
             return Ok(0);
         };
-        let database = PgSinkBackend::from_options(&self.0, &settings)?;
+        let database = PgSinkBackend::from_options(&self.options, &settings)?;
         advance_sequences(&database, &settings, workflow, sink, sequences).await
+    }
+
+    async fn may_exist(
+        &self,
+        workflow: &str,
+        sink: &str,
+        sources: &[Message],
+    ) -> Result<Vec<bool>, ConnectorError> {
+        let Some(settings) = self.options.write_settings() else {
+            return Ok(vec![true; sources.len()]);
+        };
+        let database = PgSinkBackend::from_options(&self.options, &settings)?;
+        self.connections
+            .may_exist(&database, &settings, workflow, sink, sources)
+            .await
     }
 
     async fn claim_store(
@@ -52,21 +74,26 @@ impl TableTarget for PgTableTarget {
         workflow: &str,
         sink: &str,
     ) -> Result<Box<dyn ClaimStore>, ConnectorError> {
-        let route = TableNameTemplate::parse(&self.0.table).map_err(|_| stores_documents())?;
-        let settings = self.0.write_settings_for(route);
-        let database = PgSinkBackend::from_options(&self.0, &settings)?;
-        let reader = PgScanReader::connect(self.0.connection_fields()).await?;
+        let route =
+            TableNameTemplate::parse(&self.options.table).map_err(|_| stores_documents())?;
+        let settings = self.options.write_settings_for(route);
+        let database = PgSinkBackend::from_options(&self.options, &settings)?;
+        let reader = PgScanReader::connect(self.options.connection_fields()).await?;
         open_claim_store(&database, settings, Box::new(reader), workflow, sink).await
     }
 
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {
-        let options = &self.0;
+        let options = &self.options;
         let Some(settings) = options.write_settings() else {
             return open_single_table(options, request.fields).await;
         };
         let database = PgSinkBackend::from_options(options, &settings)?;
         let connect = PgScanReader::connect(options.connection_fields());
-        Box::pin(open_target(&database, &settings, request, connect)).await
+        Box::pin(
+            self.connections
+                .open(&database, &settings, request, connect),
+        )
+        .await
     }
 }
 

@@ -9,9 +9,15 @@ use hermod_connectors_sql::sink::{
 use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext, SinkOwnership, Text,
 };
-use tokio_postgres::{Client, Row, Statement, types::ToSql};
+use tokio_postgres::{
+    Client, Row, Statement,
+    types::{ToSql, Type},
+};
 
 use crate::error::{connector_error, transaction_error};
+
+/// A parameter with its type, which saves the round trip that would ask the server for it.
+type TypedParam<'a> = (&'a (dyn ToSql + Sync), Type);
 
 /// Statements that lock and update a stream's offset row.
 pub(crate) struct PgOffsetStatements {
@@ -40,10 +46,8 @@ impl PgOffsetStatements {
             "UPDATE {table} SET epoch = $4, sequence = GREATEST(sequence, $5), \
              position = COALESCE($6, position), updated_at = now() WHERE {row_filter}"
         );
-        Ok(Self {
-            lock: client.prepare(&lock).await?,
-            update: client.prepare(&update).await?,
-        })
+        let (lock, update) = tokio::try_join!(client.prepare(&lock), client.prepare(&update))?;
+        Ok(Self { lock, update })
     }
 
     /// Starts a transaction and locks the offset row. `owner` is the workflow and sink.
@@ -211,30 +215,59 @@ pub(crate) async fn rewind(
 
 /// Adds origins to those recorded in the sink's fence row, and returns all of them.
 pub(crate) async fn record_origins(
-    client: &mut Client,
+    client: &Client,
     table: &str,
     cx: &SinkContext,
     origins: &TableOriginSet,
 ) -> Result<TableOriginSet, ConnectorError> {
     let fence_filter = "workflow = $1 AND sink = $2 AND stream = ''";
-    let (workflow, sink) = (&*cx.workflow, &*cx.sink);
-    let transaction = client.transaction().await.map_err(connector_error)?;
-    let select = format!("SELECT position FROM {table} WHERE {fence_filter} FOR UPDATE");
-    let row = transaction.query_opt(&select, &[&workflow, &sink]).await;
-    let stored_origins = row
-        .and_then(|row| row.map(|row| row.try_get(0)).transpose())
-        .map_err(connector_error)?;
-    let stored_origins: Option<Vec<u8>> = stored_origins.flatten();
-    let mut merged = TableOriginSet::from_bytes(&stored_origins.unwrap_or_default())?;
-    if merged.merge(origins) {
-        let update = format!("UPDATE {table} SET position = $3 WHERE {fence_filter}");
-        transaction
-            .execute(&update, &[&workflow, &sink, &merged.to_bytes()])
-            .await
-            .map_err(connector_error)?;
+    let workflow = &*cx.workflow;
+    let sink = &*cx.sink;
+    let key: [TypedParam<'_>; 2] = [(&workflow, Type::TEXT), (&sink, Type::TEXT)];
+    let select = format!("SELECT position FROM {table} WHERE {fence_filter}");
+    if *origins == TableOriginSet::default() {
+        let row = client.query_typed_opt(&select, &key).await;
+        return parse_origins(row.map_err(connector_error)?.as_ref());
     }
-    transaction.commit().await.map_err(connector_error)?;
+
+    let lock = format!("{select} FOR UPDATE");
+    let (started, row) = tokio::join!(
+        biased;
+        client.batch_execute("BEGIN"),
+        client.query_typed_opt(&lock, &key),
+    );
+    let merged = started
+        .and(row)
+        .map_err(connector_error)
+        .and_then(|row| parse_origins(row.as_ref()));
+    let mut merged = match merged {
+        Ok(merged) => merged,
+        Err(error) => {
+            // The first error is the one to report.
+            drop(client.batch_execute("ROLLBACK").await);
+            return Err(error);
+        }
+    };
+    merged.merge(origins);
+
+    let update = format!("UPDATE {table} SET position = $3 WHERE {fence_filter}");
+    let bytes = merged.to_bytes();
+    let values = [&key[..], &[(&bytes, Type::BYTEA)]].concat();
+    let (updated, committed) = tokio::join!(
+        biased;
+        client.execute_typed(&update, &values),
+        client.batch_execute("COMMIT"),
+    );
+    updated.and(committed).map_err(connector_error)?;
     Ok(merged)
+}
+
+fn parse_origins(row: Option<&Row>) -> Result<TableOriginSet, ConnectorError> {
+    let stored: Option<Option<&[u8]>> = row
+        .map(|row| row.try_get(0))
+        .transpose()
+        .map_err(connector_error)?;
+    TableOriginSet::from_bytes(stored.flatten().unwrap_or_default())
 }
 
 /// Reads the origins that other sinks have recorded.
@@ -244,7 +277,10 @@ pub(crate) async fn other_writers(
     cx: &SinkContext,
 ) -> Result<Vec<OtherWriter>, ConnectorError> {
     let select = format!("SELECT workflow, sink, position FROM {table} WHERE {FENCE_ROWS}");
-    let rows = client.query(&select, &[]).await.map_err(connector_error)?;
+    let rows = client
+        .query_typed(&select, &[])
+        .await
+        .map_err(connector_error)?;
     let writer = |row: &Row| {
         let (workflow, sink) = (row.try_get(0).ok()?, row.try_get(1).ok()?);
         OtherWriter::from_row(cx, workflow, sink, row.try_get(2).ok()?)
@@ -252,40 +288,51 @@ pub(crate) async fn other_writers(
     Ok(rows.iter().filter_map(writer).collect())
 }
 
-/// Reads the table state that is stored under a key. Empty if there is none.
-pub(crate) async fn load_table_state(
+/// Reads the table states that are stored under some keys. Each is empty if there is none.
+pub(crate) async fn load_table_states(
     client: &Client,
     table: &str,
     cx: &SinkContext,
-    key: &str,
-) -> Result<Vec<u8>, ConnectorError> {
-    let select =
-        format!("SELECT position FROM {table} WHERE workflow = $1 AND sink = $2 AND stream = ''");
+    keys: &[String],
+) -> Result<Vec<Vec<u8>>, ConnectorError> {
+    let select = format!(
+        "SELECT COALESCE(t.position, '') FROM unnest($2) WITH ORDINALITY AS k (key, at) \
+         LEFT JOIN {table} t ON t.workflow = $1 AND t.sink = k.key AND t.stream = '' ORDER BY k.at"
+    );
     let workflow = &*cx.workflow;
-    let row = client.query_opt(&select, &[&workflow, &key]).await;
-    let Some(row) = row.map_err(connector_error)? else {
-        return Ok(Vec::new());
-    };
-    let state: Option<Vec<u8>> = row.try_get(0).map_err(connector_error)?;
-    Ok(state.unwrap_or_default())
+    client
+        .query_typed(
+            &select,
+            &[(&workflow, Type::TEXT), (&keys, Type::TEXT_ARRAY)],
+        )
+        .await
+        .and_then(|rows| rows.iter().map(|row| row.try_get(0)).collect())
+        .map_err(connector_error)
 }
 
-/// Stores a table state under a key.
-pub(crate) async fn save_table_state(
+/// Stores table states under distinct keys.
+pub(crate) async fn save_table_states(
     client: &Client,
     table: &str,
     cx: &SinkContext,
-    key: &str,
-    state: &[u8],
+    states: &[(String, Vec<u8>)],
 ) -> Result<(), ConnectorError> {
     let upsert = format!(
-        "INSERT INTO {table} (workflow, sink, stream, epoch, position) VALUES ($1, $2, '', $3, $4) \
-         ON CONFLICT (workflow, sink, stream) DO UPDATE SET position = $4, updated_at = now()"
+        "INSERT INTO {table} (workflow, sink, stream, epoch, position) \
+         SELECT $1, key, '', $2, state FROM unnest($3, $4) AS s (key, state) ORDER BY key \
+         ON CONFLICT (workflow, sink, stream) DO UPDATE SET position = EXCLUDED.position, updated_at = now()"
     );
-    let (workflow, epoch) = (&*cx.workflow, to_db_integer(cx.epoch)?);
-    let values: [&(dyn ToSql + Sync); 4] = [&workflow, &key, &epoch, &state];
+    let workflow = &*cx.workflow;
+    let epoch = to_db_integer(cx.epoch)?;
+    let (keys, states): (Vec<_>, Vec<_>) = states.iter().map(|(key, state)| (key, state)).unzip();
+    let values: [TypedParam<'_>; 4] = [
+        (&workflow, Type::TEXT),
+        (&epoch, Type::INT8),
+        (&keys, Type::TEXT_ARRAY),
+        (&states, Type::BYTEA_ARRAY),
+    ];
     client
-        .execute(&upsert, &values)
+        .execute_typed(&upsert, &values)
         .await
         .map(drop)
         .map_err(connector_error)

@@ -16,7 +16,7 @@ mod statement;
 mod steps;
 mod wal_writer;
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{collections::HashMap, slice, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_connectors_kit::offset::LockedSqlOffset;
@@ -36,10 +36,10 @@ use hermod_connectors_sql::{
 };
 use hermod_sdk::{
     Batch, Column, CommittedOffset, ConnectorError, ErrorKind, IndexDefinition, Position,
-    SinkContext,
+    SinkContext, Text,
 };
 use tokio::{task::JoinSet, time::timeout};
-use tokio_postgres::{Client, Statement};
+use tokio_postgres::{Client, Statement, types::Type};
 
 use super::{
     PostgresOptions,
@@ -47,7 +47,7 @@ use super::{
     offsets::{self, PgOffsetStatements},
 };
 use crate::{
-    client::{PgClient, connect},
+    client::{PgClient, connect, pipeline::pipeline},
     config::address::PgConnectSettings,
     error::{connector_error, ddl_error, timed_out, transaction_error},
     name::{check_length, quoted},
@@ -59,6 +59,12 @@ use wal_writer::WalWriterWaker;
 
 /// Timeout for closing a connection gracefully.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Queries where the offset table belongs, given the configured schema, and whether it is there.
+const OFFSET_TABLE_LOCATION: &str = "\
+    SELECT schema, quote_ident(current_user) AS user, to_regnamespace(quote_ident(schema)) IS NOT NULL AS has_schema, \
+    to_regclass(quote_ident(schema) || '.hermod_tokens') IS NOT NULL AS has_table \
+    FROM (SELECT COALESCE($1, current_schema(), 'public') AS schema) s";
 
 /// Connection settings and the location of the offset table.
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -127,7 +133,10 @@ pub(crate) struct PgStoreConnection {
     offset_statements: PgOffsetStatements,
     /// Queries the hashes of tables' definitions.
     definitions: Statement,
+    /// The prepared COPY statements, by their text.
     statements: HashMap<String, Statement>,
+    /// The types that were chosen since tables were last described, each for a column without its name.
+    new_column_types: Vec<(Column, String)>,
     open_copy: Option<OpenCopy>,
     wal_writer: WalWriterWaker,
     configured: Option<Arc<ConfiguredTable>>,
@@ -160,9 +169,9 @@ impl PgSinkBackend {
         driver: JoinSet<()>,
     ) -> Result<PgStoreConnection, ConnectorError> {
         // Replan every time, so that rows are looked up by key even if the table was empty when the
-        // statement was prepared.
+        // statement was prepared. Compiling a plan pays off only for long analytical queries.
         client
-            .configure(&[("plan_cache_mode", "force_custom_plan")])
+            .configure(&[("plan_cache_mode", "force_custom_plan"), ("jit", "off")])
             .await
             .map_err(connector_error)?;
 
@@ -171,17 +180,20 @@ impl PgSinkBackend {
             .as_ref()
             .map_or(&self.schema, |configured| &configured.table.name.schema);
         let row = client
-            .query_one(
-                "SELECT COALESCE($1, current_schema(), 'public'), quote_ident(current_user)",
-                &[schema],
-            )
+            .query_typed_one(OFFSET_TABLE_LOCATION, &[(schema, Type::TEXT)])
             .await
             .map_err(connector_error)?;
-        let schema: String = row.try_get(0).map_err(connector_error)?;
-        let offset_table = format!("{}.hermod_tokens", quoted(&schema));
-        ensure_offset_table(&client, &schema, &offset_table, self).await?;
-        let offset_statements = PgOffsetStatements::prepare(&client, &offset_table).await;
-        let definitions = describe::prepare_definition_hashes(&client).await?;
+        let schema: &str = row.get("schema");
+        let offset_table = format!("{}.hermod_tokens", quoted(schema));
+        if !row.get::<_, bool>("has_table") {
+            create_offset_table(&client, schema, row.get("has_schema"), &offset_table, self)
+                .await?;
+        }
+
+        let (offset_statements, definitions) = tokio::join!(
+            PgOffsetStatements::prepare(&client, &offset_table),
+            describe::prepare_definition_hashes(&client),
+        );
         let sets_role = self.is_replica
             && replica::may_set_role(&client)
                 .await
@@ -191,12 +203,13 @@ impl PgSinkBackend {
             checked_keys: CheckedForeignKeys::default(),
             warns_of_triggers: self.warns_of_triggers,
             offset_statements: offset_statements.map_err(connector_error)?,
-            definitions,
+            definitions: definitions?,
             client,
-            user: row.try_get(1).map_err(connector_error)?,
+            user: row.get("user"),
             timeout: self.timeout,
             offset_table,
             statements: HashMap::new(),
+            new_column_types: Vec::new(),
             open_copy: None,
             wal_writer: WalWriterWaker::new(self.settings.clone(), self.timeout),
             configured,
@@ -207,22 +220,15 @@ impl PgSinkBackend {
     }
 }
 
-async fn ensure_offset_table(
+async fn create_offset_table(
     client: &Client,
     schema: &str,
+    has_schema: bool,
     offset_table: &str,
     backend: &PgSinkBackend,
 ) -> Result<(), ConnectorError> {
-    let query = "SELECT to_regclass($1) IS NOT NULL, to_regnamespace($2) IS NOT NULL";
-    let row = client
-        .query_one(query, &[&offset_table, &quoted(schema)])
-        .await;
-    let row = row.map_err(connector_error)?;
-    if row.try_get(0).map_err(connector_error)? {
-        return Ok(());
-    }
     let mut statements = vec![offsets::create_sql(offset_table)];
-    if !row.try_get::<_, bool>(1).map_err(connector_error)? {
+    if !has_schema {
         let schema = format!("CREATE SCHEMA IF NOT EXISTS {}", quoted(schema));
         statements.insert(0, schema);
     }
@@ -291,18 +297,32 @@ impl SqlSinkConnection for PgStoreConnection {
         &mut self,
         name: &SqlTableName,
     ) -> Result<Option<SqlTargetTable>, ConnectorError> {
-        for part in name.schema.iter().chain([&name.table]) {
-            let checked = check_length(part).map_err(|error| error.to_string());
-            checked.map_err(|error| ConnectorError::new(ErrorKind::ACTION_REQUIRED, error))?;
+        let mut tables = self.describe_all(slice::from_ref(name)).await?;
+        Ok(tables.pop().flatten())
+    }
+
+    async fn describe_all(
+        &mut self,
+        names: &[SqlTableName],
+    ) -> Result<Vec<Option<SqlTargetTable>>, ConnectorError> {
+        for name in names {
+            for part in name.schema.iter().chain([&name.table]) {
+                check_length(part).map_err(|error| {
+                    ConnectorError::new(ErrorKind::ACTION_REQUIRED, error.to_string())
+                })?;
+            }
         }
-        let mut table = describe::describe(&self.client, name).await?;
-        if let Some(table) = table.as_mut().filter(|_| self.is_yugabyte) {
-            table.allows_bulk_load = false;
+
+        // Tables are described before any is created, and a user may have added a type by now.
+        self.new_column_types.clear();
+        let mut tables = describe::describe_all(&self.client, names).await?;
+        for table in tables.iter_mut().flatten() {
+            table.allows_bulk_load &= !self.is_yugabyte;
+            if !self.warns_of_triggers {
+                table.skippable_triggers.clear();
+            }
         }
-        if let Some(table) = table.as_mut().filter(|_| !self.warns_of_triggers) {
-            table.skippable_triggers.clear();
-        }
-        Ok(table)
+        Ok(tables)
     }
 
     async fn similar_table(&mut self, name: &SqlTableName) -> Option<String> {
@@ -310,16 +330,38 @@ impl SqlSinkConnection for PgStoreConnection {
     }
 
     async fn types(&mut self, columns: &[Column]) -> Result<Vec<String>, ConnectorError> {
+        let client = &self.client;
+        let chosen = &self.new_column_types;
+        let lookups: Vec<_> = columns
+            .iter()
+            .map(|column| async move {
+                let mut column = column.clone();
+                column.name = Text::new();
+                match chosen.iter().find(|(other, _)| *other == column) {
+                    Some((_, type_name)) => Ok((None, type_name.clone())),
+                    None => column_type::target_type(client, &column)
+                        .await
+                        .map(|type_name| (Some(column), type_name)),
+                }
+            })
+            .collect();
+
         let mut types = Vec::with_capacity(columns.len());
-        for column in columns {
-            types.push(column_type::target_type(&self.client, column).await?);
+        for result in pipeline(lookups).await {
+            let (new, type_name) = result?;
+            self.new_column_types
+                .extend(new.map(|column| (column, type_name.clone())));
+            types.push(type_name);
         }
         Ok(types)
     }
 
     async fn has_schema(&mut self, name: &str) -> Result<bool, ConnectorError> {
         let query = "SELECT to_regnamespace($1) IS NOT NULL";
-        let row = self.client.query_one(query, &[&quoted(name)]).await;
+        let row = self
+            .client
+            .query_typed_one(query, &[(&quoted(name), Type::TEXT)])
+            .await;
         row.and_then(|row| row.try_get(0)).map_err(connector_error)
     }
 
@@ -358,7 +400,7 @@ impl SqlSinkConnection for PgStoreConnection {
 
     async fn is_empty(&mut self, table: &SqlTargetTable) -> Result<bool, ConnectorError> {
         let query = format!("SELECT '' FROM {} LIMIT 1", table.sql);
-        let rows = self.client.query(&query, &[]).await;
+        let rows = self.client.query_typed(&query, &[]).await;
         Ok(rows.map_err(connector_error)?.is_empty())
     }
 
@@ -394,7 +436,18 @@ impl SqlSinkConnection for PgStoreConnection {
         cx: &SinkContext,
         key: &str,
     ) -> Result<Vec<u8>, ConnectorError> {
-        offsets::load_table_state(&self.client, &self.offset_table, cx, key).await
+        Ok(self
+            .load_table_states(cx, &[key.to_owned()])
+            .await?
+            .concat())
+    }
+
+    async fn load_table_states(
+        &mut self,
+        cx: &SinkContext,
+        keys: &[String],
+    ) -> Result<Vec<Vec<u8>>, ConnectorError> {
+        offsets::load_table_states(&self.client, &self.offset_table, cx, keys).await
     }
 
     async fn save_table_state(
@@ -403,7 +456,16 @@ impl SqlSinkConnection for PgStoreConnection {
         key: &str,
         state: &[u8],
     ) -> Result<(), ConnectorError> {
-        offsets::save_table_state(&self.client, &self.offset_table, cx, key, state).await
+        self.save_table_states(cx, &[(key.to_owned(), state.to_vec())])
+            .await
+    }
+
+    async fn save_table_states(
+        &mut self,
+        cx: &SinkContext,
+        states: &[(String, Vec<u8>)],
+    ) -> Result<(), ConnectorError> {
+        offsets::save_table_states(&self.client, &self.offset_table, cx, states).await
     }
 
     async fn execute_ddl(
@@ -450,7 +512,7 @@ impl SqlSinkConnection for PgStoreConnection {
         cx: &SinkContext,
         origins: &TableOriginSet,
     ) -> Result<TableOriginSet, ConnectorError> {
-        offsets::record_origins(&mut self.client, &self.offset_table, cx, origins).await
+        offsets::record_origins(&self.client, &self.offset_table, cx, origins).await
     }
 
     async fn begin(
@@ -467,7 +529,15 @@ impl SqlSinkConnection for PgStoreConnection {
     }
 
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
-        self.apply_steps(steps)
+        self.apply_and_hash_definitions(steps, &[]).await.map(drop)
+    }
+
+    async fn apply_and_hash_definitions(
+        &mut self,
+        steps: &[SqlWriteStep<'_>],
+        tables: &[&SqlTargetTable],
+    ) -> Result<Vec<u64>, SqlTransactionError> {
+        self.apply_steps(steps, tables)
             .await
             .map_err(|error| self.checked_keys.pause_for_parent(error, &self.user))
     }

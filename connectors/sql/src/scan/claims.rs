@@ -1,6 +1,7 @@
 //! Keeps the claims of `hermod copy` in the offset table. See `docs/formats/copy.md`.
 
 use async_trait::async_trait;
+use futures_util::future::join_all;
 use hermod_sdk::{
     ConnectorError, ErrorKind, Message, SinkContext, fingerprint,
     internal::{ClaimStore, TableSample},
@@ -16,10 +17,14 @@ use crate::{
     query::reader::SqlQueryOrigin,
     sink::{
         config::{SqlDialect, SqlWriteSettings},
-        naming::{TargetChoice, find_target},
+        naming::{TargetChoice, find_targets},
         origins::{TableOriginSet, origin},
         store::{ReplicaWrite, SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
+        tables::{
+            deadline::WriteDeadline,
+            pending_definitions::{self, DefinitionApplier},
+        },
         truncate_tables,
     },
 };
@@ -49,15 +54,35 @@ struct SqlClaimStore<S> {
 }
 
 impl<S: SqlSinkConnection> SqlClaimStore<S> {
-    /// Finds the table that the sink writes, or would choose for a first snapshot.
-    async fn locate(&mut self, source: &Message) -> Result<TargetChoice, ConnectorError> {
-        let mut origins = read_origins(&mut self.store, &self.cx.workflow, &self.cx.sink).await?;
-        if !origins.has_source(source) && self.settings.route.has_table() {
+    /// Finds the tables that the sink writes, or would choose for a first snapshot.
+    async fn locate(&mut self, sources: &[&Message]) -> Result<Vec<TargetChoice>, ConnectorError> {
+        let own = read_origins(&mut self.store, &self.cx.workflow, &self.cx.sink).await?;
+        let mut all = own.clone();
+        if self.settings.route.has_table() && !sources.iter().all(|it| own.has_source(it)) {
             for writer in self.store.other_writers(&self.cx).await? {
-                origins.merge(&writer.origins);
+                all.merge(&writer.origins);
             }
         }
-        find_target(&mut self.store, &self.settings, &origins, source).await
+
+        let sources: Vec<_> = sources
+            .iter()
+            .map(|source| (*source, if own.has_source(source) { &own } else { &all }))
+            .collect();
+        find_targets(&mut self.store, &self.settings, &sources).await
+    }
+
+    /// Returns the source tables whose target exists, each with that table.
+    async fn existing<'a>(
+        &mut self,
+        sources: &'a [Message],
+    ) -> Result<Vec<(&'a Message, SqlTargetTable)>, ConnectorError> {
+        let sources: Vec<_> = sources.iter().collect();
+        let choices = within_limit(self.locate(&sources)).await?;
+        Ok(sources
+            .into_iter()
+            .zip(choices)
+            .filter_map(|(source, choice)| Some((source, choice.table?)))
+            .collect())
     }
 
     /// Fails if emptying a table would fire triggers, or delete the rows of another sink (I12).
@@ -101,43 +126,52 @@ impl<S: SqlSinkConnection> ClaimStore for SqlClaimStore<S> {
         source: &Message,
         rows: usize,
     ) -> Result<TableSample, ConnectorError> {
-        let choice = within_limit(self.locate(source)).await?;
-        let name = choice.name.to_string();
-        let Some(mut table) = choice.table else {
-            return Ok(TableSample {
-                name,
-                ..TableSample::default()
-            });
-        };
-        if let Some(history) = &self.settings.history {
-            table = history.adapt_table(table)?;
+        Ok(self.sample_all(&[source], rows).await?.swap_remove(0))
+    }
+
+    async fn sample_all(
+        &mut self,
+        sources: &[&Message],
+        rows: usize,
+    ) -> Result<Vec<TableSample>, ConnectorError> {
+        let choices = within_limit(self.locate(sources)).await?;
+        let settings = &self.settings;
+        let mut reader = self.reader.take().ok_or_else(|| {
+            ConnectorError::new(ErrorKind::Unavailable, "an earlier read has failed")
+        })?;
+
+        let shared: Option<Vec<_>> = choices.iter().map(|_| reader.share()).collect();
+        let mut samples = Vec::with_capacity(choices.len());
+        if let Some(shared) = shared {
+            let reads = shared
+                .into_iter()
+                .zip(choices)
+                .map(|(reader, choice)| sample_table(reader, choice, settings, rows));
+            for result in join_all(reads).await {
+                samples.push(result?.0);
+            }
+        } else {
+            for choice in choices {
+                let sample;
+                (sample, reader) = sample_table(reader, choice, settings, rows).await?;
+                samples.push(sample);
+            }
         }
 
-        let unavailable = || {
-            ConnectorError::new(
-                ErrorKind::Unavailable,
-                format!("cannot open table `{name}`"),
-            )
-        };
-        let reader = self.reader.take().ok_or_else(unavailable)?;
-        let mut scan = SqlTableScan::open(reader, &SqlQueryOrigin::Table(table.name.clone()))
-            .await?
-            .ok_or_else(unavailable)?;
-        restrict_to_current_rows(&mut scan, &table, &self.settings);
+        self.reader = Some(reader);
+        Ok(samples)
+    }
 
-        let sample = TableSample {
-            name,
-            rows: scan.sample(rows).await?,
-            columns: Some(scan.description().columns.clone()),
-            is_ordered: !scan.description().key.is_empty(),
-            cascades: !table.effects.cascading_columns.is_empty()
-                || (table.effects.is_referenced
-                    && (self.settings.dialect == SqlDialect::Sqlite
-                        || !self.settings.is_replica())),
-            has_parents: !table.parents.is_empty(),
-        };
-        self.reader = Some(scan.into_reader());
-        Ok(sample)
+    async fn finish_tables(&mut self) -> Result<(), ConnectorError> {
+        let pending = within_limit(pending_definitions::load(&mut self.store, &self.cx)).await?;
+        if pending.is_empty() {
+            return Ok(());
+        }
+
+        DefinitionApplier::new(&self.settings, &self.cx)
+            .apply(&mut self.store, &pending, &WriteDeadline::default())
+            .await?;
+        within_limit(pending_definitions::save(&mut self.store, &self.cx, &[])).await
     }
 
     async fn admit(&mut self, sources: &[Message]) -> Result<(), ConnectorError> {
@@ -147,11 +181,8 @@ impl<S: SqlSinkConnection> ClaimStore for SqlClaimStore<S> {
 
         // A key between two tables is found at the later one.
         let mut origins = TableOriginSet::default();
-        for source in sources {
-            let table = within_limit(self.locate(source)).await?.table;
-            if let Some(table) = table
-                && table.has_triggers_or_foreign_keys()
-            {
+        for (source, table) in self.existing(sources).await? {
+            if table.has_triggers_or_foreign_keys() {
                 let write = ReplicaWrite {
                     table: &table,
                     is_truncate: false,
@@ -172,10 +203,7 @@ impl<S: SqlSinkConnection> ClaimStore for SqlClaimStore<S> {
         }
 
         let mut tables = Vec::new();
-        for source in sources {
-            let Some(table) = within_limit(self.locate(source)).await?.table else {
-                continue;
-            };
+        for (source, table) in self.existing(sources).await? {
             within_limit(self.admit_truncate(&table, source)).await?;
             tables.push(match &self.settings.history {
                 Some(history) => history.adapt_table(table)?,
@@ -196,12 +224,56 @@ impl<S: SqlSinkConnection> ClaimStore for SqlClaimStore<S> {
     }
 
     async fn save(&mut self, source: &Message, claim: &str) -> Result<(), ConnectorError> {
-        within_limit(
-            self.store
-                .save_table_state(&self.cx, &key(source), claim.as_bytes()),
-        )
-        .await
+        self.save_all(&[(source, claim.to_owned())]).await
     }
+
+    async fn save_all(&mut self, claims: &[(&Message, String)]) -> Result<(), ConnectorError> {
+        let states: Vec<_> = claims
+            .iter()
+            .map(|(source, claim)| (key(source), claim.clone().into_bytes()))
+            .collect();
+        within_limit(self.store.save_table_states(&self.cx, &states)).await
+    }
+}
+
+/// Reads at most `rows` rows of a table, and gives the reader back.
+async fn sample_table(
+    reader: Box<dyn SqlScanReader>,
+    choice: TargetChoice,
+    settings: &SqlWriteSettings,
+    rows: usize,
+) -> Result<(TableSample, Box<dyn SqlScanReader>), ConnectorError> {
+    let name = choice.name.to_string();
+    let Some(mut table) = choice.table else {
+        let sample = TableSample {
+            name,
+            ..TableSample::default()
+        };
+        return Ok((sample, reader));
+    };
+    if let Some(history) = &settings.history {
+        table = history.adapt_table(table)?;
+    }
+
+    let mut scan = SqlTableScan::open(reader, &SqlQueryOrigin::Table(table.name.clone()))
+        .await?
+        .ok_or_else(|| {
+            let message = format!("cannot open table `{name}`");
+            ConnectorError::new(ErrorKind::Unavailable, message)
+        })?;
+    restrict_to_current_rows(&mut scan, &table, settings);
+
+    let sample = TableSample {
+        name,
+        rows: scan.sample(rows).await?,
+        columns: Some(scan.description().columns.clone()),
+        is_ordered: !scan.description().key.is_empty(),
+        cascades: !table.effects.cascading_columns.is_empty()
+            || (table.effects.is_referenced
+                && (settings.dialect == SqlDialect::Sqlite || !settings.is_replica())),
+        has_parents: !table.parents.is_empty(),
+    };
+    Ok((sample, scan.into_reader()))
 }
 
 /// The prefix `table:` keeps every version from taking the row for a sink's.

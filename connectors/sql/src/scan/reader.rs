@@ -41,6 +41,11 @@ pub trait SqlScanReader: Send {
         origin: &SqlQueryOrigin,
     ) -> Result<Option<TableDescription>, ConnectorError>;
 
+    /// Returns another reader on the same connection, if the statements of both can be pipelined.
+    fn share(&self) -> Option<Box<dyn SqlScanReader>> {
+        None
+    }
+
     /// Returns the conditions on a composite key that are efficient.
     fn row_value_support(&self) -> RowValueSupport;
 

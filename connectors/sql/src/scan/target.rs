@@ -1,12 +1,15 @@
 //! Opens the table that a SQL sink writes a source table to, using the sink's own naming rules.
 
+use std::slice;
+
 use hermod_connectors_kit::value::SourceType;
 use hermod_sdk::{
-    ConnectorError, ErrorKind, SinkContext, SinkOwnership, Text,
+    ConnectorError, ErrorKind, Message, SinkContext, SinkOwnership, Text,
     scan::{TableScan as _, TargetRequest, TargetTable},
 };
 
 use super::{
+    pool::ConnectionPool,
     reader::SqlScanReader,
     table::{SqlTableScan, within_limit},
 };
@@ -17,7 +20,7 @@ use crate::{
             SOFT_DELETE_COLUMN, SqlDelete, SqlMapping, SqlNewColumn, SqlUnsupportedValue,
             SqlWriteSettings,
         },
-        naming::{TargetChoice, column_names, find_target},
+        naming::{TargetChoice, column_names, find_targets},
         origins::{TableOriginSet, origin},
         store::{SqlSinkConnection, SqlSinkDatabase},
         table::SqlTargetTable,
@@ -30,17 +33,90 @@ pub fn stores_documents() -> ConnectorError {
     ConnectorError::new(ErrorKind::Invalid, message)
 }
 
-/// Opens a target table. `connect` is awaited only if the table exists.
-pub async fn open_target<R: SqlScanReader + 'static>(
-    database: &impl SqlSinkDatabase,
+/// The connections with which a sink's tables are found and read, one table after another.
+pub struct TargetConnections<S, R> {
+    stores: ConnectionPool<S>,
+    readers: ConnectionPool<R>,
+}
+
+impl<S, R> Default for TargetConnections<S, R> {
+    fn default() -> Self {
+        Self {
+            stores: ConnectionPool::default(),
+            readers: ConnectionPool::default(),
+        }
+    }
+}
+
+impl<S: SqlSinkConnection, R: SqlScanReader + 'static> TargetConnections<S, R> {
+    /// Opens a target table. `connect` is awaited only if the table exists and no reader is idle.
+    pub async fn open(
+        &self,
+        database: &impl SqlSinkDatabase<Store = S>,
+        settings: &SqlWriteSettings,
+        request: TargetRequest<'_>,
+        connect: impl Future<Output = Result<R, ConnectorError>>,
+    ) -> Result<TargetTable, ConnectorError> {
+        let cx = context_without_lease(request.workflow, request.sink);
+        let (mut choices, origins) = self
+            .locate(database, settings, &cx, slice::from_ref(request.message))
+            .await?;
+        let reader = self.readers.lend(connect);
+        open_choice(choices.swap_remove(0), &origins, settings, request, reader).await
+    }
+
+    /// Implements [`hermod_sdk::scan::TableTarget::may_exist`].
+    pub async fn may_exist(
+        &self,
+        database: &impl SqlSinkDatabase<Store = S>,
+        settings: &SqlWriteSettings,
+        workflow: &str,
+        sink: &str,
+        sources: &[Message],
+    ) -> Result<Vec<bool>, ConnectorError> {
+        let cx = context_without_lease(workflow, sink);
+        let (choices, _) = self.locate(database, settings, &cx, sources).await?;
+        Ok(choices.iter().map(|it| it.table.is_some()).collect())
+    }
+
+    /// Closes the idle connection to the catalog.
+    pub async fn close(self) {
+        if let Some(store) = self.stores.take_idle() {
+            store.close().await;
+        }
+    }
+
+    async fn locate(
+        &self,
+        database: &impl SqlSinkDatabase<Store = S>,
+        settings: &SqlWriteSettings,
+        cx: &SinkContext,
+        sources: &[Message],
+    ) -> Result<(Vec<TargetChoice>, TableOriginSet), ConnectorError> {
+        if settings.mapping == SqlMapping::Document {
+            return Err(stores_documents());
+        }
+
+        within_limit(async {
+            let mut store = self.stores.take(database.connect()).await?;
+            let origins = read_origins(&mut store, &cx.workflow, &cx.sink).await?;
+            let sources: Vec<_> = sources.iter().map(|source| (source, &origins)).collect();
+            let choices = find_targets(&mut store, settings, &sources).await?;
+
+            self.stores.put(store);
+            Ok((choices, origins))
+        })
+        .await
+    }
+}
+
+async fn open_choice<R: SqlScanReader + 'static>(
+    choice: TargetChoice,
+    origins: &TableOriginSet,
     settings: &SqlWriteSettings,
     request: TargetRequest<'_>,
     connect: impl Future<Output = Result<R, ConnectorError>>,
 ) -> Result<TargetTable, ConnectorError> {
-    if settings.mapping == SqlMapping::Document {
-        return Err(stores_documents());
-    }
-    let (choice, origins) = within_limit(locate(database, settings, request)).await?;
     let mut target = TargetTable::default();
     target.name = choice.name.to_string();
     target.keeps_deleted_rows = settings.on_delete == SqlDelete::Ignore || settings.rejects_deletes;
@@ -77,18 +153,6 @@ pub async fn open_target<R: SqlScanReader + 'static>(
         .collect();
     target.scan = Some(Box::new(scan));
     Ok(target)
-}
-
-async fn locate(
-    database: &impl SqlSinkDatabase,
-    settings: &SqlWriteSettings,
-    request: TargetRequest<'_>,
-) -> Result<(TargetChoice, TableOriginSet), ConnectorError> {
-    let mut store = database.connect().await?;
-    let origins = read_origins(&mut store, request.workflow, request.sink).await?;
-    let choice = find_target(&mut store, settings, &origins, request.message).await?;
-    store.close().await;
-    Ok((choice, origins))
 }
 
 pub(super) async fn read_origins(

@@ -2,7 +2,9 @@
 
 mod batch_limit;
 mod batch_write;
+mod definition_queue;
 mod fast_path;
 mod row_ids;
+mod setup;
 pub mod table_sink;
 pub(super) mod truncate;

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     query::config::SqlReaderConfig,
-    scan::{claims::open_claim_store, sequences::advance_sequences, target::open_target},
+    scan::{claims::open_claim_store, sequences::advance_sequences, target::TargetConnections},
 };
 
 struct SqliteTableTarget(SqliteSinkOptions);
@@ -54,7 +54,14 @@ impl TableTarget for SqliteTableTarget {
     async fn open(&self, request: TargetRequest<'_>) -> Result<TargetTable, ConnectorError> {
         let options = &self.0;
         let (database, settings) = (SqliteDatabaseFile::new(options), options.write_settings()?);
-        open_target(&database, &settings, request, connect(options)).await
+
+        // Opening a file costs little, and nothing should keep it open.
+        let connections = TargetConnections::default();
+        let target = connections
+            .open(&database, &settings, request, connect(options))
+            .await;
+        connections.close().await;
+        target
     }
 }
 

@@ -67,7 +67,7 @@ pub(super) async fn alter_table_sql(
             index,
             default: ColumnDefault::Sequence { next },
             ..
-        } => sequence_sql(client, table, *index, *next).await?,
+        } => sequence_sql(table, *index, *next),
         TableAlteration::SetDefault {
             index,
             default,
@@ -141,14 +141,9 @@ fn default_sql(
 }
 
 /// Returns the statements that give a column a sequence, unless it has one, and advance it.
-async fn sequence_sql(
-    client: &Client,
-    table: &SqlTargetTable,
-    index: usize,
-    next: u64,
-) -> Result<Vec<String>, ConnectorError> {
+fn sequence_sql(table: &SqlTargetTable, index: usize, next: u64) -> Vec<String> {
     let (sql, column) = (&table.sql, &*table.columns[index].spec.name);
-    let existing = super::sequence::of_column(client, table, index).await?;
+    let existing = table.columns[index].sequence.clone();
     let (name, mut statements) = (quoted(column), Vec::new());
     let sequence = existing.unwrap_or_else(|| {
         let stem = format!("{}_{column}_seq", table.name.table);
@@ -165,5 +160,5 @@ async fn sequence_sql(
         "SELECT setval({sequence}, highest) FROM (SELECT GREATEST({last}, max({name}))::bigint AS highest FROM {sql}) m \
          WHERE highest > COALESCE(pg_sequence_last_value({sequence}), 0)"
     ));
-    Ok(statements)
+    statements
 }

@@ -2,7 +2,7 @@
 
 use hermod_connectors_kit::value::{Domain, NonFinite};
 use hermod_sdk::{Column, ColumnKind, ConnectorError};
-use tokio_postgres::{Client, error::SqlState};
+use tokio_postgres::{Client, error::SqlState, types::Type};
 
 use crate::error::connector_error;
 
@@ -132,7 +132,10 @@ async fn matching_native_type(
     }
     let query =
         "SELECT to_regtype($1) IS NOT NULL AND to_regtype($1)::oid <> 'pg_catalog.bit'::regtype";
-    let exists = match client.query_one(query, &[&native]).await {
+    let exists = match client
+        .query_typed_one(query, &[(&native, Type::TEXT)])
+        .await
+    {
         Ok(row) => row.try_get(0).map_err(connector_error)?,
         // A type name that the server cannot parse raises an error, but only means that the type is
         // unknown.

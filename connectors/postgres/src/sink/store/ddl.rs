@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hermod_connectors_sql::name::SqlTableName;
-use hermod_sdk::ConnectorError;
+use hermod_sdk::{ConnectorError, fingerprint};
 use tokio_postgres::{Client, Error, error::SqlState};
 
 use crate::error::{connector_error, ddl_error};
@@ -35,7 +35,13 @@ pub(crate) async fn run_ddl(
         let setup = if is_creation {
             format!("SELECT pg_advisory_xact_lock({CREATION_LOCK})")
         } else {
-            lift_timeout_sql(lock_timeout)
+            // The server finishes an index whose client is gone. Its successor waits for that, however
+            // long it takes, and then finds the index.
+            let key = fingerprint(table.to_string().as_bytes()).cast_signed() ^ CREATION_LOCK;
+            format!(
+                "SET LOCAL statement_timeout = 0; SELECT pg_advisory_xact_lock({key}); {}",
+                lift_timeout_sql(lock_timeout)
+            )
         };
         format!("BEGIN; {setup}; {statements_sql}; COMMIT")
     };

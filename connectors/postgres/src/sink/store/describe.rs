@@ -1,5 +1,7 @@
 //! Reads table definitions from the catalog.
 
+use std::collections::HashMap;
+
 use hermod_connectors_sql::{
     name::SqlTableName,
     sink::{
@@ -8,24 +10,40 @@ use hermod_connectors_sql::{
     },
 };
 use hermod_sdk::{Column, ConnectorError, ErrorKind, IndexDefinition, Text, fingerprint, nearest};
-use tokio_postgres::{Client, Row, Statement};
+use tokio_postgres::{Client, Row, Statement, types::Type};
 
-use super::{column_type, replica::describe_side_effects};
-use crate::{error::connector_error, name::quoted};
+use super::{
+    column_type,
+    replica::{SIDE_EFFECTS, add_side_effects},
+};
+use crate::{client::pipeline::pipeline, error::connector_error, name::quoted};
 
-/// Queries a table's columns in order. Domains resolve to their base type. Catalog columns that
-/// older servers lack are read through JSON.
+/// Provides `wanted`, the OIDs of the tables whose quoted names are in `$1`, with their places there.
+const WANTED: &str = "\
+    WITH wanted AS (SELECT at, to_regclass(name)::oid AS oid FROM unnest($1) WITH ORDINALITY AS u (name, at) OFFSET 0)";
+
+/// Queries the tables' columns in order. Domains resolve to their base type. Catalog columns that
+/// older servers lack are read through JSON. A column's sequence is the one that its default uses, or
+/// else the one that it owns.
 const COLUMNS: &str = "\
-    SELECT a.attname::text AS name, format_type(base.oid, base.modifier) AS native, \
+    SELECT a.attrelid AS oid, a.attname::text AS name, format_type(base.oid, base.modifier) AS native, \
     quote_ident(n.nspname) || '.' || quote_ident(t.typname) AS type_name, \
     COALESCE(e.typname, t.typname)::text AS kind, COALESCE(e.typcategory, t.typcategory)::text AS category, \
     t.typcategory = 'A' AS is_list, t.typtype = 'c' OR t.typdelim <> ',' AS is_composite, a.attnotnull AS is_required, \
-    COALESCE(to_jsonb(a)->>'attidentity', '') AS identity, \
-    COALESCE(to_jsonb(a)->>'attgenerated', '') <> '' AS is_generated, \
+    COALESCE(j.attribute->>'attidentity', '') AS identity, \
+    COALESCE(j.attribute->>'attgenerated', '') <> '' AS is_generated, \
     t.typname = 'citext' OR EXISTS (SELECT FROM pg_collation l WHERE l.oid = a.attcollation \
-        AND to_jsonb(l)->>'collisdeterministic' = 'false') AS ignores_case, \
-    a.atthasdef OR COALESCE(to_jsonb(a)->>'attidentity', '') <> '' OR d.typdefault IS NOT NULL AS has_default \
+        AND to_jsonb(l)->>'collisdeterministic' = 'false' OFFSET 0) AS ignores_case, \
+    a.atthasdef OR COALESCE(j.attribute->>'attidentity', '') <> '' OR d.typdefault IS NOT NULL AS has_default, \
+    COALESCE((SELECT s.oid FROM pg_attrdef f \
+        JOIN pg_depend p ON p.classid = 'pg_attrdef'::regclass AND p.objid = f.oid AND p.refclassid = 'pg_class'::regclass \
+        JOIN pg_class s ON s.oid = p.refobjid AND s.relkind = 'S' \
+        WHERE f.adrelid = a.attrelid AND f.adnum = a.attnum LIMIT 1), \
+        (SELECT s.oid FROM pg_depend p JOIN pg_class s ON s.oid = p.objid AND s.relkind = 'S' \
+        WHERE p.refclassid = 'pg_class'::regclass AND p.refobjid = a.attrelid AND p.refobjsubid = a.attnum \
+        AND p.classid = 'pg_class'::regclass AND p.deptype IN ('a', 'i') LIMIT 1))::regclass::text AS sequence \
     FROM pg_attribute a JOIN pg_type d ON d.oid = a.atttypid \
+    CROSS JOIN LATERAL (SELECT to_jsonb(a) AS attribute OFFSET 0) j \
     CROSS JOIN LATERAL ( \
         WITH RECURSIVE below (depth, oid, modifier) AS ( \
             SELECT 0, a.atttypid, a.atttypmod \
@@ -35,20 +53,28 @@ const COLUMNS: &str = "\
     ) base \
     JOIN pg_type t ON t.oid = base.oid JOIN pg_namespace n ON n.oid = t.typnamespace \
     LEFT JOIN pg_type e ON e.oid = t.typelem AND t.typcategory = 'A' \
-    WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
+    WHERE a.attrelid = ANY (ARRAY(SELECT oid FROM wanted)) AND a.attnum > 0 AND NOT a.attisdropped \
+    ORDER BY a.attnum";
 
 /// Queries the unique indexes, primary key first. A deferrable one is the key only if it is the
 /// primary key and no other can be.
 const KEYS: &str = "\
-    SELECT c.relname::text AS name, bool_and(a.attnotnull) AND (i.indimmediate OR i.indisprimary) AS is_key, \
+    SELECT i.indrelid AS oid, c.relname::text AS name, \
+    bool_and(a.attnotnull) AND (i.indimmediate OR i.indisprimary) AS is_key, \
     NOT i.indimmediate AS is_deferrable, \
     array_agg(a.attname::text ORDER BY k.at) AS columns \
     FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid \
     CROSS JOIN LATERAL unnest(i.indkey::int2[]) WITH ORDINALITY AS k (number, at) \
     JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.number \
-    WHERE i.indrelid = $1::oid AND i.indisunique AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL \
+    WHERE i.indrelid = ANY (ARRAY(SELECT oid FROM wanted)) \
+    AND i.indisunique AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL \
     AND k.at <= COALESCE((to_jsonb(i)->>'indnkeyatts')::int, i.indnatts) \
-    GROUP BY i.indexrelid, c.relname, i.indisprimary, i.indimmediate ORDER BY i.indimmediate DESC, i.indisprimary DESC, i.indexrelid";
+    GROUP BY i.indrelid, i.indexrelid, c.relname, i.indisprimary, i.indimmediate \
+    ORDER BY i.indimmediate DESC, i.indisprimary DESC, i.indexrelid";
+
+/// The scale of `money` under the session's `lc_monetary`. There is none if a point separates
+/// thousands there, so that `1.50` would be read as 150.
+const MONEY_SCALE: &str = "CASE WHEN 1000000::money::text NOT LIKE '%.000.%' THEN scale(1::money::numeric) END AS money_scale";
 
 /// An expression over the table `c` that changes with its columns, defaults and unique indexes.
 const DEFINITION: &str = "\
@@ -59,8 +85,9 @@ const DEFINITION: &str = "\
     ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = c.oid AND indisunique AND indisvalid ORDER BY 1)) AS definition";
 
 const PARENTS: &str = "\
-    SELECT n.nspname::text, c.relname::text FROM pg_constraint f JOIN pg_class c ON c.oid = f.confrelid \
-    JOIN pg_namespace n ON n.oid = c.relnamespace WHERE f.contype = 'f' AND f.conrelid = $1::oid";
+    SELECT f.conrelid AS oid, n.nspname::text AS schema, c.relname::text AS name FROM pg_constraint f \
+    JOIN pg_class c ON c.oid = f.confrelid JOIN pg_namespace n ON n.oid = c.relnamespace \
+    WHERE f.contype = 'f' AND f.conrelid = ANY (ARRAY(SELECT oid FROM wanted))";
 
 /// Queries the tables in a schema or, if it is null, in the search path. I9: the list is limited.
 const TABLE_NAMES: &str = "\
@@ -112,91 +139,143 @@ pub(crate) async fn describe(
     client: &Client,
     name: &SqlTableName,
 ) -> Result<Option<SqlTargetTable>, ConnectorError> {
-    let query = format!(
-        "SELECT c.oid, n.nspname::text, c.relkind::text, c.relpersistence::text, \
-                 row_security_active(c.oid) OR NOT has_any_column_privilege(c.oid, 'INSERT'), {DEFINITION} \
-                 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = to_regclass($1)"
-    );
-    let table_row = client.query_opt(&query, &[&name.quoted(quoted)]).await;
-    let Some(table_row) = table_row.map_err(connector_error)? else {
-        return Ok(None);
-    };
-    let schema: String = table_row.try_get(1).map_err(connector_error)?;
-    let relation: &str = table_row.try_get(2).map_err(connector_error)?;
-    let persistence: &str = table_row.try_get(3).map_err(connector_error)?;
-    let config_error = |message, hint| {
-        let error = ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
-        Err(ConnectorError::with_remedy(error, hint))
-    };
-    if !matches!(relation, "r" | "p") {
-        let message = format!("`{name}` is not a table");
-        return config_error(message, "set `table` to the name of a table".to_owned());
-    }
-    let sql = format!("{}.{}", quoted(&schema), quoted(&name.table));
-    // I3: a confirmed row must survive a crash of the server.
-    if persistence == "u" {
-        let message = format!("the table `{name}` is UNLOGGED, so a server crash would empty it");
-        return config_error(message, format!("ALTER TABLE {sql} SET LOGGED"));
-    }
-    let id: u32 = table_row.try_get(0).map_err(connector_error)?;
-    let columns = client.query(COLUMNS, &[&id]).await;
-    let columns: Result<Vec<_>, _> = columns
-        .map_err(connector_error)?
-        .iter()
-        .map(parse_column)
-        .collect();
-    let name = SqlTableName {
-        schema: Some(schema),
-        table: name.table.clone(),
-    };
-    let mut table = SqlTargetTable::new(name, sql, columns.map_err(connector_error)?);
-    table.definition_hash = definition_hash(&table_row);
-    describe_money(client, &mut table)
-        .await
-        .map_err(connector_error)?;
-    // A COPY that fails to start breaks the connection, and with it the writes to other tables.
-    table.allows_bulk_load = !table_row.try_get::<_, bool>(4).map_err(connector_error)?;
-    let mut has_key = false;
-    for row in client.query(KEYS, &[&id]).await.map_err(connector_error)? {
-        if row.get("is_key") && !has_key {
-            has_key = true;
-            table.has_deferrable_key = row.get("is_deferrable");
-            table.key_index = Some(row.get("name"));
-            table = table.with_key(&row.get::<_, Vec<String>>("columns"));
-        } else {
-            table.unique_indexes.push(row.get("name"));
-            if row.get("is_deferrable") {
-                table.deferrable_indexes.push(row.get("name"));
-            }
-        }
-    }
-    let parents = client.query(PARENTS, &[&id]).await;
-    for row in parents.map_err(connector_error)? {
-        let (schema, name): (String, String) = (row.get(0), row.get(1));
-        table
-            .parents
-            .push(format!("{}.{}", quoted(&schema), quoted(&name)));
-    }
-    describe_side_effects(client, id, &mut table)
-        .await
-        .map_err(connector_error)?;
-    Ok(Some(table))
+    let mut tables = describe_all(client, std::slice::from_ref(name)).await?;
+    Ok(tables.pop().flatten())
 }
 
-/// Gives `money` columns the scale of the session's `lc_monetary`. They have none if a point
-/// separates thousands there, so that `1.50` would be read as 150.
-async fn describe_money(
+/// Describes tables in one round trip.
+pub(super) async fn describe_all(
     client: &Client,
-    table: &mut SqlTargetTable,
-) -> Result<(), tokio_postgres::Error> {
-    let query = "SELECT CASE WHEN 1000000::money::text NOT LIKE '%.000.%' THEN scale(1::money::numeric) END";
-    for column in &mut table.columns {
-        if column.spec.native.trim_end_matches("[]") == "money" {
-            column.spec.scale = client.query_one(query, &[]).await?.try_get(0)?;
-            column.domain = column_type::domain(&column.spec);
+    names: &[SqlTableName],
+) -> Result<Vec<Option<SqlTargetTable>>, ConnectorError> {
+    // I12: the definition comes first, so that a change between these queries is noticed later.
+    let relations = format!(
+        "SELECT c.oid, n.nspname::text AS schema, c.relkind::text AS kind, c.relpersistence = 'u' AS is_unlogged, \
+         row_security_active(c.oid) OR NOT has_any_column_privilege(c.oid, 'INSERT') AS forbids_copy, \
+         {MONEY_SCALE}, {DEFINITION} FROM wanted LEFT JOIN pg_class c USING (oid) \
+         LEFT JOIN pg_namespace n ON n.oid = c.relnamespace ORDER BY at"
+    );
+    let ids = "SELECT oid FROM wanted ORDER BY at";
+    let queries = [&*relations, COLUMNS, KEYS, PARENTS, SIDE_EFFECTS, ids]
+        .map(|query| format!("{WANTED} {query}"));
+
+    let quoted_names: Vec<_> = names.iter().map(|name| name.quoted(quoted)).collect();
+    let values = [(&quoted_names as _, Type::TEXT_ARRAY)];
+    let requests: Vec<_> = queries
+        .iter()
+        .map(|query| client.query_typed(query, &values))
+        .collect();
+    let results: Result<Vec<_>, _> = pipeline(requests).await.into_iter().collect();
+    let results = results.map_err(connector_error)?;
+    let [relations, columns, keys, parents, effects, ids] = &results[..] else {
+        unreachable!("each query has a result")
+    };
+
+    let catalog = CatalogRows {
+        columns: by_table(columns),
+        keys: by_table(keys),
+        parents: by_table(parents),
+        effects: by_table(effects),
+    };
+    let mut tables = Vec::with_capacity(names.len());
+    for ((name, relation), last) in names.iter().zip(relations).zip(ids) {
+        let Some(id) = relation.get::<_, Option<u32>>("oid") else {
+            tables.push(None);
+            continue;
+        };
+        if last.get::<_, Option<u32>>("oid") != Some(id) {
+            let message = format!("table `{name}` was dropped or replaced while it was being read");
+            return Err(ConnectorError::new(ErrorKind::Unavailable, message));
         }
+
+        ensure_durable_table(name, relation)?;
+        let table = catalog.table(id, name, relation);
+        tables.push(Some(table.map_err(connector_error)?));
     }
-    Ok(())
+    Ok(tables)
+}
+
+type RowsByTable<'a> = HashMap<u32, Vec<&'a Row>>;
+
+fn by_table(rows: &[Row]) -> RowsByTable<'_> {
+    let mut by_table = RowsByTable::new();
+    for row in rows {
+        by_table.entry(row.get("oid")).or_default().push(row);
+    }
+    by_table
+}
+
+/// The results of the queries about some tables.
+struct CatalogRows<'a> {
+    columns: RowsByTable<'a>,
+    keys: RowsByTable<'a>,
+    parents: RowsByTable<'a>,
+    effects: RowsByTable<'a>,
+}
+
+impl CatalogRows<'_> {
+    fn table(
+        &self,
+        id: u32,
+        name: &SqlTableName,
+        relation: &Row,
+    ) -> Result<SqlTargetTable, tokio_postgres::Error> {
+        let name = SqlTableName {
+            schema: Some(relation.try_get("schema")?),
+            table: name.table.clone(),
+        };
+        let money_scale = relation.try_get("money_scale")?;
+        let columns = self.columns.get(&id).into_iter().flatten();
+        let columns = columns
+            .map(|row| parse_column(row, money_scale))
+            .collect::<Result<_, _>>()?;
+
+        let sql = name.quoted(quoted);
+        let mut table = SqlTargetTable::new(name, sql, columns);
+        table.definition_hash = definition_hash(relation);
+        // A COPY that fails to start breaks the connection, and with it the writes to other tables.
+        table.allows_bulk_load = !relation.try_get::<_, bool>("forbids_copy")?;
+
+        for row in self.keys.get(&id).into_iter().flatten() {
+            if row.get("is_key") && table.key_index.is_none() {
+                table.has_deferrable_key = row.get("is_deferrable");
+                table.key_index = Some(row.get("name"));
+                table = table.with_key(&row.get::<_, Vec<String>>("columns"));
+            } else {
+                table.unique_indexes.push(row.get("name"));
+                if row.get("is_deferrable") {
+                    table.deferrable_indexes.push(row.get("name"));
+                }
+            }
+        }
+        for row in self.parents.get(&id).into_iter().flatten() {
+            let parent = format!("{}.{}", quoted(row.get("schema")), quoted(row.get("name")));
+            table.parents.push(parent);
+        }
+        for row in self.effects.get(&id).into_iter().flatten() {
+            add_side_effects(row, &mut table)?;
+        }
+        Ok(table)
+    }
+}
+
+fn ensure_durable_table(name: &SqlTableName, relation: &Row) -> Result<(), ConnectorError> {
+    let (message, remedy) = if !matches!(relation.get("kind"), "r" | "p") {
+        (
+            format!("`{name}` is not a table"),
+            "set `table` to the name of a table".to_owned(),
+        )
+    } else if relation.get("is_unlogged") {
+        // I3: a confirmed row must survive a crash of the server.
+        let schema = quoted(relation.get("schema"));
+        (
+            format!("the table `{name}` is UNLOGGED, so a server crash would empty it"),
+            format!("ALTER TABLE {schema}.{} SET LOGGED", quoted(&name.table)),
+        )
+    } else {
+        return Ok(());
+    };
+    Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_remedy(remedy))
 }
 
 /// Returns the quoted names of a table's partitions or inheriting tables, at any depth.
@@ -209,7 +288,7 @@ pub(super) async fn descendants(
                  SELECT n.nspname::text, c.relname::text FROM family JOIN pg_class c ON c.oid = id \
                  JOIN pg_namespace n ON n.oid = c.relnamespace";
     let rows = client
-        .query(query, &[&table.sql])
+        .query_typed(query, &[(&table.sql, Type::TEXT)])
         .await
         .map_err(connector_error)?;
 
@@ -231,7 +310,7 @@ pub(super) async fn indexes(
                  CROSS JOIN LATERAL unnest(i.indkey::int2[]) WITH ORDINALITY AS k (number, at) \
                  JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.number \
                  WHERE i.indrelid = to_regclass($1) AND i.indpred IS NULL AND i.indexprs IS NULL GROUP BY 1, 2";
-    let rows = client.query(query, &[&table.sql]).await;
+    let rows = client.query_typed(query, &[(&table.sql, Type::TEXT)]).await;
     let index = |row: &Row| {
         let columns = row.get::<_, Vec<String>>(2).into_iter().map(Text::from);
         IndexDefinition::new(row.get::<_, String>(0), columns.collect(), row.get(1))
@@ -239,7 +318,10 @@ pub(super) async fn indexes(
     Ok(rows.map_err(connector_error)?.iter().map(index).collect())
 }
 
-fn parse_column(row: &Row) -> Result<sink::table::SqlTableColumn, tokio_postgres::Error> {
+fn parse_column(
+    row: &Row,
+    money_scale: Option<i32>,
+) -> Result<sink::table::SqlTableColumn, tokio_postgres::Error> {
     let kind = column_type::column_kind(row.try_get("kind")?, row.try_get("category")?);
     let mut definition = Column::new(row.try_get::<_, String>("name")?, kind);
     definition.list = row.try_get("is_list")?;
@@ -247,11 +329,16 @@ fn parse_column(row: &Row) -> Result<sink::table::SqlTableColumn, tokio_postgres
     definition.native = row.try_get::<_, String>("native")?.into();
     (definition.size, definition.scale) =
         column_type::size_and_scale(kind, row.try_get("kind")?, &definition.native);
+    if definition.native.trim_end_matches("[]") == "money" {
+        definition.scale = money_scale;
+    }
+
     let domain = column_type::domain(&definition);
     let mut column =
         sink::table::SqlTableColumn::new(definition, domain, row.try_get("type_name")?);
     column.is_nested = column.spec.list || row.try_get("is_composite")?;
     column.ignores_case = row.try_get("ignores_case")?;
+    column.sequence = row.try_get("sequence")?;
     column.has_default = row.try_get("has_default")?;
     if row.try_get("is_generated")? {
         column.writability = ColumnWritability::Never;

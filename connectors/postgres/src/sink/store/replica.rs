@@ -12,11 +12,12 @@ use hermod_connectors_sql::{
 use hermod_sdk::{ConnectorError, ErrorKind, FindingSeverity, PreflightFinding};
 use tokio_postgres::{Client, Error, Row, error::SqlState};
 
-/// Queries what a change to a table or its partitions sets off. Foreign keys act only when triggers
+/// Queries what a change to a `wanted` table or its partitions sets off. Foreign keys act only when triggers
 /// do, so their actions are of no use if any table that they can reach has a trigger.
-const SIDE_EFFECTS: &str = "\
+pub(super) const SIDE_EFFECTS: &str = "\
+    SELECT * FROM (SELECT DISTINCT oid FROM wanted WHERE oid IS NOT NULL) wanted, LATERAL ( \
     WITH RECURSIVE family (id) AS ( \
-        SELECT $1::oid UNION SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = id \
+        SELECT wanted.oid UNION SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = id \
     ), actions AS ( \
         SELECT conrelid, confrelid, confkey FROM pg_constraint \
         WHERE contype = 'f' AND (confupdtype NOT IN ('a', 'r') OR confdeltype NOT IN ('a', 'r')) \
@@ -27,9 +28,9 @@ const SIDE_EFFECTS: &str = "\
         UNION ALL SELECT ev_class, rulename FROM pg_rewrite WHERE ev_enabled = 'O' \
     ) SELECT ARRAY(SELECT DISTINCT name::text FROM family JOIN triggered USING (id) ORDER BY 1) AS triggers, \
     EXISTS (SELECT FROM pg_constraint JOIN family ON confrelid = id) AS is_referenced, \
-    EXISTS (SELECT FROM pg_class WHERE oid = $1::oid AND relkind = 'r' AND relhassubclass) AS has_inheritors, \
+    EXISTS (SELECT FROM pg_class WHERE oid = wanted.oid AND relkind = 'r' AND relhassubclass) AS has_inheritors, \
     ARRAY(SELECT DISTINCT attname::text FROM actions JOIN pg_attribute ON attrelid = confrelid AND attnum = ANY (confkey) \
-        WHERE confrelid = $1::oid AND NOT EXISTS (SELECT FROM reached JOIN triggered USING (id))) AS cascading";
+        WHERE confrelid = wanted.oid AND NOT EXISTS (SELECT FROM reached JOIN triggered USING (id))) AS cascading) effects";
 
 /// Queries the writable tables with triggers, foreign keys or rules: all if `$1`, otherwise those in
 /// the search path.
@@ -57,10 +58,13 @@ pub(super) fn set_role_sql(as_replica: bool) -> &'static str {
 /// Returns whether the user may set the role. Managed services grant that in ways that the catalog
 /// does not show, so it is tried.
 pub(super) async fn may_set_role(client: &Client) -> Result<bool, Error> {
-    let result = client
-        .batch_execute(&format!("BEGIN; {}", set_role_sql(true)))
-        .await;
-    client.batch_execute("ROLLBACK").await?;
+    let attempt = format!("BEGIN; {}", set_role_sql(true));
+    let (result, rolled_back) = tokio::join!(
+        biased;
+        client.batch_execute(&attempt),
+        client.batch_execute("ROLLBACK"),
+    );
+    rolled_back?;
 
     match result {
         Ok(()) => Ok(true),
@@ -87,13 +91,8 @@ pub(super) fn privilege_remedy(user: &str) -> String {
     )
 }
 
-/// Adds to a table's description what a change to it sets off.
-pub(super) async fn describe_side_effects(
-    client: &Client,
-    id: u32,
-    table: &mut SqlTargetTable,
-) -> Result<(), Error> {
-    let row = client.query_one(SIDE_EFFECTS, &[&id]).await?;
+/// Adds to a table's description its row of [`SIDE_EFFECTS`].
+pub(super) fn add_side_effects(row: &Row, table: &mut SqlTargetTable) -> Result<(), Error> {
     let cascading: Vec<String> = row.try_get("cascading")?;
 
     table.has_inheritors = row.try_get("has_inheritors")?;

@@ -1,32 +1,10 @@
-//! Finds and advances sequences.
+//! Advances sequences.
 
 use hermod_connectors_sql::{name::SqlTableName, sink::table::SqlTargetTable};
 use hermod_sdk::{ColumnKind, ConnectorError};
-use tokio_postgres::{Client, error::SqlState};
+use tokio_postgres::{Client, error::SqlState, types::Type};
 
 use crate::{error::connector_error, name::quoted};
-
-/// Queries the sequence that a column's default uses, or else the one that the column owns.
-const COLUMN_SEQUENCE: &str = "\
-    SELECT COALESCE((SELECT s.seqrelid::regclass::text FROM pg_attrdef f \
-        JOIN pg_attribute a ON a.attrelid = f.adrelid AND a.attnum = f.adnum \
-        JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid AND d.refclassid = 'pg_class'::regclass \
-        JOIN pg_sequence s ON s.seqrelid = d.refobjid \
-        WHERE f.adrelid = to_regclass($1) AND a.attname::text = $2 LIMIT 1), pg_get_serial_sequence($1, $2))";
-
-/// Returns the quoted name of the sequence behind a column.
-pub(super) async fn of_column(
-    client: &Client,
-    table: &SqlTargetTable,
-    column: usize,
-) -> Result<Option<String>, ConnectorError> {
-    let name = &*table.columns[column].spec.name;
-    client
-        .query_one(COLUMN_SEQUENCE, &[&table.sql, &name])
-        .await
-        .and_then(|row| row.try_get(0))
-        .map_err(connector_error)
-}
 
 /// Advances the sequence behind a column. Returns whether there is one.
 pub(super) async fn advance_column(
@@ -36,7 +14,7 @@ pub(super) async fn advance_column(
     next: i128,
     user: &str,
 ) -> Result<bool, ConnectorError> {
-    let Some(sequence) = of_column(client, table, column).await? else {
+    let Some(sequence) = &table.columns[column].sequence else {
         return Ok(false);
     };
 
@@ -50,7 +28,7 @@ pub(super) async fn advance_column(
     } else {
         "NULL".to_owned()
     };
-    advance(client, &sequence, next, &stored, user).await?;
+    advance(client, sequence, next, &stored, user).await?;
     Ok(true)
 }
 
@@ -64,7 +42,7 @@ pub(super) async fn advance_named(
     let sequence = name.quoted(quoted);
     let query = "SELECT FROM pg_sequence WHERE seqrelid = to_regclass($1)";
     if client
-        .query_opt(query, &[&sequence])
+        .query_typed_opt(query, &[(&sequence, Type::TEXT)])
         .await
         .map_err(connector_error)?
         .is_none()
@@ -93,7 +71,10 @@ async fn advance(
          AND (used - s.last_value) * seqincrement >= 0 ORDER BY used * seqincrement DESC LIMIT 1) furthest"
     );
 
-    match client.execute(&statement, &[&sequence]).await {
+    match client
+        .execute_typed(&statement, &[(&sequence, Type::TEXT)])
+        .await
+    {
         Ok(_) => Ok(()),
         Err(error) if error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE) => {
             let remedy = format!("GRANT SELECT, UPDATE ON SEQUENCE {sequence} TO {user}");

@@ -1,6 +1,7 @@
 //! Runs write steps in the open transaction.
+//!
+//! All statements travel in one pipeline, which only a truncate or a large insert interrupts.
 
-use futures_util::future::join_all;
 use hermod_connectors_sql::sink::{
     error::SqlTransactionError,
     step::{SqlStatementKind, SqlWriteStep},
@@ -8,29 +9,57 @@ use hermod_connectors_sql::sink::{
     table::SqlTargetTable,
 };
 use hermod_sdk::ConnectorError;
-use tokio_postgres::{Statement, error::SqlState};
+use tokio_postgres::{Statement, error::SqlState, types::Type};
 
 use super::{
     PgStoreConnection,
     ddl::lift_timeout_sql,
+    describe::definition_hashes,
     encoding,
     open_copy::OpenCopy,
     replica::set_role_sql,
     statement::{self, PgBoundStatement, sparse::needs_defaults},
 };
-use crate::error::{connector_error, transaction_error, write_error};
+use crate::{
+    client::pipeline::pipeline,
+    error::{connector_error, transaction_error, write_error},
+};
 
 /// Number of rows of a COPY that are encoded at a time.
 const COPY_CHUNK_ROWS: usize = 500;
 
-/// Maximum number of cached prepared statements. Each table needs a few.
+/// From this many rows on, COPY saves more time than its own round trips take nearby.
+const COPY_ROWS_MIN: usize = 1024;
+
+/// Maximum number of cached COPY statements.
 const STATEMENTS_MAX: usize = 2_000;
 
 impl PgStoreConnection {
+    /// Runs steps, and then hashes the definitions of `tables`, if there are any.
     pub(super) async fn apply_steps(
         &mut self,
-        mut steps: &[SqlWriteStep<'_>],
-    ) -> Result<(), SqlTransactionError> {
+        steps: &[SqlWriteStep<'_>],
+        tables: &[&SqlTargetTable],
+    ) -> Result<Vec<u64>, SqlTransactionError> {
+        let mut pending = self.apply_up_to_last_pipeline(steps).await?;
+        let hashes = async {
+            match tables {
+                [] => Ok(Vec::new()),
+                _ => definition_hashes(&self.client, &self.definitions, tables).await,
+            }
+        };
+
+        // I12: the query follows the writes, whose locks keep the tables from changing.
+        let (written, hashes) = tokio::join!(biased; self.run(&mut pending), hashes);
+        written?;
+        Ok(hashes?)
+    }
+
+    /// Returns the statements that remain to be sent.
+    async fn apply_up_to_last_pipeline<'a>(
+        &mut self,
+        mut steps: &'a [SqlWriteStep<'_>],
+    ) -> Result<Vec<PgBoundStatement<'a>>, SqlTransactionError> {
         let mut pending = Vec::new();
         // Unknown at first, because a rollback to a savepoint also restores the role.
         let mut as_replica = None;
@@ -52,6 +81,7 @@ impl PgStoreConnection {
                 self.run(&mut pending).await?;
                 self.truncate(&steps[..truncates]).await?;
             } else if statement::action(step) == SqlStatementKind::Insert
+                && step.rows.len() >= COPY_ROWS_MIN
                 && step.table.allows_bulk_load
                 && !needs_defaults(step)
             {
@@ -70,7 +100,7 @@ impl PgStoreConnection {
             pending.extend(statement::advance_sequences(step));
             steps = &steps[truncates.max(1)..];
         }
-        self.run(&mut pending).await
+        Ok(pending)
     }
 
     /// Empties tables. Even a replica cannot truncate one that another table references, but it can
@@ -166,16 +196,19 @@ impl PgStoreConnection {
 
     /// Pipelines statements. If one fails, the rest fail too.
     async fn run(
-        &mut self,
+        &self,
         pending: &mut Vec<PgBoundStatement<'_>>,
     ) -> Result<(), SqlTransactionError> {
-        let mut ready = Vec::with_capacity(pending.len());
-        for bound in pending.drain(..) {
-            ready.push((self.prepared(&bound.sql).await?, bound));
-        }
-        let (client, user) = (&self.client, &self.user);
-        let executions = ready.iter().map(|(statement, bound)| async move {
-            let result = client.execute_raw(statement, &bound.values).await;
+        let client = &self.client;
+        let user = &self.user;
+        let executions = pending.drain(..).map(|bound| async move {
+            // The statement casts each parameter, so it need not be prepared to learn their types.
+            let values: Vec<_> = bound
+                .values
+                .iter()
+                .map(|value| (value as _, Type::UNKNOWN))
+                .collect();
+            let result = client.execute_typed(&bound.sql, &values).await;
             match (result, bound.target) {
                 (Ok(count), Some((table, _))) if count < bound.rows_min => {
                     Err(SqlTransactionError::no_matching_row(&table.name))
@@ -187,10 +220,8 @@ impl PgStoreConnection {
                 (Err(error), None) => Err(transaction_error(error)),
             }
         });
-        for result in join_all(executions).await {
-            result?;
-        }
-        Ok(())
+        let executions: Vec<_> = executions.collect();
+        pipeline(executions).await.into_iter().collect()
     }
 }
 

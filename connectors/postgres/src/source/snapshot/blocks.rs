@@ -24,6 +24,10 @@ use crate::{
 pub(super) const BLOCK_ROWS: usize = 4096;
 pub(super) const BLOCK_BYTES: usize = 512 << 10;
 
+/// Among several tables, one of at most this many pages is emitted as rows. Blocks cost a sink a
+/// transaction per table, whereas the rows of many tables share one.
+pub(super) const SMALL_TABLE_PAGES: u32 = 32;
+
 /// The signature, flags and extension length that start binary COPY data.
 const BINARY_HEADER: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
 const BINARY_TRAILER: &[u8] = b"\xff\xff";

@@ -34,7 +34,7 @@ use self::{
     ranges::{RangeSelection, RemainingRanges, visible_in_snapshot},
     session::PgSnapshotSession,
 };
-use super::{lock_waits, tracker::PgSnapshotTracker};
+use super::{blocks::SMALL_TABLE_PAGES, lock_waits, tracker::PgSnapshotTracker};
 use crate::source::{
     catalog::{
         PgCatalog,
@@ -63,6 +63,8 @@ struct SnapshotPageRange {
     /// The table's filenode, set on first read. It must be the same for all ranges of the table.
     filenode: Arc<OnceLock<u32>>,
     selection: RangeSelection,
+    /// Whether the table is too [small](SMALL_TABLE_PAGES) for blocks.
+    is_small: bool,
     rows: ByteQueueSender<SnapshotRowsResult>,
 }
 
@@ -140,6 +142,7 @@ pub(crate) async fn run(
                 leaf_name: unit.leaf_name.clone(),
                 filenode: Arc::clone(&filenode),
                 selection,
+                is_small: leaves.len() > 1 && unit.pages <= SMALL_TABLE_PAGES,
                 rows,
             };
 

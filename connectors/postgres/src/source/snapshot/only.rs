@@ -14,7 +14,7 @@ use hermod_sdk::{BlockEncoding, ConnectorError, ErrorKind, Operation, Position};
 use tokio::{sync::watch, task::JoinSet};
 
 use super::{
-    blocks::{self, BLOCK_BYTES, BLOCK_ROWS},
+    blocks::{self, BLOCK_BYTES, BLOCK_ROWS, SMALL_TABLE_PAGES},
     lock_waits,
 };
 use crate::source::{
@@ -176,10 +176,12 @@ impl SnapshotReader for PgCopyReader {
     }
 
     fn allow_blocks(&mut self, is_allowed: bool) {
-        self.block_encoding =
-            self.table.as_ref().filter(|_| is_allowed).map(|table| {
-                blocks::encoding_of(table.schema(), self.session.connection().encoding())
-            });
+        let is_alone = self.tables.len() == 1;
+        self.block_encoding = self
+            .table
+            .as_ref()
+            .filter(|table| is_allowed && (is_alone || table.pages > SMALL_TABLE_PAGES.into()))
+            .map(|table| blocks::encoding_of(table.schema(), self.session.connection().encoding()));
     }
 
     async fn start(&mut self, after: &[String]) -> Result<(), ConnectorError> {

@@ -59,6 +59,18 @@ pub trait SqlSinkConnection: Send + 'static {
         name: &SqlTableName,
     ) -> Result<Option<SqlTargetTable>, ConnectorError>;
 
+    /// Describes several tables, in as few round trips as the database allows.
+    async fn describe_all(
+        &mut self,
+        names: &[SqlTableName],
+    ) -> Result<Vec<Option<SqlTargetTable>>, ConnectorError> {
+        let mut tables = Vec::with_capacity(names.len());
+        for name in names {
+            tables.push(self.describe(name).await?);
+        }
+        Ok(tables)
+    }
+
     /// Returns an existing table that the name of a missing one probably means. By default, only
     /// the name in lower case is tried.
     async fn similar_table(&mut self, name: &SqlTableName) -> Option<String> {
@@ -173,6 +185,31 @@ pub trait SqlSinkConnection: Send + 'static {
         state: &[u8],
     ) -> Result<(), ConnectorError>;
 
+    /// Reads several table states, in the order of their keys.
+    async fn load_table_states(
+        &mut self,
+        cx: &SinkContext,
+        keys: &[String],
+    ) -> Result<Vec<Vec<u8>>, ConnectorError> {
+        let mut states = Vec::with_capacity(keys.len());
+        for key in keys {
+            states.push(self.load_table_state(cx, key).await?);
+        }
+        Ok(states)
+    }
+
+    /// Stores several table states, whose keys are distinct.
+    async fn save_table_states(
+        &mut self,
+        cx: &SinkContext,
+        states: &[(String, Vec<u8>)],
+    ) -> Result<(), ConnectorError> {
+        for (key, state) in states {
+            self.save_table_state(cx, key, state).await?;
+        }
+        Ok(())
+    }
+
     /// Runs DDL statements outside a transaction. Fails with
     /// [`Rejected`](hermod_sdk::ErrorKind::Rejected) if the table or its rows do not allow them.
     async fn execute_ddl(
@@ -222,6 +259,17 @@ pub trait SqlSinkConnection: Send + 'static {
 
     /// Runs steps in order in the open transaction.
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError>;
+
+    /// Runs steps, and then returns the [`definition_hashes`](Self::definition_hashes) of `tables`.
+    /// A database that can sends both in one round trip.
+    async fn apply_and_hash_definitions(
+        &mut self,
+        steps: &[SqlWriteStep<'_>],
+        tables: &[&SqlTargetTable],
+    ) -> Result<Vec<u64>, SqlTransactionError> {
+        self.apply(steps).await?;
+        self.definition_hashes(tables).await
+    }
 
     /// Returns whether the server can load a table's rows while later ones are still being decoded.
     fn can_stream_into(&self, _table: &SqlTargetTable) -> bool {

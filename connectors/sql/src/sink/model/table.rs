@@ -26,6 +26,9 @@ pub struct SqlTableColumn {
     pub default_sql: Option<String>,
     /// Whether the sink may write to the column.
     pub writability: ColumnWritability,
+    /// The quoted name of the sequence that its default uses, or else of the one that it owns. Only
+    /// PostgreSQL has such.
+    pub sequence: Option<String>,
     /// Whether the column has a sequence that the sink keeps ahead of the values it writes.
     pub has_copied_sequence: bool,
     /// Whether its type or collation may treat strings that differ in case as equal.
@@ -54,6 +57,7 @@ impl SqlTableColumn {
             has_default: false,
             default_sql: None,
             writability: ColumnWritability::Always,
+            sequence: None,
             has_copied_sequence: false,
             ignores_case: false,
         }

@@ -3,7 +3,7 @@
 //! Neighboring changes with the same role are coalesced. A cascading change affects whichever rows
 //! reference its row at that moment, so it is never reordered or merged with a write.
 
-use std::{borrow::Cow, ptr, slice};
+use std::{borrow::Cow, mem::take, ptr, slice};
 
 use super::{
     change::{ApplyRole, SqlRowChange},
@@ -21,23 +21,88 @@ use crate::sink::{
 /// Applies changes in the open transaction. `is_direct` is as for [`coalesce`].
 pub(crate) async fn apply_changes<S: SqlSinkConnection>(
     store: &mut S,
-    mut changes: &[Option<SqlRowChange<'_>>],
+    changes: &[Option<SqlRowChange<'_>>],
     is_direct: bool,
 ) -> Result<(), SqlTransactionError> {
+    let rest = apply_cascades(store, changes, is_direct).await?;
+    store.apply(&rest).await
+}
+
+/// Applies changes up to the last one whose outcome decides what follows. Returns the steps for the
+/// rest, which can travel together with whatever the caller sends next.
+pub(crate) async fn apply_cascades<'a, S: SqlSinkConnection>(
+    store: &mut S,
+    changes: &'a [Option<SqlRowChange<'a>>],
+    is_direct: bool,
+) -> Result<Vec<SqlWriteStep<'a>>, SqlTransactionError> {
+    let is_cascading = |change: &SqlRowChange<'_>| {
+        matches!(
+            change.role,
+            ApplyRole::CascadingDelete | ApplyRole::CascadingUpdate(_)
+        )
+    };
+
+    // A constraint rarely forbids a cascade, so all of them are first tried at once.
+    if changes
+        .iter()
+        .flatten()
+        .filter(|it| is_cascading(it))
+        .count()
+        > 1
+        && try_steps(store, &steps_with_cascades(changes, is_direct)).await?
+    {
+        return Ok(Vec::new());
+    }
+    apply_each_cascade(store, changes, is_direct).await
+}
+
+/// Returns the steps that [`apply_each_cascade`] runs if the target allows every cascade.
+fn steps_with_cascades<'a>(
+    mut changes: &'a [Option<SqlRowChange<'a>>],
+    is_direct: bool,
+) -> Vec<SqlWriteStep<'a>> {
+    let mut steps = Vec::new();
     while let Some((leader, length)) = leading_run(changes) {
         let (run, rest) = changes.split_at(length);
         match &leader.role {
-            ApplyRole::Client | ApplyRole::Either => store.apply(&coalesce(run, is_direct)).await?,
-            ApplyRole::Replica => store.apply(&replica_steps(run, is_direct)).await?,
-            ApplyRole::CascadingDelete => cascade_deletes(store, run).await?,
+            ApplyRole::Client | ApplyRole::Either => steps.extend(coalesce(run, is_direct)),
+            ApplyRole::Replica => steps.extend(replica_steps(run, is_direct)),
+            ApplyRole::CascadingDelete => steps.extend(coalesce(run, false)),
             ApplyRole::CascadingUpdate(old_row) => {
-                cascade_update(store, leader, old_row).await?;
-                store.apply(&replica_steps(run, false)).await?;
+                steps.extend(move_steps(leader, old_row));
+                steps.extend(replica_steps(run, false));
             }
         }
         changes = rest;
     }
-    Ok(())
+    steps
+}
+
+/// Like [`apply_cascades`], but waits for the outcome of each cascade.
+async fn apply_each_cascade<'a, S: SqlSinkConnection>(
+    store: &mut S,
+    mut changes: &'a [Option<SqlRowChange<'a>>],
+    is_direct: bool,
+) -> Result<Vec<SqlWriteStep<'a>>, SqlTransactionError> {
+    let mut steps = Vec::new();
+    while let Some((leader, length)) = leading_run(changes) {
+        let (run, rest) = changes.split_at(length);
+        match &leader.role {
+            ApplyRole::Client | ApplyRole::Either => steps.extend(coalesce(run, is_direct)),
+            ApplyRole::Replica => steps.extend(replica_steps(run, is_direct)),
+            ApplyRole::CascadingDelete => {
+                store.apply(&take(&mut steps)).await?;
+                cascade_deletes(store, run).await?;
+            }
+            ApplyRole::CascadingUpdate(old_row) => {
+                store.apply(&take(&mut steps)).await?;
+                try_steps(store, &move_steps(leader, old_row)).await?;
+                steps = replica_steps(run, false);
+            }
+        }
+        changes = rest;
+    }
+    Ok(steps)
 }
 
 /// Returns the change that determines how the first changes are applied, and their number.
@@ -91,12 +156,12 @@ async fn cascade_deletes<S: SqlSinkConnection>(
     Ok(())
 }
 
-/// Updates a row's key and referenced columns, so that the rows that reference it follow.
-async fn cascade_update<'a, S: SqlSinkConnection>(
-    store: &mut S,
+/// Returns the steps that update a row's key and referenced columns, so that the rows that
+/// reference it follow.
+fn move_steps<'a>(
     change: &'a SqlRowChange<'a>,
     old_row: &'a [SqlRowCell<'a>],
-) -> Result<(), SqlTransactionError> {
+) -> [SqlWriteStep<'a>; 2] {
     let table = &*change.mapping.table;
     // The first half of a key change has deleted the row, without touching those that reference it.
     let restore = SqlWriteStep {
@@ -121,7 +186,7 @@ async fn cascade_update<'a, S: SqlSinkConnection>(
         rows: vec![Cow::Borrowed(old_row), Cow::Borrowed(&change.cells[..])],
     };
 
-    try_steps(store, &[restore, update]).await.map(drop)
+    [restore, update]
 }
 
 /// Applies steps unless they violate a constraint, as they can while a snapshot is incomplete.

@@ -31,19 +31,26 @@ pub(crate) fn required_columns(columns: &[Column], settings: &SqlWriteSettings) 
     columns
 }
 
-/// Returns the statements that create a table, and its schema if that does not exist.
+/// Returns the statement that creates a table's schema, unless that exists.
+pub(crate) async fn create_schema_sql(
+    store: &mut impl SqlSinkConnection,
+    name: &SqlTableName,
+) -> Result<Option<String>, ConnectorError> {
+    match &name.schema {
+        Some(schema) if !store.has_schema(schema).await? => {
+            let schema = store.quoted(schema);
+            Ok(Some(format!("CREATE SCHEMA IF NOT EXISTS {schema}")))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// Returns the statement that creates a table.
 pub(crate) async fn create_table_sql(
     store: &mut impl SqlSinkConnection,
     name: &SqlTableName,
     columns: &[Column],
-) -> Result<Vec<String>, ConnectorError> {
-    let mut statements = Vec::new();
-    if let Some(schema) = &name.schema
-        && !store.has_schema(schema).await?
-    {
-        let schema = store.quoted(schema);
-        statements.push(format!("CREATE SCHEMA IF NOT EXISTS {schema}"));
-    }
+) -> Result<String, ConnectorError> {
     let types = store.types(columns).await?;
     let column = |(column, type_name): (&Column, String)| {
         // Only key columns are NOT NULL, because a source may stop sending any other column.
@@ -58,13 +65,12 @@ pub(crate) async fn create_table_sql(
     } else {
         definitions.push(format!("PRIMARY KEY ({})", keys.join(", ")));
     }
-    statements.push(format!(
+    Ok(format!(
         "CREATE TABLE IF NOT EXISTS {} ({}){}",
         name.quoted(|name| store.quoted(name)),
         definitions.join(", "),
         store.create_table_suffix()
-    ));
-    Ok(statements)
+    ))
 }
 
 /// Returns whether a column is one of the soft-delete and history columns.

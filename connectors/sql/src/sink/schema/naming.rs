@@ -223,27 +223,83 @@ pub async fn find_target(
     origins: &TableOriginSet,
     source: &Message,
 ) -> Result<TargetChoice, ConnectorError> {
-    let candidates = table_candidates(settings, source)
-        .map_err(|reason| ConnectorError::new(ErrorKind::Invalid, reason))?;
-    let mut tables = Vec::with_capacity(candidates.len());
-    for name in &candidates {
-        let table = store.describe(name).await?;
-        let pair = table.as_ref().map(|table| origin(&table.sql, source));
-        tables.push(table);
-        let is_own = pair.is_some_and(|pair| origins.contains(pair));
-        let is_unused = pair.is_none_or(|pair| origins.other_sources(pair) == 0);
-        if is_own || (is_unused && !origins.has_source(source)) {
+    let mut choices = find_targets(store, settings, &[(source, origins)]).await?;
+    Ok(choices.swap_remove(0))
+}
+
+/// Like [`find_target`] for several source tables, each with the origins that decide its name. Their
+/// candidates are described together.
+pub async fn find_targets(
+    store: &mut impl SqlSinkConnection,
+    settings: &SqlWriteSettings,
+    sources: &[(&Message, &TableOriginSet)],
+) -> Result<Vec<TargetChoice>, ConnectorError> {
+    let mut searches = Vec::with_capacity(sources.len());
+    for (source, origins) in sources {
+        searches.push(TargetSearch {
+            source,
+            origins,
+            candidates: table_candidates(settings, source)
+                .map_err(|reason| ConnectorError::new(ErrorKind::Invalid, reason))?,
+            tables: Vec::new(),
+        });
+    }
+
+    loop {
+        let mut open: Vec<_> = searches.iter_mut().filter(|it| !it.is_done()).collect();
+        if open.is_empty() {
             break;
         }
+
+        let names: Vec<_> = open
+            .iter()
+            .map(|search| search.candidates[search.tables.len()].clone())
+            .collect();
+        for (search, table) in open.iter_mut().zip(store.describe_all(&names).await?) {
+            search.tables.push(table);
+        }
     }
-    let existing = tables.iter().map(|table| Some(&*table.as_ref()?.sql));
-    let existing: Vec<Option<&str>> = existing.collect();
-    let index = choose_candidate(settings, origins, source, &existing);
-    Ok(TargetChoice {
-        name: candidates[index].clone(),
-        table: tables.swap_remove(index),
-        instead_of: (index > 0).then(|| candidates[0].clone()),
-    })
+    Ok(searches
+        .into_iter()
+        .map(|search| search.choose(settings))
+        .collect())
+}
+
+/// The candidates of one source table, and those that have been described so far.
+struct TargetSearch<'a> {
+    source: &'a Message,
+    origins: &'a TableOriginSet,
+    candidates: Vec<SqlTableName>,
+    tables: Vec<Option<SqlTargetTable>>,
+}
+
+impl TargetSearch<'_> {
+    fn is_done(&self) -> bool {
+        let Some(last) = self.tables.last() else {
+            return false;
+        };
+
+        let pair = last.as_ref().map(|table| origin(&table.sql, self.source));
+        let is_own = pair.is_some_and(|pair| self.origins.contains(pair));
+        let is_unused = pair.is_none_or(|pair| self.origins.other_sources(pair) == 0);
+        is_own
+            || (is_unused && !self.origins.has_source(self.source))
+            || self.tables.len() == self.candidates.len()
+    }
+
+    fn choose(mut self, settings: &SqlWriteSettings) -> TargetChoice {
+        let existing: Vec<Option<&str>> = self
+            .tables
+            .iter()
+            .map(|table| Some(&*table.as_ref()?.sql))
+            .collect();
+        let index = choose_candidate(settings, self.origins, self.source, &existing);
+        TargetChoice {
+            name: self.candidates[index].clone(),
+            table: self.tables.swap_remove(index),
+            instead_of: (index > 0).then(|| self.candidates[0].clone()),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use hermod_sdk::{ConnectorError, ErrorKind, Message, RowSchema, TableEvent, Text
 use tokio::time::Instant;
 
 use super::{
+    creation::NewTable,
     isolation::UnwritableTables,
     target::{TableManager, no_row_schema_error},
 };
@@ -47,6 +48,17 @@ pub(crate) struct SqlTableCatalog {
     pub(crate) tables: HashMap<SqlTableName, KnownTable>,
     /// The tables that were described during the current write.
     pub(crate) current: HashSet<SqlTableName>,
+    /// The source tables that have been [surveyed](super::survey), by the hash of their name.
+    pub(crate) surveyed: HashSet<u64>,
+    /// The origins that the survey of the current write has found free to claim.
+    pub(super) unclaimed: HashSet<TableOrigin>,
+    /// The tables that this connection has created and that still await their definition, by the hash
+    /// of their source table.
+    pub(crate) created: HashMap<u64, CreatedTable>,
+    /// The sequence numbers of the current write's events whose definition is applied later.
+    pub(crate) deferred_events: HashSet<u64>,
+    /// The table of each index that this connection has created, by the index's schema and name.
+    pub(super) index_tables: HashMap<(Option<String>, String), SqlTableName>,
     pub(crate) unwritable: UnwritableTables,
     /// Incremented whenever a table changes, which invalidates its mappings.
     pub(crate) version: u64,
@@ -59,6 +71,13 @@ pub(crate) struct SqlTableCatalog {
     /// Whether the cache may hold a problem that a user can fix.
     pub(crate) has_failure: bool,
     expires_at: Option<Instant>,
+}
+
+/// A table that was created for a snapshot.
+pub(crate) struct CreatedTable {
+    pub(super) name: SqlTableName,
+    /// The layout of the source's columns at that time.
+    pub(super) layout_id: u64,
 }
 
 /// The mapping for a message, `None` if it has no effect, or the reason it is rejected.
@@ -144,8 +163,11 @@ impl SqlTableCatalog {
     /// Starts a write. Empties the cache if it is time to look at tables again that had a problem.
     pub(crate) fn expire(&mut self) {
         self.current.clear();
+        self.unclaimed.clear();
+        self.deferred_events.clear();
         if self.expires_at.is_some_and(|time| time <= Instant::now()) {
             self.tables.clear();
+            self.surveyed.clear();
             self.mappings.clear();
             self.unwritable = UnwritableTables::default();
             (self.has_failure, self.expires_at) = (false, None);
@@ -265,13 +287,13 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             self.sync_origins().await?;
         }
         for name in &candidates {
-            if let Some(known) = self.catalog.tables.get(name)
-                && (candidates.len() == 1
-                    || self
-                        .catalog
-                        .origins
-                        .contains(origin(&known.table.sql, source)))
-            {
+            let Some(known) = self.catalog.tables.get(name) else {
+                continue;
+            };
+            let pair = origin(&known.table.sql, source);
+            let is_free = self.catalog.unclaimed.contains(&pair)
+                && self.catalog.origins.other_sources(pair) == 0;
+            if candidates.len() == 1 || is_free || self.catalog.origins.contains(pair) {
                 return Ok((name.clone(), Some(known.clone())));
             }
         }
@@ -325,7 +347,15 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         self.check_inferred(&name, known.as_ref(), message)?;
         let mut known = match (known, columns) {
             (Some(known), _) => known,
-            (None, Some(columns)) => self.create(&name, message, columns, None).await?,
+            (None, Some(source_columns)) => {
+                self.create(NewTable {
+                    name,
+                    source: message,
+                    source_columns,
+                    event: None,
+                })
+                .await?
+            }
             (None, None) => {
                 let error = no_row_schema_error(&mut *self.store, settings, &name).await;
                 return Err(error.into());

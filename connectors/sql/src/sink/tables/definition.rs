@@ -3,17 +3,21 @@
 //! None of them affects whether the rows are equal, so what cannot be copied is only logged.
 
 use hermod_sdk::{
-    ColumnDefault, ConnectorError, IndexDefinition, Message, RowSchema, TableDefinition, Text,
+    Column, ColumnDefault, ConnectorError, IndexDefinition, Message, TableDefinition, Text,
     fingerprint,
 };
 
 use super::target::{TableManager, is_permanent, list_names, with_target_names};
 use crate::sink::{
     backend::store::SqlSinkConnection,
-    model::{alteration::TableAlteration, config::SqlDelete, table::SqlTargetTable},
+    model::{
+        alteration::TableAlteration,
+        config::{SqlDelete, SqlDialect},
+        table::SqlTargetTable,
+    },
     schema::{
         naming::{name_with_hash, valid_object_name},
-        table_state::{KnownTable, has_name, insert_name},
+        table_state::{KnownTable, TableState, insert_name},
     },
 };
 
@@ -23,6 +27,10 @@ fn serves(index: &IndexDefinition, table: &SqlTargetTable, wanted: &WantedIndex)
     (index.unique || !wanted.is_unique) && columns.eq(wanted.columns.iter().copied().map(Some))
 }
 
+fn is_served(existing: &[IndexDefinition], table: &SqlTargetTable, wanted: &WantedIndex) -> bool {
+    existing.iter().any(|index| serves(index, table, wanted))
+}
+
 /// An index of the source, with the indexes of its columns in the target table.
 struct WantedIndex {
     name: Text,
@@ -30,84 +38,162 @@ struct WantedIndex {
     is_unique: bool,
 }
 
+/// An index or a default to add.
+struct DefinitionPart {
+    alteration: TableAlteration,
+    /// The change as an instruction, such as "add index `a` on `b`".
+    change: String,
+    /// What is missing if it fails, such as "index `a`".
+    subject: String,
+}
+
+impl DefinitionPart {
+    fn index(table: &SqlTargetTable, index: &WantedIndex, name: String) -> Self {
+        let kind = if index.is_unique {
+            "unique index"
+        } else {
+            "index"
+        };
+        let columns = list_names(index.columns.iter().map(|at| &table.columns[*at].spec));
+        Self {
+            change: format!("add {kind} `{name}` on {columns}"),
+            subject: format!("index `{}`", index.name),
+            alteration: TableAlteration::AddIndex {
+                name,
+                columns: index.columns.clone(),
+                is_unique: index.is_unique,
+            },
+        }
+    }
+
+    fn default(
+        table: &SqlTargetTable,
+        index: usize,
+        source: &Column,
+        default: &ColumnDefault,
+    ) -> Self {
+        let name = &table.columns[index].spec.name;
+        let kind = match default {
+            ColumnDefault::Sequence { .. } => "sequence",
+            _ => "default",
+        };
+        Self {
+            change: format!("give column `{name}` the source's {kind}"),
+            subject: format!("the default of column `{name}`"),
+            alteration: TableAlteration::SetDefault {
+                index,
+                default: default.clone(),
+                kind: source.kind,
+            },
+        }
+    }
+
+    /// Notes a unique index or a sequence, which the sink must look after from now on.
+    fn record(&self, table: &SqlTargetTable, state: &mut TableState) {
+        match &self.alteration {
+            TableAlteration::AddIndex {
+                name,
+                is_unique: true,
+                ..
+            } => insert_name(&mut state.indexes, name),
+            TableAlteration::SetDefault {
+                index,
+                default: ColumnDefault::Sequence { .. },
+                ..
+            } => insert_name(&mut state.sequences, &table.columns[*index].spec.name),
+            _ => {}
+        }
+    }
+}
+
 impl<S: SqlSinkConnection> TableManager<'_, S> {
-    /// Applies a definition. Applying it again changes nothing.
+    /// Applies a definition. Applying it again changes nothing. The table must be
+    /// [reloaded](Self::reload) before it is written to.
     pub(crate) async fn copy_definition(
         &mut self,
         known: &mut KnownTable,
         source: &Message,
-        shape: &RowSchema,
+        source_columns: &[Column],
         definition: &TableDefinition,
     ) -> Result<(), ConnectorError> {
-        let settings = self.settings;
-        let columns = with_target_names(settings, &known.table.column_names(), shape.columns());
-        let table = known.table.clone();
-        let find = |name: &Text| {
-            let position = shape
-                .columns()
-                .iter()
-                .position(|column| column.name == *name)?;
-            Some((
-                table.position(&columns[position].name)?,
-                columns[position].kind,
-            ))
-        };
-        // Deleted rows and past versions may repeat a unique value.
-        let mirrors_rows = settings.on_delete == SqlDelete::Delete
-            && settings.history.is_none()
-            && !settings.insert_only;
-        let mut indexes = Vec::new();
-        for index in &definition.indexes {
-            let columns = index.columns.iter().map(|name| Some(find(name)?.0));
-            if let Some(columns) = columns.collect::<Option<Vec<_>>>() {
-                indexes.push(WantedIndex {
-                    name: index.name.clone(),
-                    columns,
-                    is_unique: index.unique && mirrors_rows,
-                });
-            }
-        }
-        let mut defaults = Vec::new();
-        for (name, default) in &definition.defaults {
-            defaults.extend(find(name).map(|(index, kind)| (index, kind, default.clone())));
-        }
-        // MySQL requires an index on an auto-increment column.
-        self.copy_indexes(known, source, &indexes).await?;
-        for (index, kind, default) in defaults {
-            let name = table.columns[index].spec.name.clone();
-            let is_sequence = matches!(default, ColumnDefault::Sequence { .. });
-            let alteration = TableAlteration::SetDefault {
-                index,
-                default,
-                kind,
-            };
-            let part = if is_sequence { "sequence" } else { "default" };
-            let change = format!("give column `{name}` the source's {part}");
-            if let Some(error) = self
-                .try_alteration(known, source, &alteration, &change)
-                .await?
+        let (mut indexes, defaults) = self.translate(&known.table, source_columns, definition);
+        let existing = self.drop_obsolete_indexes(known, source, &indexes).await?;
+        indexes.retain(|index| !is_served(&existing, &known.table, index));
+
+        // SQLite is never far away, and rebuilds a table for each default.
+        if self.settings.dialect != SqlDialect::Sqlite {
+            // Separately, because a default takes a stronger lock than an index, and a transaction
+            // that upgrades its lock can deadlock with the table's other users.
+            let index_parts = self.name_indexes(known, &indexes);
+            if self.add_together(known, source, &index_parts).await?
+                && self.add_together(known, source, &defaults).await?
             {
-                let part = format!("the default of column `{name}`");
-                self.warn_not_copied(source, &part, &error);
-            } else if is_sequence && !has_name(&known.state.sequences, &name) {
-                let mut state = known.state.clone();
-                insert_name(&mut state.sequences, &name);
-                self.save_state(known, state).await?;
-                self.reload(known).await?;
+                return Ok(());
             }
+
+            // Some may have been built after all, also by a session that has lost its client.
+            self.reload(known).await?;
+            let existing = self.store.indexes(&known.table).await?;
+            indexes.retain(|index| !is_served(&existing, &known.table, index));
+        }
+
+        // MySQL requires an index on an auto-increment column, so these come first.
+        for index in &indexes {
+            let alternatives = self
+                .index_names(known, index)
+                .map(|name| DefinitionPart::index(&known.table, index, name));
+            self.add_one_of(known, source, &alternatives).await?;
+        }
+        for default in defaults {
+            self.add_one_of(known, source, &[default]).await?;
         }
         Ok(())
     }
 
-    async fn copy_indexes(
+    /// Restates a definition for the target's columns, without the parts whose columns it lacks.
+    fn translate(
+        &self,
+        table: &SqlTargetTable,
+        source_columns: &[Column],
+        definition: &TableDefinition,
+    ) -> (Vec<WantedIndex>, Vec<DefinitionPart>) {
+        let settings = self.settings;
+        let columns = with_target_names(settings, &table.column_names(), source_columns);
+        let find = |name: &Text| {
+            let position = source_columns.iter().position(|it| it.name == *name)?;
+            let column = &columns[position];
+            Some((table.position(&column.name)?, column))
+        };
+
+        // Deleted rows and past versions may repeat a unique value.
+        let mirrors_rows = settings.on_delete == SqlDelete::Delete
+            && settings.history.is_none()
+            && !settings.insert_only;
+        let indexes = definition.indexes.iter().filter_map(|index| {
+            let columns = index.columns.iter().map(|name| Some(find(name)?.0));
+            Some(WantedIndex {
+                name: index.name.clone(),
+                columns: columns.collect::<Option<_>>()?,
+                is_unique: index.unique && mirrors_rows,
+            })
+        });
+        let defaults = definition.defaults.iter().filter_map(|(name, default)| {
+            let (index, column) = find(name)?;
+            Some(DefinitionPart::default(table, index, column, default))
+        });
+        (indexes.collect(), defaults.collect())
+    }
+
+    /// Drops the copied unique indexes that the source no longer has, because they would reject its
+    /// rows. Returns the table's remaining indexes.
+    async fn drop_obsolete_indexes(
         &mut self,
         known: &mut KnownTable,
         source: &Message,
         wanted: &[WantedIndex],
-    ) -> Result<(), ConnectorError> {
+    ) -> Result<Vec<IndexDefinition>, ConnectorError> {
         let mut existing = self.store.indexes(&known.table).await?;
         let mut state = known.state.clone();
-        // A copied unique index that the source no longer has would reject its rows.
         for name in std::mem::take(&mut state.indexes) {
             let Some(position) = existing.iter().position(|index| index.name == name) else {
                 continue;
@@ -128,65 +214,108 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
                 existing.remove(position);
             }
         }
-        for index in wanted {
-            if existing
-                .iter()
-                .any(|other| serves(other, &known.table, index))
-            {
-                continue;
-            }
-            if let Some(name) = self.add_index(known, source, index).await?
-                && index.is_unique
-            {
-                insert_name(&mut state.indexes, &name);
-            }
-        }
-        self.save_state(known, state).await
+
+        self.save_state(known, state).await?;
+        Ok(existing)
     }
 
-    /// Creates an index, and returns its name if that succeeds.
-    async fn add_index(
+    /// Returns the names to try for an index. In MySQL, they are unique only within their table, so a
+    /// copy from there often needs the second.
+    fn index_names(&self, known: &KnownTable, index: &WantedIndex) -> [String; 2] {
+        let qualified = format!("{}_{}", known.name.table, index.name);
+        [
+            valid_object_name(self.settings.dialect, &index.name),
+            name_with_hash(&qualified, fingerprint(qualified.as_bytes())),
+        ]
+    }
+
+    /// Gives each index the first of its names that this connection has not used for another table.
+    fn name_indexes(&mut self, known: &KnownTable, indexes: &[WantedIndex]) -> Vec<DefinitionPart> {
+        let mut parts = Vec::with_capacity(indexes.len());
+        for index in indexes {
+            let [own, qualified] = self.index_names(known, index);
+            let in_schema = (known.table.name.schema.clone(), own.clone());
+            let is_taken = self.settings.dialect == SqlDialect::Postgres
+                && self
+                    .catalog
+                    .index_tables
+                    .entry(in_schema)
+                    .or_insert_with(|| known.name.clone())
+                    != &known.name;
+            let name = if is_taken { qualified } else { own };
+            parts.push(DefinitionPart::index(&known.table, index, name));
+        }
+        parts
+    }
+
+    /// Adds all parts with one request. Returns `false` if the database refuses any of them.
+    async fn add_together(
         &mut self,
         known: &mut KnownTable,
         source: &Message,
-        index: &WantedIndex,
-    ) -> Result<Option<String>, ConnectorError> {
-        // In MySQL, index names are unique only within their table.
-        let qualified = format!("{}_{}", known.name.table, index.name);
-        let names = [
-            valid_object_name(self.settings.dialect, &index.name),
-            name_with_hash(&qualified, fingerprint(qualified.as_bytes())),
-        ];
-        let mut failure = None;
-        for name in names {
-            let alteration = TableAlteration::AddIndex {
-                name: name.clone(),
-                columns: index.columns.clone(),
-                is_unique: index.is_unique,
+        parts: &[DefinitionPart],
+    ) -> Result<bool, ConnectorError> {
+        let mut statements = Vec::new();
+        let mut changes = Vec::new();
+        let mut state = known.state.clone();
+        for part in parts {
+            let of_part = self.store.alter_table_sql(&known.table, &part.alteration);
+            let of_part = match of_part.await {
+                Err(error) if is_permanent(&error) => return Ok(false),
+                result => result?,
             };
-            let kind = if index.is_unique {
-                "unique index"
-            } else {
-                "index"
-            };
-            let columns = list_names(
-                index
-                    .columns
-                    .iter()
-                    .map(|at| &known.table.columns[*at].spec),
-            );
-            let change = format!("add {kind} `{name}` on {columns}");
-            failure = self
-                .try_alteration(known, source, &alteration, &change)
-                .await?;
-            if failure.is_none() {
-                return Ok(Some(name));
+            changes.extend((!of_part.is_empty()).then_some(&part.change));
+            statements.extend(of_part);
+            part.record(&known.table, &mut state);
+        }
+
+        // Beforehand, because a name without an index or a sequence does no harm, unlike the reverse.
+        let sequences = known.state.sequences.clone();
+        self.save_state(known, state.clone()).await?;
+        if statements.is_empty() {
+            return Ok(true);
+        }
+
+        let ddl = self.store.execute_ddl(&known.name, &statements);
+        match self.deadline.suspend(ddl).await {
+            Ok(()) => {}
+            Err(error) if is_permanent(&error) => {
+                state.sequences = sequences;
+                return self.save_state(known, state).await.map(|()| false);
             }
+            Err(error) => return Err(error),
         }
-        if let Some(error) = failure {
-            self.warn_not_copied(source, &format!("index `{}`", index.name), &error);
+
+        for change in changes {
+            self.report_to_copy(known, source, change);
         }
-        Ok(None)
+        Ok(true)
+    }
+
+    /// Adds the first of the alternatives that the database accepts, or else warns.
+    async fn add_one_of(
+        &mut self,
+        known: &mut KnownTable,
+        source: &Message,
+        alternatives: &[DefinitionPart],
+    ) -> Result<(), ConnectorError> {
+        let mut warning = None;
+        for part in alternatives {
+            let failure = self
+                .try_alteration(known, source, &part.alteration, &part.change)
+                .await?;
+            let Some(error) = failure else {
+                let mut state = known.state.clone();
+                part.record(&known.table, &mut state);
+                return self.save_state(known, state).await;
+            };
+            warning = Some(format!("cannot copy {}: {}", part.subject, error.report()));
+        }
+
+        if let Some(warning) = warning {
+            self.notices.warn(source, &warning);
+        }
+        Ok(())
     }
 
     /// Changes a table, or returns the reason that is not possible.
@@ -206,10 +335,5 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             Err(error) if is_permanent(&error) => Ok(Some(error)),
             Err(error) => Err(error),
         }
-    }
-
-    fn warn_not_copied(&mut self, source: &Message, part: &str, error: &ConnectorError) {
-        let warning = format!("cannot copy {part}: {}", error.report());
-        self.notices.warn(source, &warning);
     }
 }

@@ -16,10 +16,14 @@ use hermod_sdk::{
 use self::plan::{added_columns, plan_renames};
 use super::{
     catalog::TableResolveError,
+    creation::NewTable,
     target::{TableManager, end_transaction, stop_error, with_target_names},
 };
 use crate::sink::{
-    backend::{origins::origin, store::SqlSinkConnection},
+    backend::{
+        origins::{origin, source_hash},
+        store::SqlSinkConnection,
+    },
     model::{
         config::SqlMapping,
         error::SqlTransactionError,
@@ -104,7 +108,9 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         else {
             return Ok(());
         };
-        if self.settings.mapping != SqlMapping::Auto {
+        if self.settings.mapping != SqlMapping::Auto
+            || self.catalog.deferred_events.contains(&record.seq)
+        {
             return Ok(());
         }
         self.catalog.forget_source(message);
@@ -115,11 +121,19 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             changes,
             definition: definition.as_ref(),
         };
-        let result = self.follow_event(event).await;
+        let completes_creation = self.completes_creation(message).is_some();
+        let result = self.follow_event(event, completes_creation).await;
+        if definition.is_some() || !completes_creation {
+            self.catalog.created.remove(&source_hash(message));
+        }
         self.isolate(result, message).map(drop)
     }
 
-    async fn follow_event(&mut self, event: SchemaEvent<'_>) -> Result<(), TableResolveError> {
+    async fn follow_event(
+        &mut self,
+        event: SchemaEvent<'_>,
+        completes_creation: bool,
+    ) -> Result<(), TableResolveError> {
         let (settings, source) = (self.settings, event.message);
         // Events bypass filters, so a table that is not named after its source may be meant for the
         // rows of another.
@@ -128,9 +142,13 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         let mut known = match known {
             Some(known) => known,
             None if is_intended && settings.create_table && !event.shape.columns().is_empty() => {
-                let record = event.record(&self.batch.token.stream, 0, &[]);
-                let columns = event.shape.columns();
-                let mut known = self.create(&name, source, columns, Some(record)).await?;
+                let new = NewTable {
+                    name,
+                    source,
+                    source_columns: event.shape.columns(),
+                    event: Some(event.record(&self.batch.token.stream, 0, &[])),
+                };
+                let mut known = self.create(new).await?;
                 self.claim(&mut known, source).await?;
                 return self.finish_event(&mut known, event).await;
             }
@@ -145,6 +163,9 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         }
         self.claim(&mut known, source).await?;
         let is_shared = self.is_shared(&known, source);
+        if completes_creation && !is_shared {
+            return self.finish_event(&mut known, event).await;
+        }
         if (is_shared || settings.ignores_schema_changes())
             && let Some(change) = event.change_to_rows()
         {
@@ -177,8 +198,9 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         event: SchemaEvent<'_>,
     ) -> Result<(), TableResolveError> {
         if let Some(definition) = event.definition {
-            self.copy_definition(known, event.message, event.shape, definition)
+            self.copy_definition(known, event.message, event.shape.columns(), definition)
                 .await?;
+            self.reload(known).await?;
         }
         if !event.changes.is_empty() {
             let mut state = known.state.clone();

@@ -54,7 +54,7 @@ impl SqlTableCatalog {
 
 impl<S: SqlSinkConnection> TableManager<'_, S> {
     /// Returns whether each source table is meant to have a target of its own.
-    fn separates_tables(&self) -> bool {
+    pub(super) fn separates_tables(&self) -> bool {
         self.settings.route.has_table() && !self.settings.merge_tables
     }
 
@@ -165,17 +165,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         if is_new {
             // Of two sinks that start together, at least one sees the other's origin afterward.
             self.sync_origins().await?;
-            let writer = self.writers_of(known, source).next();
-            if let Some(OtherWriter { workflow, sink, .. }) = writer {
-                let detail = format!(
-                    "sink `{sink}` of workflow `{workflow}` has also written to table `{}`, and rows \
-                     with equal keys overwrite each other; change `table`, or set `merge_tables` if \
-                     this is intended; if that sink no longer exists, delete its rows from \
-                     `{OFFSET_TABLE}` and request a snapshot",
-                    known.name
-                );
-                self.notices.diverged(source, detail);
-            }
+            self.report_other_writer(known, source);
         }
         if self.is_shared(known, source) {
             let warning = format!(
@@ -187,6 +177,37 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             self.notices.warn(source, &warning);
         }
         Ok(())
+    }
+
+    /// Records the origins of tables that were just created, each for one source table.
+    pub(super) async fn claim_created(
+        &mut self,
+        tables: Vec<(&KnownTable, &Message)>,
+    ) -> Result<(), ConnectorError> {
+        for (known, source) in &tables {
+            self.catalog.add_origin(origin(&known.table.sql, source));
+        }
+
+        self.sync_origins().await?;
+        for (known, source) in tables {
+            self.report_other_writer(known, source);
+        }
+        Ok(())
+    }
+
+    fn report_other_writer(&mut self, known: &KnownTable, source: &Message) {
+        let Some(OtherWriter { workflow, sink, .. }) = self.writers_of(known, source).next() else {
+            return;
+        };
+
+        let detail = format!(
+            "sink `{sink}` of workflow `{workflow}` has also written to table `{}`, and rows with \
+             equal keys overwrite each other; change `table`, or set `merge_tables` if this is \
+             intended; if that sink no longer exists, delete its rows from `{OFFSET_TABLE}` and \
+             request a snapshot",
+            known.name
+        );
+        self.notices.diverged(source, detail);
     }
 }
 

@@ -10,7 +10,6 @@ use hermod_sdk::{
 use super::{
     catalog::{SqlTableCatalog, TableResolveError},
     deadline::WriteDeadline,
-    sharing::add_source,
 };
 use crate::{
     name::SqlTableName,
@@ -22,11 +21,10 @@ use crate::{
             error::SqlTransactionError,
             table::SqlTargetTable,
         },
-        rows::{documents::is_document, inference::is_inferred},
         schema::{
-            create::{create_table_sql, is_bookkeeping, required_columns},
+            create::{is_bookkeeping, required_columns},
             naming::column_names,
-            table_state::{KnownTable, SchemaEventRecord, TableState, has_name, insert_name},
+            table_state::{KnownTable, TableState, has_name, insert_name},
         },
     },
 };
@@ -90,7 +88,11 @@ pub(crate) fn with_target_names(
 }
 
 /// Records that the types of new columns come from single values, and makes room for larger ones.
-fn mark_inferred(columns: &mut [Column], state: &mut TableState, settings: &SqlWriteSettings) {
+pub(super) fn mark_inferred(
+    columns: &mut [Column],
+    state: &mut TableState,
+    settings: &SqlWriteSettings,
+) {
     for column in columns {
         if !is_bookkeeping(&column.name, settings) {
             insert_name(&mut state.inferred, &column.name);
@@ -129,12 +131,22 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
     pub(crate) async fn load(
         &mut self,
         name: &SqlTableName,
+        table: SqlTargetTable,
+    ) -> Result<KnownTable, ConnectorError> {
+        let state = self.stored_state(name).await?;
+        self.remember(name, table, state)
+    }
+
+    /// Like [`load`](Self::load), for a table whose state is known.
+    pub(super) fn remember(
+        &mut self,
+        name: &SqlTableName,
         mut table: SqlTargetTable,
+        state: TableState,
     ) -> Result<KnownTable, ConnectorError> {
         if let Some(history) = &self.settings.history {
             table = history.adapt_table(table)?;
         }
-        let state = self.stored_state(name).await?;
         for column in &mut table.columns {
             column.has_copied_sequence = has_name(&state.sequences, &column.spec.name);
         }
@@ -149,7 +161,33 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         Ok(known)
     }
 
-    async fn stored_state(&mut self, name: &SqlTableName) -> Result<TableState, ConnectorError> {
+    /// Like [`load`](Self::load) for several tables, whose states are read together.
+    pub(super) async fn load_all(
+        &mut self,
+        tables: Vec<(SqlTableName, SqlTargetTable)>,
+    ) -> Result<Vec<Result<KnownTable, ConnectorError>>, ConnectorError> {
+        if tables.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let keys: Vec<_> = tables
+            .iter()
+            .map(|(name, _)| TableState::key(self.cx, name))
+            .collect();
+        let states = self.store.load_table_states(self.cx, &keys).await?;
+
+        let mut loaded = Vec::with_capacity(tables.len());
+        for ((name, table), (key, stored)) in tables.into_iter().zip(keys.iter().zip(states)) {
+            let state = TableState::from_bytes(&stored, key);
+            loaded.push(state.and_then(|state| self.remember(&name, table, state)));
+        }
+        Ok(loaded)
+    }
+
+    pub(super) async fn stored_state(
+        &mut self,
+        name: &SqlTableName,
+    ) -> Result<TableState, ConnectorError> {
         if self.settings.mapping != SqlMapping::Auto {
             return Ok(TableState::default());
         }
@@ -167,21 +205,14 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         Ok(())
     }
 
-    async fn describe_and_load(
-        &mut self,
-        name: &SqlTableName,
-    ) -> Result<KnownTable, ConnectorError> {
-        let Some(table) = self.store.describe(name).await? else {
-            let message = format!("table `{name}` no longer exists");
-            return Err(ConnectorError::new(ErrorKind::Unavailable, message));
-        };
-        self.load(name, table).await
-    }
-
     /// Reads a table's definition and state again.
     pub(crate) async fn reload(&mut self, known: &mut KnownTable) -> Result<(), ConnectorError> {
-        let current = self.describe_and_load(&known.name).await?;
-        (known.table, known.state) = (current.table, current.state);
+        let table = self.store.describe(&known.name).await?;
+        let table = table.ok_or_else(|| vanished_error(&known.name))?;
+        let current = self.load(&known.name, table).await?;
+
+        known.table = current.table;
+        known.state = current.state;
         self.catalog.update(known);
         Ok(())
     }
@@ -199,60 +230,6 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             self.catalog.update(known);
         }
         Ok(())
-    }
-
-    /// Creates a table for the source's columns, if the settings allow it. `event` is the schema
-    /// change that they already reflect.
-    pub(crate) async fn create(
-        &mut self,
-        name: &SqlTableName,
-        source: &Message,
-        source_columns: &[Column],
-        event: Option<SchemaEventRecord>,
-    ) -> Result<KnownTable, TableResolveError> {
-        let settings = self.settings;
-        let named = with_target_names(settings, &[], source_columns);
-        let (mut columns, mut state) = (required_columns(&named, settings), TableState::default());
-        if settings.mapping == SqlMapping::Auto && is_document(source) {
-            mark_inferred(&mut columns, &mut state, settings);
-            state.follows_messages = is_inferred(source);
-        } else {
-            state.columns = named;
-        }
-        let statements = create_table_sql(&mut *self.store, name, &columns).await;
-        let statements = statements.map_err(TableResolveError::Table)?;
-        if !settings.create_table {
-            let message = describe_missing_table(&mut *self.store, name).await;
-            let hint = format!("set `create_table`, or run: {}", statements.join("; "));
-            let error = ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
-            return Err(error.with_remedy(hint).into());
-        }
-        let earlier = self.stored_state(name).await?;
-        // The state of a table that could not be created has no origin.
-        let is_lost = self.catalog.origins.has_source(source)
-            && !(earlier.columns.is_empty() && earlier.inferred.is_empty());
-        state.event = event;
-        add_source(&mut state.sources, source);
-        if settings.mapping == SqlMapping::Auto {
-            // This also replaces the state of an earlier table with the same name.
-            let (key, bytes) = (TableState::key(self.cx, name), state.to_bytes());
-            self.store.save_table_state(self.cx, &key, &bytes).await?;
-        }
-        let created = self.store.execute_ddl(name, &statements).await;
-        created.map_err(TableResolveError::Table)?;
-        tracing::info!(table = %name, "created table");
-        if is_lost && follows_earlier_rows(source) {
-            let detail = format!("table `{name}` was dropped in the target, and its rows with it");
-            self.notices.diverged(source, detail);
-        }
-        let known = self.describe_and_load(name).await;
-        let mut known = known.map_err(TableResolveError::Table)?;
-        if settings.mapping == SqlMapping::Auto {
-            let mut state = known.state.clone();
-            state.former_writers = self.former_writers(&known, source);
-            self.save_state(&mut known, state).await?;
-        }
-        Ok(known)
     }
 
     /// Changes a table regardless of `on_schema_change`. Returns whether that had any effect.
@@ -426,6 +403,11 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
     }
 }
 
+pub(super) fn vanished_error(name: &SqlTableName) -> ConnectorError {
+    let message = format!("table `{name}` no longer exists");
+    ConnectorError::new(ErrorKind::Unavailable, message)
+}
+
 /// Formats the names of columns as a list.
 pub(crate) fn list_names<'a>(columns: impl IntoIterator<Item = &'a Column>) -> String {
     let names = columns.into_iter().map(|column| &*column.name);
@@ -438,7 +420,10 @@ fn missing_columns_error(table: &SqlTableName, columns: &[Column], hint: &str) -
 }
 
 /// States that a table does not exist, and suggests a similar one.
-async fn describe_missing_table(store: &mut impl SqlSinkConnection, name: &SqlTableName) -> String {
+pub(super) async fn describe_missing_table(
+    store: &mut impl SqlSinkConnection,
+    name: &SqlTableName,
+) -> String {
     match store.similar_table(name).await {
         Some(similar) => format!("table `{name}` does not exist (did you mean `{similar}`?)"),
         None => format!("table `{name}` does not exist"),

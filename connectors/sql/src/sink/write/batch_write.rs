@@ -23,6 +23,7 @@ use self::{
 };
 use super::{
     batch_limit::{self, AdaptiveBatchLimit},
+    definition_queue::DefinitionQueue,
     fast_path::FastPathBackoff,
 };
 use crate::sink::{
@@ -30,13 +31,14 @@ use crate::sink::{
     model::{
         config::{SqlDialect, SqlWriteSettings},
         error::SqlTransactionError,
+        step::SqlWriteStep,
     },
     rejection::{
         bisect::bisect, deferred::DeferredViolations, fault::FaultAttribution,
         search::RejectionSearch, streak::RejectionStreaks, transaction::OpenBatchTransaction,
     },
     rows::{
-        apply::apply_changes,
+        apply::{apply_cascades, apply_changes},
         change::{RowOperation, SqlRowChange},
         coalesce::plain_insert,
         rewrite::rewrite,
@@ -105,6 +107,8 @@ pub(crate) struct SqlBatchWrite<'a, S> {
     pub(crate) cx: &'a SinkContext,
     pub(crate) state: &'a mut SqlSinkState,
     pub(crate) deadline: &'a WriteDeadline,
+    /// Set if the indexes of new tables are built in the background.
+    pub(crate) definitions: Option<&'a mut DefinitionQueue>,
     /// The changes that tables need before the rows can be written.
     pub(crate) needs: Vec<TableNeed>,
     /// The reason the database rejected the transaction as a whole.
@@ -139,6 +143,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         let typed = self.tables(batch).with_inferred_schemas().await?;
         let batch = typed.as_ref().unwrap_or(batch);
         let mut start = self.count_committed(batch).await?;
+        self.prepare_tables(batch, start).await?;
         loop {
             let notice_position = self.state.notices.position();
             let (mappings, result) = self.write_segment(batch, start).await?;
@@ -179,6 +184,18 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
                 return Ok(SinkWriteResult::All);
             }
         }
+    }
+
+    /// Does for all tables of the records from `start` on what need not be done for each in turn.
+    async fn prepare_tables(&mut self, batch: &Batch, start: usize) -> Result<(), ConnectorError> {
+        let records = &batch.records[start..];
+        self.tables(batch).survey(records).await?;
+
+        if let Some(queue) = self.definitions.take() {
+            let deferred = self.tables(batch).defer_events(records);
+            queue.store(&mut *self.store, self.cx, deferred).await?;
+        }
+        Ok(())
     }
 
     /// Writes to a configured table. Messages never alter it, so the batch is a single segment.
@@ -414,21 +431,12 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             rejected,
         };
         let is_direct = strategy == SqlWriteStrategy::Direct;
+        let mut last_steps = Vec::new();
         let progress = if strategy == SqlWriteStrategy::Rewrite {
             rewrite(&mut *store, &unwritten, &changes).await?;
             progress
         } else if is_direct || strategy == SqlWriteStrategy::Coalesced {
-            // A snapshot has each key only once, so there is nothing to coalesce.
-            let insert = (is_direct && is_snapshot(batch)).then(|| plain_insert(&changes));
-            if let Some(insert) = insert.flatten() {
-                store.apply(&[insert]).await?;
-            } else if changes.iter().flatten().any(deletes_all_rows) {
-                self.deadline
-                    .suspend(apply_changes(&mut *store, &changes, is_direct))
-                    .await?;
-            } else {
-                apply_changes(&mut *store, &changes, is_direct).await?;
-            }
+            last_steps = coalesced_steps(store, self.deadline, batch, &changes, is_direct).await?;
             progress
         } else {
             store.check_constraints_immediately().await?;
@@ -457,7 +465,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             )
             .await?
         };
-        self.check_definitions(batch, mappings).await?;
+        self.apply_and_check(&last_steps, batch, mappings).await?;
 
         let written = &changes[..progress.count];
         merged_keys::report(&unwritten, written, is_direct, &mut self.state.notices);
@@ -470,6 +478,29 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         }
         Ok(batch_outcome(batch, offset.last, &progress))
     }
+}
+
+/// Coalesces changes, and returns the steps that it has not had to run already.
+async fn coalesced_steps<'a, S: SqlSinkConnection>(
+    store: &mut S,
+    deadline: &WriteDeadline,
+    batch: &Batch,
+    changes: &'a [Option<SqlRowChange<'a>>],
+    is_direct: bool,
+) -> Result<Vec<SqlWriteStep<'a>>, SqlTransactionError> {
+    // A snapshot has each key only once, so there is nothing to coalesce.
+    if is_direct
+        && is_snapshot(batch)
+        && let Some(insert) = plain_insert(changes)
+    {
+        return Ok(vec![insert]);
+    }
+
+    if changes.iter().flatten().any(deletes_all_rows) {
+        let applied = apply_changes(store, changes, is_direct);
+        return deadline.suspend(applied).await.map(|()| Vec::new());
+    }
+    apply_cascades(store, changes, is_direct).await
 }
 
 /// Writes the changes before the first one that the database rejects. `deferred_reason` is set if

@@ -1,19 +1,23 @@
 //! A sink that writes to the tables of a SQL database.
 
-use std::{borrow::Cow, time::Duration};
+use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use hermod_sdk::{
-    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, Message,
+    Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, Message, RecordOutcome,
     SinkContext, SinkWriteResult, TableNotice, TargetRowId,
 };
 use tokio::time::{Instant, timeout};
 
-use super::batch_write::{SqlBatchWrite, SqlSinkState};
+use super::{
+    batch_write::{SqlBatchWrite, SqlSinkState},
+    definition_queue::DefinitionQueue,
+    setup::{SqlSinkSetup, timed_out},
+};
 use crate::sink::{
     backend::store::{SqlSinkConnection, SqlSinkDatabase},
     model::config::{SqlMapping, SqlWriteSettings},
     rows::{documents::identify_documents, key_change::KeyChanges},
-    tables::{catalog::SqlTableCatalog, deadline::WriteDeadline},
+    tables::{catalog::SqlTableCatalog, deadline::WriteDeadline, pending_definitions},
 };
 
 /// Idle time after which a connection is pinged before use. Servers close connections that stay
@@ -28,15 +32,13 @@ const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// Dropping `write` closes the connection. The next write reads the committed offset to find out
 /// whether the transaction committed.
 pub struct SqlTableSink<D: SqlSinkDatabase> {
-    database: D,
-    settings: SqlWriteSettings,
-    cx: SinkContext,
-    timeout: Duration,
+    setup: Arc<SqlSinkSetup<D>>,
     /// `None` after a failure, in which case the next write reconnects.
     session: Option<SqlSinkSession<D::Store>>,
     state: SqlSinkState,
     key_changes: KeyChanges,
     committed: Vec<CommittedOffset>,
+    definitions: DefinitionQueue,
 }
 
 /// A connection and its cache of table metadata.
@@ -83,17 +85,51 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         let acquired = timeout(limit, store.acquire_offsets(&cx)).await;
         let committed =
             acquired.map_err(|_| timed_out("acquiring the sink's offsets", limit))??;
-        let session = SqlSinkSession::new(store, &settings);
-        Ok(Self {
+
+        let setup = Arc::new(SqlSinkSetup {
             database,
             settings,
             cx,
-            timeout: limit,
-            session: Some(session),
+            limit,
+        });
+        let mut definitions = DefinitionQueue::default();
+        if setup.defers_definitions() {
+            let inherited = timeout(limit, pending_definitions::load(&mut store, &setup.cx))
+                .await
+                .map_err(|_| timed_out("reading the unfinished indexes", limit))??;
+            definitions.inherit(inherited, &setup);
+        }
+
+        Ok(Self {
+            session: Some(SqlSinkSession::new(store, &setup.settings)),
+            setup,
             state: SqlSinkState::default(),
             key_changes: KeyChanges::default(),
             committed,
+            definitions,
         })
+    }
+
+    /// Takes the connection, once no index is being built for the messages' tables.
+    async fn take_session_for<'a>(
+        &mut self,
+        messages: impl Iterator<Item = &'a Message>,
+    ) -> Result<SqlSinkSession<D::Store>, ConnectorError> {
+        if self.definitions.blocks(messages) {
+            self.finish_definitions().await
+        } else {
+            self.take_session().await
+        }
+    }
+
+    async fn finish_definitions(&mut self) -> Result<SqlSinkSession<D::Store>, ConnectorError> {
+        self.definitions.wait().await;
+
+        let mut session = self.take_session().await?;
+        self.definitions
+            .finish(&mut session.store, &mut session.catalog, &self.setup)
+            .await?;
+        Ok(session)
     }
 
     /// Takes the connection out of the sink, because its state is unknown after an error or
@@ -104,20 +140,24 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         {
             return Ok(session);
         }
-        let mut store = self.database.connect().await?;
-        let released = timeout(self.timeout, store.release_stale_locks(&self.cx)).await;
+        let mut store = self.setup.database.connect().await?;
+        let released = timeout(self.setup.limit, store.release_stale_locks(&self.setup.cx)).await;
         released.map_err(|_| {
-            timed_out("releasing stale locks on the sink's offsets", self.timeout)
+            timed_out(
+                "releasing stale locks on the sink's offsets",
+                self.setup.limit,
+            )
         })??;
-        Ok(SqlSinkSession::new(store, &self.settings))
+        Ok(SqlSinkSession::new(store, &self.setup.settings))
     }
 
     /// Writes a batch and its committed offset in one transaction, or in several if it contains a
     /// schema change.
     pub async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        let mut session = self.take_session().await?;
+        let messages = batch.records.iter().map(|record| &record.message);
+        let mut session = self.take_session_for(messages).await?;
         session.catalog.expire();
-        let settings = &self.settings;
+        let settings = &self.setup.settings;
         let replaces_documents = match session.store.configured_table() {
             Some(table) => table.replaces_documents,
             None => settings.mapping == SqlMapping::Document && !settings.insert_only,
@@ -130,17 +170,20 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
             Cow::Borrowed(batch)
         };
         let (deadline, started) = (WriteDeadline::default(), Instant::now());
-        let limit = self.timeout;
+        let limit = self.setup.limit;
         let write = Box::pin(
             self.start_write(&mut session, &deadline)
                 .write_limited(&batch),
         );
         let Some(result) = deadline.run(limit, write).await else {
             self.state.batch_limit.halve(batch.records.len());
-            return Err(timed_out("writing a batch", self.timeout));
+            return Err(timed_out("writing a batch", self.setup.limit));
         };
         let result = result?;
         self.state.search.record(&result);
+        let committed = last_written(&batch, &result);
+        self.definitions
+            .start(committed, &mut session.catalog, &self.setup);
         self.keep_session(session, started);
         Ok(result)
     }
@@ -151,12 +194,13 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         batch: &Batch,
         more: &mut dyn BlockStream,
     ) -> Result<BlockWriteResult, ConnectorError> {
-        let mut session = self.take_session().await?;
+        let messages = batch.records.iter().map(|record| &record.message);
+        let mut session = self.take_session_for(messages).await?;
         session.catalog.expire();
 
         let deadline = WriteDeadline::default();
         let started = Instant::now();
-        let limit = self.timeout;
+        let limit = self.setup.limit;
         let write = Box::pin(
             self.start_write(&mut session, &deadline)
                 .write_blocks(batch, more),
@@ -175,13 +219,13 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         &mut self,
         messages: &[&Message],
     ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
-        if self.settings.insert_only {
+        if self.setup.settings.insert_only {
             return Ok(vec![None; messages.len()]);
         }
 
-        let mut session = self.take_session().await?;
+        let mut session = self.take_session_for(messages.iter().copied()).await?;
         let deadline = WriteDeadline::default();
-        let limit = self.timeout;
+        let limit = self.setup.limit;
         let lookup = Box::pin(
             self.start_write(&mut session, &deadline)
                 .identify_rows(messages),
@@ -203,10 +247,14 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
             store: &mut session.store,
             catalog: &mut session.catalog,
             highest_seq: &mut session.highest_seq,
-            settings: &self.settings,
-            cx: &self.cx,
+            settings: &self.setup.settings,
+            cx: &self.setup.cx,
             state: &mut self.state,
             deadline,
+            definitions: self
+                .setup
+                .defers_definitions()
+                .then_some(&mut self.definitions),
             needs: Vec::new(),
             rejection_reason: String::new(),
         }
@@ -224,8 +272,16 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         self.state.notices.take()
     }
 
-    /// Closes the connection.
+    /// Waits for the indexes that are being built, and closes the connection.
     pub async fn close(&mut self) {
+        if !self.definitions.is_empty() {
+            match self.finish_definitions().await {
+                Ok(session) => self.session = Some(session),
+                // They are still stored, and the copy tries again before it reports success.
+                Err(error) => tracing::debug!("cannot finish the indexes: {}", error.report()),
+            }
+        }
+
         if let Some(session) = self.session.take() {
             session.store.close().await;
         }
@@ -239,14 +295,21 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
     /// Moves the committed offset back to `last`.
     pub async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
         let mut session = self.take_session().await?;
-        let rewound = timeout(self.timeout, session.store.rewind(&self.cx, last)).await;
-        rewound.map_err(|_| timed_out("rewinding the sink's offset", self.timeout))??;
+        let rewound = timeout(self.setup.limit, session.store.rewind(&self.setup.cx, last)).await;
+        rewound.map_err(|_| timed_out("rewinding the sink's offset", self.setup.limit))??;
         (self.session, self.state.confirmed) = (Some(session), last);
         Ok(())
     }
 }
 
-fn timed_out(operation: &str, limit: Duration) -> ConnectorError {
-    let message = format!("{operation} timed out after {} ms", limit.as_millis());
-    ConnectorError::new(ErrorKind::Unavailable, message)
+/// Returns the sequence number up to which all records of a batch were written.
+fn last_written(batch: &Batch, result: &SinkWriteResult) -> Option<u64> {
+    let count = match result {
+        SinkWriteResult::All => batch.records.len(),
+        SinkWriteResult::Each(outcomes) => outcomes
+            .iter()
+            .take_while(|outcome| **outcome == RecordOutcome::Written)
+            .count(),
+    };
+    batch.records[..count].last().map(|record| record.seq)
 }

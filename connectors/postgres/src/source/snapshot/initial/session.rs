@@ -16,7 +16,7 @@ use crate::{
             connection::{LONG_READ_TIMEOUT, PgWireConnection, READ_TIMEOUT},
         },
         position::{PgCdcOffset, SnapshotRowOffset},
-        snapshot::blocks::{BlockBuilder, copy_statement},
+        snapshot::blocks::{self, BlockBuilder, copy_statement},
     },
 };
 
@@ -186,6 +186,11 @@ impl PgSnapshotSession {
         }
         self.connection.read_timeout = READ_TIMEOUT;
         self.connection.query("COMMIT").await?;
-        Ok((builder.finish(offset, is_fixed)?, true))
+
+        let mut messages = builder.finish(offset, is_fixed)?;
+        if range.is_small {
+            blocks::expand(&mut messages)?;
+        }
+        Ok((messages, true))
     }
 }

@@ -29,6 +29,8 @@ pub(super) struct LockedTable {
     from: String,
     /// The key's columns in the order of its index, each with its place in a row.
     key: Vec<(CurrentColumnName, usize)>,
+    /// Its size, with all partitions.
+    pub(super) pages: u64,
 }
 
 impl LockedTable {
@@ -45,15 +47,19 @@ impl LockedTable {
         // was created or rewritten after the transaction began would appear empty. The transaction
         // then sees other files in the catalog than those in use.
         let lock = format!(
-            "SELECT FROM {from} LIMIT 0; SELECT 1 WHERE {}::regclass::oid = {id} AND NOT EXISTS \
-             (SELECT FROM (SELECT {id}::oid UNION SELECT relid::oid FROM pg_partition_tree({id})) tree (id) \
-             LEFT JOIN pg_class c ON c.oid = tree.id \
-             WHERE c.relfilenode IS DISTINCT FROM coalesce(pg_relation_filenode(tree.id), 0))",
+            "SELECT FROM {from} LIMIT 0; \
+             SELECT sum(pg_relation_size(tree.id))::bigint / current_setting('block_size')::int \
+             FROM (SELECT {id}::oid UNION SELECT relid::oid FROM pg_partition_tree({id})) tree (id) \
+             LEFT JOIN pg_class c ON c.oid = tree.id HAVING {}::regclass::oid = {id} \
+             AND bool_and(c.relfilenode IS NOT DISTINCT FROM coalesce(pg_relation_filenode(tree.id), 0))",
             literal(&names.qualified_name)
         );
-        if session.connection().query(&lock).await?.is_empty()
-            || session.has_stale_names(id).await?
-        {
+        let sizes = session.connection().query(&lock).await?;
+        let pages = sizes.into_iter().flatten().flatten().next();
+        let pages = pages
+            .and_then(|it| it.parse().ok())
+            .ok_or_else(table_changed)?;
+        if session.has_stale_names(id).await? {
             return Err(table_changed());
         }
 
@@ -74,6 +80,7 @@ impl LockedTable {
             projection,
             from,
             key,
+            pages,
         })
     }
 

@@ -10,7 +10,8 @@ use hermod_sdk::{Batch, ConnectorError, ErrorKind};
 
 use super::SqlBatchWrite;
 use crate::sink::{
-    backend::store::SqlSinkConnection, model::error::SqlTransactionError,
+    backend::store::SqlSinkConnection,
+    model::{error::SqlTransactionError, step::SqlWriteStep},
     tables::catalog::ResolvedTableMapping,
 };
 
@@ -18,6 +19,16 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
     /// Fails with `NeedsFallback` if a table was altered, and removes it from the catalog.
     pub(super) async fn check_definitions(
         &mut self,
+        batch: &Batch,
+        mappings: &[ResolvedTableMapping],
+    ) -> Result<(), SqlTransactionError> {
+        self.apply_and_check(&[], batch, mappings).await
+    }
+
+    /// Runs the last steps of a transaction, and then [checks](Self::check_definitions) its tables.
+    pub(super) async fn apply_and_check(
+        &mut self,
+        steps: &[SqlWriteStep<'_>],
         batch: &Batch,
         mappings: &[ResolvedTableMapping],
     ) -> Result<(), SqlTransactionError> {
@@ -34,7 +45,11 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         }
 
         let tables: Vec<_> = distinct.values().map(|mapping| &*mapping.table).collect();
-        for hash in self.store.definition_hashes(&tables).await? {
+        let hashes = match steps {
+            [] => self.store.definition_hashes(&tables),
+            _ => self.store.apply_and_hash_definitions(steps, &tables),
+        };
+        for hash in hashes.await? {
             distinct.remove(&hash);
         }
         if distinct.is_empty() {

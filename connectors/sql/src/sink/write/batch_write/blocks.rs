@@ -27,6 +27,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             return Ok(BlockWriteResult::Declined);
         }
 
+        self.tables(batch).survey(&batch.records).await?;
         let mappings = resolve_tables(self.tables(batch), &batch.records).await?;
         let Some(Ok(Some(mapping))) = mappings.first() else {
             return Ok(BlockWriteResult::Declined);

@@ -31,6 +31,13 @@ pub(super) async fn resolve_tables<S: SqlSinkConnection>(
                 mappings.push(mappings[index - 1].clone());
                 continue;
             }
+            if record.message.table_event().is_some()
+                && tables.catalog.deferred_events.contains(&record.seq)
+            {
+                mappings.push(Ok(None));
+                continue;
+            }
+
             let is_first = record.seq == records[0].seq;
             let Some(mapping) = tables.resolve(&record.message, is_first).await? else {
                 // Records that share a sequence number are never split.

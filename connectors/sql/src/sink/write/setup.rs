@@ -1,0 +1,30 @@
+//! What all connections of an open sink share.
+
+use std::time::Duration;
+
+use hermod_sdk::{ConnectorError, ErrorKind, SinkContext};
+
+use crate::sink::{
+    backend::origins::COPY_SINK_ID,
+    model::config::{SqlDialect, SqlWriteSettings},
+};
+
+pub(super) struct SqlSinkSetup<D> {
+    pub(super) database: D,
+    pub(super) settings: SqlWriteSettings,
+    pub(super) cx: SinkContext,
+    /// The time limit of one operation.
+    pub(super) limit: Duration,
+}
+
+impl<D> SqlSinkSetup<D> {
+    /// Returns whether the sink uses its [queue](super::definition_queue). SQLite has only one writer.
+    pub(super) fn defers_definitions(&self) -> bool {
+        self.cx.sink == COPY_SINK_ID && self.settings.dialect != SqlDialect::Sqlite
+    }
+}
+
+pub(super) fn timed_out(operation: &str, limit: Duration) -> ConnectorError {
+    let message = format!("{operation} timed out after {} ms", limit.as_millis());
+    ConnectorError::new(ErrorKind::Unavailable, message)
+}
