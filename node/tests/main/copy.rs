@@ -3,7 +3,9 @@
 mod background;
 mod clickhouse;
 mod cutover;
+mod distance;
 mod existing_tables;
+mod indexes;
 mod keys;
 mod ownership;
 mod poolers;

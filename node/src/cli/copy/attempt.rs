@@ -11,7 +11,7 @@ use super::{
     endpoint::{CopyEndpoint, CopySide, FileLayout, partial_path},
     error::{ConnectorResult, FOREIGN_ROWS_HINT, refused},
     guard::TargetGuard,
-    ownership::{Entitlement, OwnershipError, TableOwnership},
+    ownership::{Entitlement, TableOwnership},
     preflight, readable,
     report::{self, CopyCheck, CopyVerdict},
     request::CopyRequest,
@@ -159,14 +159,9 @@ impl CopyAttempt {
             Entitlement::RecordedOrigin
         })?;
 
-        let mut foreign = Vec::new();
-        for table in occupied {
-            match ownership.check(&table.source).await {
-                Ok(()) => {}
-                Err(OwnershipError::Foreign { table }) => foreign.push(table),
-                Err(OwnershipError::Target(error)) => return Err(error).at_target(),
-            }
-        }
+        let sources: Vec<_> = occupied.iter().map(|table| &table.source).collect();
+        let foreign = ownership.find_foreign(&sources).await.at_target()?;
+        let foreign: Vec<_> = foreign.into_iter().map(|table| table.name).collect();
         if !foreign.is_empty() {
             let message = format!(
                 "nothing was copied, because `{}` already has rows in `{}` that this copy did not write",
@@ -339,6 +334,7 @@ impl CopyAttempt {
         {
             // Another client may have changed a finished table while the others were copied.
             transfer::unless_interrupted(guard.check_all()).await?;
+            transfer::finish_tables(guard).await?;
         }
         // A file must not be replaced by one that lacks its table.
         if summary.is_complete && (request.to.is_database() || summary.omissions().next().is_none())

@@ -25,9 +25,9 @@ use tokio::{
 };
 
 use super::{
-    error::{FOREIGN_ROWS_HINT, failed},
+    error::{ConnectorResult, FOREIGN_ROWS_HINT, failed},
     ownership::{OwnershipError, TableOwnership},
-    table_write::{TableWrite, split_at_snapshots},
+    table_write::{SnapshotSpan, TableWrite, part_of, snapshot_spans},
 };
 use crate::error::CommandError;
 
@@ -36,6 +36,9 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long closing the claims may delay the exit. One that stays open is still true.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Maximum number of snapshots in one transaction, which holds a few locks for each.
+const COMBINED_TABLES_MAX: usize = 128;
 
 /// Guards the target database of one run.
 pub(super) struct TargetGuard {
@@ -80,6 +83,12 @@ impl TargetGuard {
             .check_all()
             .await
             .map_err(|error| failed(self.to_sink_error(error).report()))
+    }
+
+    /// Adds the indexes and defaults that the sink has left. It must have stopped.
+    pub(super) async fn finish_tables(&self) -> Result<(), CommandError> {
+        let mut ownership = self.ownership.lock().await;
+        ownership.finish_tables().await.at_target()
     }
 
     /// Returns whether a check has found a table emptied by somebody else.
@@ -208,19 +217,49 @@ struct GuardedSink {
 }
 
 impl GuardedSink {
-    async fn write_part(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+    /// Writes as many of the spans, which begin at the record `start`, as can share a transaction.
+    /// Returns their number.
+    async fn write_part(
+        &mut self,
+        batch: &Batch,
+        start: usize,
+        spans: &[SnapshotSpan<'_>],
+    ) -> Result<(usize, SinkWriteResult), ConnectorError> {
         let guard = self.guard.clone();
         let mut ownership = guard.ownership.lock().await;
-        let writes = TableWrite::of(batch);
+        let mut count = self.count_combinable(&ownership, spans);
+        ownership
+            .check_before(&TableWrite::of(&batch.records[start..spans[count - 1].end]))
+            .await
+            .map_err(|error| guard.to_sink_error(error))?;
+        // The check may have found that some of the tables exist.
+        count = self.count_combinable(&ownership, &spans[..count]);
+
+        let part = part_of(batch, start..spans[count - 1].end);
+        let writes = TableWrite::of(&part.records);
         ownership
             .begin_write(&writes)
             .await
             .map_err(|error| guard.to_sink_error(error))?;
 
-        let result = self.inner.write(batch).await;
+        let result = self.inner.write(&part).await;
         let is_written = result.as_ref().map(|_| true).map_err(ConnectorError::kind);
         self.end_write(&mut ownership, &writes, is_written).await;
-        result
+        Ok((count, result?))
+    }
+
+    fn count_combinable(&self, ownership: &TableOwnership, spans: &[SnapshotSpan<'_>]) -> usize {
+        if self.has_single_writer {
+            return spans.len();
+        }
+
+        let sources: Vec<_> = spans
+            .iter()
+            .take(COMBINED_TABLES_MAX)
+            .take_while(|span| !span.is_mixed)
+            .map(|span| span.source)
+            .collect();
+        ownership.count_combinable(&sources).max(1)
     }
 
     /// Prints what a write has altered, and records whether it has written its rows.
@@ -251,13 +290,12 @@ impl GuardedSink {
 #[async_trait]
 impl Sink for GuardedSink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        if self.has_single_writer {
-            return self.write_part(batch).await;
-        }
-
+        let spans = snapshot_spans(batch);
+        let mut spans = &spans[..];
         let mut written = 0;
-        for part in split_at_snapshots(batch) {
-            if let SinkWriteResult::Each(of_part) = self.write_part(&part).await? {
+        while !spans.is_empty() {
+            let (count, result) = self.write_part(batch, written, spans).await?;
+            if let SinkWriteResult::Each(of_part) = result {
                 // I3: the sink's offset must not pass a row before its dead letter is durable.
                 let rest = RecordOutcome::Retry {
                     reason: "an earlier message was not written".to_owned(),
@@ -268,7 +306,8 @@ impl Sink for GuardedSink {
                 outcomes.resize(batch.records.len(), rest);
                 return Ok(SinkWriteResult::Each(outcomes));
             }
-            written += part.records.len();
+            written = spans[count - 1].end;
+            spans = &spans[count..];
         }
         Ok(SinkWriteResult::All)
     }
@@ -280,7 +319,11 @@ impl Sink for GuardedSink {
     ) -> Result<BlockWriteResult, ConnectorError> {
         let guard = self.guard.clone();
         let mut ownership = guard.ownership.lock().await;
-        let writes = TableWrite::of(batch);
+        let writes = TableWrite::of(&batch.records);
+        ownership
+            .check_before(&writes)
+            .await
+            .map_err(|error| guard.to_sink_error(error))?;
         ownership
             .begin_write(&writes)
             .await

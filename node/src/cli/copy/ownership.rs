@@ -5,7 +5,7 @@
 //! that takes a small share of the time.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, HashSet},
     time::{Duration, Instant},
 };
 
@@ -33,6 +33,9 @@ const LOAD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// After this long without a check, a table takes precedence over busier ones.
 const CHECK_OVERDUE: Duration = Duration::from_secs(10);
 
+/// I9: number of tables whose samples are read together.
+const SAMPLED_TABLES_MAX: usize = 32;
+
 /// An idle connection is replaced after this long, because the server may have closed it.
 const IDLE_MAX: Duration = Duration::from_secs(20);
 
@@ -43,6 +46,13 @@ pub(super) enum OwnershipError {
     Foreign { table: String },
     #[error("{}", .0.report())]
     Target(#[from] ConnectorError),
+}
+
+/// A target table with rows that the copy did not write.
+pub(super) struct ForeignTable {
+    /// The qualified name of its source table.
+    source: Text,
+    pub(super) name: String,
 }
 
 /// What, besides a claim of this run, entitles a copy to a table that has rows.
@@ -81,6 +91,8 @@ pub(super) struct TableOwnership {
 #[derive(Clone)]
 struct OwnedTable {
     source: Message,
+    /// The name of its target at the last check, in lower case.
+    target_name: String,
     claim: TableClaim,
     /// The claim that the target has.
     stored: TableClaim,
@@ -97,6 +109,10 @@ struct OwnedTable {
 }
 
 impl OwnedTable {
+    fn is_saved(&self) -> bool {
+        self.claim == self.stored
+    }
+
     fn may_lack_witnesses(&self) -> bool {
         self.claim.state == ClaimState::Changing
             || self.changed >= self.claim.witnesses.len().max(1)
@@ -118,20 +134,52 @@ impl TableOwnership {
         }
     }
 
-    /// Fails unless the copy may write to a source table's target. Changes nothing in the target.
-    pub(super) async fn check(&mut self, source: &Message) -> Result<(), OwnershipError> {
-        let name = source.qualified_table();
-        let mut store = self.connect().await?;
-        let sample = store.sample(source, WITNESSES_MAX).await?;
-        let mut table = match self.tables.get(&name) {
-            Some(table) => table.clone(),
-            None => self.load(&mut *store, source).await?,
-        };
-        self.store = Some((store, Instant::now()));
+    /// Returns the targets of these source tables that the copy may not write to. Changes nothing in
+    /// the target.
+    pub(super) async fn find_foreign(
+        &mut self,
+        sources: &[&Message],
+    ) -> Result<Vec<ForeignTable>, ConnectorError> {
+        let mut foreign = Vec::new();
+        for group in sources.chunks(SAMPLED_TABLES_MAX) {
+            let mut store = self.connect().await?;
+            let samples = store.sample_all(group, WITNESSES_MAX).await?;
+            let mut tables = Vec::with_capacity(group.len());
+            for source in group {
+                tables.push(match self.tables.get(&source.qualified_table()) {
+                    Some(table) => table.clone(),
+                    None => self.load(&mut *store, source).await?,
+                });
+            }
+            self.store = Some((store, Instant::now()));
 
+            for (table, sample) in tables.into_iter().zip(samples) {
+                foreign.extend(self.judge(table, sample).await?);
+            }
+        }
+        Ok(foreign)
+    }
+
+    /// Fails unless the copy may write to the targets of these source tables.
+    async fn check(&mut self, sources: &[&Message]) -> Result<(), OwnershipError> {
+        ensure_none(self.find_foreign(sources).await?)
+    }
+
+    /// Takes a sample as a table's new witnesses, unless it shows that the table is somebody else's.
+    async fn judge(
+        &mut self,
+        mut table: OwnedTable,
+        sample: TableSample,
+    ) -> Result<Option<ForeignTable>, ConnectorError> {
+        let name = table.source.qualified_table();
         if self.entitlement != Entitlement::Append && !table.may_lack_witnesses() {
             if !sample.rows.is_empty() {
-                ensure_own(&self.plan, &table, &sample).await?;
+                if !is_own(&self.plan, &table, &sample).await? {
+                    return Ok(Some(ForeignTable {
+                        source: name,
+                        name: sample.name,
+                    }));
+                }
             } else if !table.claim.witnesses.is_empty() {
                 tracing::warn!("`{}` was emptied or dropped by another client", sample.name);
                 self.has_lost_rows = true;
@@ -148,20 +196,60 @@ impl TableOwnership {
         table.checked_at = table.checked_at.map(|_| Instant::now());
         table.cascades = sample.cascades;
         table.has_parents = sample.has_parents;
+        table.target_name = sample.name.to_lowercase();
         table.columns = sample.columns;
         self.tables.insert(name, table);
-        Ok(())
+        Ok(None)
     }
 
-    /// Fails unless the copy may write a batch, and stores the claims that will hold meanwhile.
+    /// Returns how many of these source tables, from the first on, can share a write. That takes
+    /// tables that the copy creates, since only they have no triggers that could delay the rest, and
+    /// distinct names, since the sink would otherwise choose one that was not checked. A table that
+    /// was never checked is assumed to qualify.
+    pub(super) fn count_combinable(&self, sources: &[&Message]) -> usize {
+        let mut names = HashSet::new();
+        sources
+            .iter()
+            .map(|source| self.tables.get(&source.qualified_table()))
+            .take_while(|table| {
+                table.is_none_or(|table| table.claim.is_created && names.insert(&table.target_name))
+            })
+            .count()
+    }
+
+    /// Fails unless the copy may write to a batch's tables, as far as a check is due.
+    pub(super) async fn check_before(
+        &mut self,
+        writes: &[TableWrite<'_>],
+    ) -> Result<(), OwnershipError> {
+        let mut required = Vec::new();
+        let mut optional = Vec::new();
+        for write in writes {
+            // Anybody may have filled a table that was empty.
+            let checked_at = self
+                .tables
+                .get(&write.source.qualified_table())
+                .filter(|table| {
+                    !write.affects_all_rows
+                        && (!table.claim.witnesses.is_empty() || table.may_lack_witnesses())
+                })
+                .and_then(|table| table.checked_at);
+            match checked_at {
+                None => required.push(write.source),
+                Some(time) if write.is_load() && time.elapsed() < LOAD_CHECK_INTERVAL => {}
+                Some(_) => optional.push(write.source),
+            }
+        }
+
+        self.check_within_budget(&optional).await?;
+        self.check(&required).await
+    }
+
+    /// Stores the claims that will hold during a write, whose tables have just been checked.
     pub(super) async fn begin_write(
         &mut self,
         writes: &[TableWrite<'_>],
     ) -> Result<(), OwnershipError> {
-        for write in writes {
-            self.check_if_due(write).await?;
-        }
-
         for write in writes {
             let Some(table) = self.tables.get_mut(&write.source.qualified_table()) else {
                 continue;
@@ -226,9 +314,7 @@ impl TableOwnership {
             }
         }
 
-        for source in filled {
-            self.check(source).await?;
-        }
+        self.check(&filled).await?;
         self.renew().await
     }
 
@@ -250,11 +336,10 @@ impl TableOwnership {
         }
 
         let has_cascaded = self.has_cascaded;
-        for source in self
-            .idle_tables(|table| table.may_lack_witnesses() && !(has_cascaded && table.has_parents))
-        {
-            self.check_within_budget(&source).await?;
-        }
+        let due = self.idle_tables(|table| {
+            table.may_lack_witnesses() && !(has_cascaded && table.has_parents)
+        });
+        self.check_within_budget(&Vec::from_iter(&due)).await?;
         Ok(self.save().await?)
     }
 
@@ -267,10 +352,8 @@ impl TableOwnership {
     pub(super) async fn check_all(&mut self) -> Result<(), OwnershipError> {
         // The target may have been restarted.
         self.store = None;
-        for source in self.idle_tables(|_| true) {
-            self.check(&source).await?;
-        }
-        Ok(())
+        let sources = self.idle_tables(|_| true);
+        self.check(&Vec::from_iter(&sources)).await
     }
 
     /// Records the state in which a run leaves its tables. The sink must have stopped.
@@ -282,43 +365,50 @@ impl TableOwnership {
         self.store = None;
         self.has_cascaded &= self.tables.values().any(|table| table.is_being_written);
 
-        let mut result = Ok(());
-        for source in self.idle_tables(|_| true) {
-            match self.check(&source).await {
-                Ok(()) => {
-                    if let Some(table) = self.tables.get_mut(&source.qualified_table()) {
-                        table.claim.state = ClaimState::Closed;
-                    }
-                    self.save().await?;
+        // Group by group, because the caller may not wait for all of them.
+        let mut foreign = Vec::new();
+        for group in self.idle_tables(|_| true).chunks(SAMPLED_TABLES_MAX) {
+            foreign.extend(self.find_foreign(&Vec::from_iter(group)).await?);
+            for name in group.iter().map(Message::qualified_table) {
+                if foreign.iter().all(|table| table.source != name)
+                    && let Some(table) = self.tables.get_mut(&name)
+                {
+                    table.claim.state = ClaimState::Closed;
                 }
-                Err(error @ OwnershipError::Foreign { .. }) => result = Err(error),
-                Err(error) => return Err(error),
             }
+            self.save().await?;
         }
-        result
+        ensure_none(foreign)
+    }
+
+    /// Adds the indexes and defaults that the sink has left. It must have stopped.
+    pub(super) async fn finish_tables(&mut self) -> Result<(), ConnectorError> {
+        self.connect().await?.finish_tables().await
     }
 
     /// Stores the claims that have changed.
     pub(super) async fn save(&mut self) -> Result<(), ConnectorError> {
-        let mut unsaved = Vec::new();
-        for (name, table) in &mut self.tables {
+        for table in self.tables.values_mut() {
             if self.has_cascaded && table.has_parents && !table.claim.witnesses.is_empty() {
                 table.claim.state = ClaimState::Changing;
             }
-            if table.claim != table.stored {
-                unsaved.push(name.clone());
-            }
+        }
+        if self.tables.values().all(OwnedTable::is_saved) {
+            return Ok(());
         }
 
-        for name in unsaved {
-            let mut store = self.connect().await?;
-            if let Some(table) = self.tables.get_mut(&name) {
-                store
-                    .save(&table.source, &json!(table.claim).to_string())
-                    .await?;
-                table.stored.clone_from(&table.claim);
-            }
-            self.store = Some((store, Instant::now()));
+        let mut store = self.connect().await?;
+        let claims: Vec<_> = self
+            .tables
+            .values()
+            .filter(|table| !table.is_saved())
+            .map(|table| (&table.source, json!(table.claim).to_string()))
+            .collect();
+        store.save_all(&claims).await?;
+        self.store = Some((store, Instant::now()));
+
+        for table in self.tables.values_mut().filter(|table| !table.is_saved()) {
+            table.stored.clone_from(&table.claim);
         }
         Ok(())
     }
@@ -331,43 +421,38 @@ impl TableOwnership {
             .collect()
     }
 
-    async fn check_if_due(&mut self, write: &TableWrite<'_>) -> Result<(), OwnershipError> {
-        // Anybody may have filled a table that was empty.
-        let checked_at = self
-            .tables
-            .get(&write.source.qualified_table())
-            .filter(|table| {
-                !write.affects_all_rows
-                    && (!table.claim.witnesses.is_empty() || table.may_lack_witnesses())
-            })
-            .and_then(|table| table.checked_at);
-        match checked_at {
-            None => self.check(write.source).await,
-            Some(time) if write.is_load() && time.elapsed() < LOAD_CHECK_INTERVAL => Ok(()),
-            Some(_) => self.check_within_budget(write.source).await,
+    async fn check_within_budget(&mut self, sources: &[&Message]) -> Result<(), OwnershipError> {
+        for group in sources.chunks(SAMPLED_TABLES_MAX) {
+            let start = Instant::now();
+            let affordable: Vec<_> = group
+                .iter()
+                .copied()
+                .filter(|source| {
+                    self.budget_spent_until <= start + self.burst(source) * CHECK_SHARE
+                })
+                .collect();
+            if affordable.is_empty() {
+                continue;
+            }
+
+            self.check(&affordable).await?;
+            self.budget_spent_until =
+                self.budget_spent_until.max(start) + start.elapsed() * CHECK_SHARE;
         }
+        Ok(())
     }
 
-    async fn check_within_budget(&mut self, source: &Message) -> Result<(), OwnershipError> {
+    fn burst(&self, source: &Message) -> Duration {
         let is_overdue = self
             .tables
             .get(&source.qualified_table())
             .and_then(|table| table.checked_at)
             .is_none_or(|time| time.elapsed() >= CHECK_OVERDUE);
-        let burst = if is_overdue {
+        if is_overdue {
             2 * CHECK_BURST
         } else {
             CHECK_BURST
-        };
-        let start = Instant::now();
-        if self.budget_spent_until > start + burst * CHECK_SHARE {
-            return Ok(());
         }
-
-        self.check(source).await?;
-        self.budget_spent_until =
-            self.budget_spent_until.max(start) + start.elapsed() * CHECK_SHARE;
-        Ok(())
     }
 
     /// Takes the connection, which is put back only after a call that has succeeded.
@@ -409,6 +494,7 @@ impl TableOwnership {
 
         Ok(OwnedTable {
             source,
+            target_name: String::new(),
             claim,
             stored,
             witness_keys: WitnessKeys::default(),
@@ -422,22 +508,23 @@ impl TableOwnership {
     }
 }
 
-async fn ensure_own(
+fn ensure_none(foreign: Vec<ForeignTable>) -> Result<(), OwnershipError> {
+    match foreign.into_iter().next() {
+        Some(table) => Err(OwnershipError::Foreign { table: table.name }),
+        None => Ok(()),
+    }
+}
+
+async fn is_own(
     plan: &WorkflowPlan,
     table: &OwnedTable,
     sample: &TableSample,
-) -> Result<(), OwnershipError> {
-    let is_own = match table.claim.judge(sample) {
-        SampleVerdict::Own => true,
-        SampleVerdict::Foreign => false,
+) -> Result<bool, ConnectorError> {
+    match table.claim.judge(sample) {
+        SampleVerdict::Own => Ok(true),
+        SampleVerdict::Foreign => Ok(false),
         SampleVerdict::Undecided => {
-            target::has_claimed_row(plan, &table.source, &table.claim).await?
+            target::has_claimed_row(plan, &table.source, &table.claim).await
         }
-    };
-    if is_own {
-        return Ok(());
     }
-    Err(OwnershipError::Foreign {
-        table: sample.name.clone(),
-    })
 }

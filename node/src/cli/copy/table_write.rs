@@ -1,9 +1,9 @@
 //! What a batch is about to do to each of its tables.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, ops::Range};
 
 use hermod_connectors::internal::expand_block;
-use hermod_sdk::{Batch, Column, Message, Operation, TableEvent};
+use hermod_sdk::{Batch, Column, Message, Operation, SinkRecord, TableEvent};
 
 use super::claim::expected_values;
 
@@ -26,9 +26,9 @@ pub(super) struct TableWrite<'a> {
 }
 
 impl<'a> TableWrite<'a> {
-    pub(super) fn of(batch: &'a Batch) -> Vec<Self> {
+    pub(super) fn of(records: &'a [SinkRecord]) -> Vec<Self> {
         let mut writes: Vec<Self> = Vec::new();
-        for message in batch.records.iter().map(|record| &record.message) {
+        for message in records.iter().map(|record| &record.message) {
             let index = writes
                 .iter()
                 .rposition(|write| write.source.has_same_table(message))
@@ -83,60 +83,76 @@ impl<'a> TableWrite<'a> {
     }
 }
 
-/// Splits a batch where the snapshot of another of a server's tables begins, so that no other
-/// table's slow write comes between the check of that table and its first rows.
-pub(super) fn split_at_snapshots(batch: &Batch) -> Vec<Cow<'_, Batch>> {
-    let records = &batch.records;
-    let mut tables: Vec<&Message> = Vec::new();
-    let mut ends = Vec::new();
-    for (index, record) in records.iter().enumerate() {
-        let message = &record.message;
-        if is_server_snapshot(message)
-            && !tables
-                .iter()
-                .rev()
-                .any(|table| table.has_same_table(message))
-        {
-            tables.push(message);
-            if index > 0 && records[index - 1].seq < record.seq {
-                ends.push(index);
-            }
-        }
-    }
-    if ends.is_empty() {
-        return vec![Cow::Borrowed(batch)];
-    }
-
-    let mut parts = Vec::new();
-    let mut start = 0;
-    for end in ends.into_iter().chain([records.len()]) {
-        let part = &records[start..end];
-        let mut token = batch.token.clone();
-        if end < records.len() {
-            token.last = records[end - 1].seq;
-            token.position = part
-                .iter()
-                .rev()
-                .find_map(|record| record.message.position.clone());
-        }
-        parts.push(Cow::Owned(Batch {
-            records: part.to_vec(),
-            token,
-        }));
-        start = end;
-    }
-    parts
+/// Records of a batch that belong to one snapshot, and whatever follows until the next begins.
+pub(super) struct SnapshotSpan<'a> {
+    /// The first message.
+    pub(super) source: &'a Message,
+    /// The index of the record after the last.
+    pub(super) end: usize,
+    /// Whether it has messages of other tables too.
+    pub(super) is_mixed: bool,
 }
 
-/// The rows of a SQLite file stay together, because the target checks their foreign keys.
-fn is_server_snapshot(message: &Message) -> bool {
+/// Divides a batch where the snapshot of another of a server's tables begins, so that no other
+/// table's slow write need come between the check of that table and its first rows.
+pub(super) fn snapshot_spans(batch: &Batch) -> Vec<SnapshotSpan<'_>> {
+    let records = &batch.records;
+    let mut spans: Vec<SnapshotSpan<'_>> = Vec::new();
+    let mut started: Vec<&Message> = Vec::new();
+    for (index, record) in records.iter().enumerate() {
+        let message = &record.message;
+        let begins =
+            begins_table(message) && !started.iter().rev().any(|it| it.has_same_table(message));
+        if begins {
+            started.push(message);
+        }
+
+        match spans.last_mut() {
+            Some(span) if !begins || records[index - 1].seq == record.seq => {
+                span.end = index + 1;
+                span.is_mixed |= !span.source.has_same_table(message);
+            }
+            _ => spans.push(SnapshotSpan {
+                source: message,
+                end: index + 1,
+                is_mixed: false,
+            }),
+        }
+    }
+    spans
+}
+
+/// Returns some of a batch's records as a batch.
+pub(super) fn part_of(batch: &Batch, range: Range<usize>) -> Cow<'_, Batch> {
+    if range.len() == batch.records.len() {
+        return Cow::Borrowed(batch);
+    }
+
+    let mut token = batch.token.clone();
+    let is_last = range.end == batch.records.len();
+    let records = &batch.records[range];
+    if let Some(last) = records.last().filter(|_| !is_last) {
+        token.last = last.seq;
+        token.position = records
+            .iter()
+            .rev()
+            .find_map(|record| record.message.position.clone());
+    }
+    Cow::Owned(Batch {
+        records: records.to_vec(),
+        token,
+    })
+}
+
+/// The rows of a SQLite file stay together, because the target checks their foreign keys. An empty
+/// table begins with the event that describes it.
+fn begins_table(message: &Message) -> bool {
     message.is_from_database_server()
-        && (message.operation == Operation::Snapshot
-            || matches!(
-                message.table_event(),
-                Some(TableEvent::Truncate {
-                    before_snapshot: true,
-                    ..
-                })
-            ))
+        && match message.table_event() {
+            Some(TableEvent::Truncate {
+                before_snapshot, ..
+            }) => *before_snapshot,
+            Some(TableEvent::SchemaChange { changes, .. }) => changes.is_empty(),
+            _ => message.operation == Operation::Snapshot,
+        }
 }

@@ -30,9 +30,13 @@ pub(super) async fn occupied(
     plan: &WorkflowPlan,
     tables: &[Message],
 ) -> Result<Vec<OccupiedTable>, CommandError> {
+    let targets = tables_of(plan).at_target()?;
+    let may_exist = targets.may_exist(&plan.id, &plan.sinks[0].id, tables);
+    let may_exist = may_exist.await.at_target()?;
+
     let mut occupied = Vec::new();
-    for source in tables {
-        let target = open(plan, source, &[]).await.at_target()?;
+    for (source, _) in tables.iter().zip(may_exist).filter(|(_, exists)| *exists) {
+        let target = open_in(&*targets, plan, source, &[]).await.at_target()?;
         if let Some(mut scan) = target.scan
             && count_up_to(&mut *scan, 1).await.at_target()? > 0
         {
@@ -50,9 +54,10 @@ pub(super) async fn missing(
     plan: &WorkflowPlan,
     tables: &[Message],
 ) -> Result<Vec<String>, CommandError> {
+    let targets = tables_of(plan).at_target()?;
     let mut missing = Vec::new();
     for source in tables {
-        let target = open(plan, source, &[]).await.at_target()?;
+        let target = open_in(&*targets, plan, source, &[]).await.at_target()?;
         if target.scan.is_none() {
             missing.push(target.name);
         }
@@ -62,9 +67,14 @@ pub(super) async fn missing(
 
 /// Returns the number of rows in the targets of `tables`.
 pub(super) async fn count(plan: &WorkflowPlan, tables: &[Message]) -> Result<u64, CommandError> {
+    let targets = tables_of(plan).at_target()?;
     let mut rows = 0;
     for source in tables {
-        if let Some(mut scan) = open(plan, source, &[]).await.at_target()?.scan {
+        if let Some(mut scan) = open_in(&*targets, plan, source, &[])
+            .await
+            .at_target()?
+            .scan
+        {
             rows += count_up_to(&mut *scan, usize::MAX).await.at_target()?;
         }
     }
@@ -262,7 +272,17 @@ async fn open(
     message: &Message,
     fields: &[Column],
 ) -> Result<TargetTable, ConnectorError> {
-    tables_of(plan)?
+    open_in(&*tables_of(plan)?, plan, message, fields).await
+}
+
+/// Opens one of several tables, which share the connections of `targets`.
+async fn open_in(
+    targets: &dyn TableTarget,
+    plan: &WorkflowPlan,
+    message: &Message,
+    fields: &[Column],
+) -> Result<TargetTable, ConnectorError> {
+    targets
         .open(TargetRequest {
             workflow: &plan.id,
             sink: &plan.sinks[0].id,

@@ -153,10 +153,28 @@ fn ended_early(outcome: WorkflowOutcome) -> CommandError {
 pub(super) async fn unless_interrupted<T>(
     work: impl Future<Output = Result<T, CommandError>>,
 ) -> Result<T, CommandError> {
+    until_signal(
+        work,
+        "the copy is complete, but its verification was interrupted",
+    )
+    .await
+}
+
+/// Builds the indexes that an interruption has left unfinished.
+pub(super) async fn finish_tables(guard: &TargetGuard) -> Result<(), CommandError> {
+    let message = "the rows are copied, but not all indexes are built; to resume, run the command \
+                   again without `--replace`";
+    until_signal(guard.finish_tables(), message).await
+}
+
+async fn until_signal<T>(
+    work: impl Future<Output = Result<T, CommandError>>,
+    interrupted: &str,
+) -> Result<T, CommandError> {
     let mut signals = SignalListener::new().map_err(failed)?;
     tokio::select! {
         result = work => result,
-        _ = signals.next() => Err(failed("the copy is complete, but its verification was interrupted")),
+        _ = signals.next() => Err(failed(interrupted)),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{
     fs::{self, File},
     path::PathBuf,
-    process::Child,
+    process::{Child, ExitStatus},
 };
 
 use hermod_testkit::wait_for;
@@ -56,6 +56,10 @@ impl RunningCopy {
     pub(super) fn end(mut self, exit_code: i32, expected: &str) {
         self.wait_for_text(expected);
         assert_eq!(self.process.wait().unwrap().code(), Some(exit_code));
+    }
+
+    pub(super) fn exit_status(&mut self) -> Option<ExitStatus> {
+        self.process.try_wait().unwrap()
     }
 
     /// Waits for the copy to end, without a time limit.

@@ -1,0 +1,108 @@
+//! The indexes and defaults of the tables that a copy creates.
+
+use hermod_testkit::{PostgresTestServer, ScopedTestDatabase, wait_for};
+use rustix::process::Signal;
+
+use super::CopyDirectory;
+
+type Database = ScopedTestDatabase<'static, PostgresTestServer>;
+
+const INDEXES: &str = "SELECT count(*) FROM pg_indexes WHERE indexname LIKE '%\\_n'";
+
+const WAITING_BUILDS: &str = "FROM pg_stat_activity WHERE datname = current_database() AND wait_event IN ('PgSleep', 'advisory')";
+
+/// Returns a source with two tables, and a target that builds no index until `gate` has a row.
+fn gated_sides() -> (Database, Database) {
+    let source = PostgresTestServer::shared().database();
+    for table in ["a", "b"] {
+        source.sql(&format!(
+            "CREATE TABLE {table} (id serial PRIMARY KEY, n int); CREATE UNIQUE INDEX {table}_n ON {table} (n); \
+             INSERT INTO {table} (n) SELECT generate_series(1, 10000)"
+        ));
+    }
+
+    let target = PostgresTestServer::shared().database();
+    target.sql(
+        "CREATE TABLE gate (); CREATE FUNCTION wait() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN \
+         WHILE NOT EXISTS (SELECT FROM public.gate) LOOP PERFORM pg_sleep(0.05); END LOOP; END $$; \
+         CREATE EVENT TRIGGER wait ON ddl_command_start WHEN TAG IN ('CREATE INDEX') EXECUTE FUNCTION wait()",
+    );
+    (source, target)
+}
+
+fn wait_for_all_rows_and_a_build(target: &Database) {
+    wait_for("the second table's rows", || {
+        target.sql("SELECT to_regclass('b') IS NOT NULL") == "t"
+            && target.sql("SELECT count(*) FROM b") == "10000"
+    });
+    wait_for("the first table's index", || {
+        target.sql(&format!("SELECT count(*) {WAITING_BUILDS}")) == "1"
+    });
+    assert_eq!(target.sql(INDEXES), "0");
+}
+
+fn assert_complete(target: &Database) {
+    assert_eq!(target.sql(INDEXES), "2");
+    let all = "SELECT count(*) FROM pg_indexes WHERE tablename IN ('a', 'b')";
+    assert_eq!(target.sql(all), "4");
+
+    target.sql("INSERT INTO a DEFAULT VALUES");
+    assert_eq!(target.sql("SELECT max(id) FROM a"), "10001");
+}
+
+#[test]
+fn next_table_loads_while_an_index_is_built_and_the_copy_waits_for_it() {
+    let (source, target) = gated_sides();
+    let directory = CopyDirectory::new();
+
+    let copy = directory.start(&format!("{} {}", source.url(), target.url()));
+    wait_for_all_rows_and_a_build(&target);
+    target.sql("INSERT INTO gate DEFAULT VALUES");
+
+    copy.end(0, "20,000 delivered");
+    assert_complete(&target);
+}
+
+#[test]
+fn index_whose_build_was_killed_is_built_when_the_copy_resumes() {
+    let (source, target) = gated_sides();
+    let sides = format!("{} {}", source.url(), target.url());
+    let directory = CopyDirectory::new();
+
+    let copy = directory.start(&sides);
+    wait_for_all_rows_and_a_build(&target);
+    drop(copy);
+    target.sql(&format!(
+        "SELECT pg_terminate_backend(pid) {WAITING_BUILDS}"
+    ));
+    target.sql("INSERT INTO gate DEFAULT VALUES");
+
+    directory.copy(&sides, 0, "resuming");
+    assert_complete(&target);
+}
+
+#[test]
+fn interrupted_build_is_no_success_and_is_not_duplicated() {
+    let (source, target) = gated_sides();
+    let sides = format!("{} {}", source.url(), target.url());
+    let directory = CopyDirectory::new();
+
+    let mut copy = directory.start(&sides);
+    wait_for_all_rows_and_a_build(&target);
+    wait_for("the copy to stop", || {
+        copy.signal(Signal::INT);
+        copy.exit_status()
+    });
+    assert!(!copy.exit_status().unwrap().success());
+
+    // The server continues the build, and the one that replaces it has to wait.
+    let copy = directory.start(&sides);
+    wait_for("two builds", || {
+        let waiting = target.sql(&format!("SELECT count(*) {WAITING_BUILDS}"));
+        waiting.parse::<u32>().unwrap() >= 2
+    });
+    target.sql("INSERT INTO gate DEFAULT VALUES");
+
+    copy.end(0, "equal");
+    assert_complete(&target);
+}
