@@ -5,8 +5,6 @@
 //!
 //! [`ColumnKind`]: crate::ColumnKind
 
-use std::fmt::Write as _;
-
 use crate::civil_from_days;
 
 const NANOS_PER_SECOND: i128 = 1_000_000_000;
@@ -71,31 +69,42 @@ fn date_and_era(days: i64) -> (String, &'static str) {
         (year, "")
     };
     let mut date = String::with_capacity(TEXT_BYTES);
-    write!(date, "{year:04}-{month:02}-{day:02}").ok();
+    push_digits(&mut date, year.unsigned_abs(), 4);
+    for part in [month, day] {
+        date.push('-');
+        push_digits(&mut date, part.into(), 2);
+    }
     (date, era)
 }
 
 fn push_time(text: &mut String, nanos: i128) {
     let sign = if nanos < 0 { "-" } else { "" };
     let seconds = (nanos / NANOS_PER_SECOND).unsigned_abs() as u64;
-    write!(
-        text,
-        "{sign}{:02}:{:02}:{:02}",
-        seconds / 3600,
-        seconds / 60 % 60,
-        seconds % 60
-    )
-    .ok();
+    text.push_str(sign);
+    push_digits(text, seconds / 3600, 2);
+    for part in [seconds / 60 % 60, seconds % 60] {
+        text.push(':');
+        push_digits(text, part, 2);
+    }
     push_fraction(text, nanos);
 }
 
 /// Appends the fraction of a second with its point and without trailing zeros.
 fn push_fraction(text: &mut String, nanos: i128) {
-    let fraction = (nanos % NANOS_PER_SECOND).unsigned_abs() as u32;
+    let fraction = (nanos % NANOS_PER_SECOND).unsigned_abs() as u64;
     if fraction != 0 {
-        write!(text, ".{fraction:09}").ok();
+        text.push('.');
+        push_digits(text, fraction, 9);
         text.truncate(text.trim_end_matches('0').len());
     }
+}
+
+/// Appends a number with at least `width` digits, without the overhead of `write!`.
+fn push_digits(text: &mut String, number: u64, width: usize) {
+    if number >= 10 || width > 1 {
+        push_digits(text, number / 10, width.saturating_sub(1));
+    }
+    text.push(char::from(b'0' + (number % 10) as u8));
 }
 
 /// Parses a date into days since 1970-01-01. Returns `None` for `infinity` and zero dates.
