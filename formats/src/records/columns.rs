@@ -232,13 +232,16 @@ fn push_member(
 }
 
 fn push_string(object: &mut Vec<u8>, text: &str) {
-    let needs_no_escape = |byte: u8| byte >= 0x20 && byte != b'"' && byte != b'\\';
-    if text.bytes().all(needs_no_escape) {
+    // Without an early exit, the compiler can vectorize the loop.
+    let needs_escape = text.bytes().fold(false, |found, byte| {
+        found | matches!(byte, ..0x20 | b'"' | b'\\')
+    });
+    if needs_escape {
+        serde_json::to_writer(object, text).expect("writing a string to memory cannot fail");
+    } else {
         object.push(b'"');
         object.extend_from_slice(text.as_bytes());
         object.push(b'"');
-    } else {
-        object.extend_from_slice(serde_json::Value::from(text).to_string().as_bytes());
     }
 }
 

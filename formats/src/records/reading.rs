@@ -186,7 +186,10 @@ impl RecordParser {
     /// Records how steps must read the text of the last record.
     pub(crate) fn annotate(&self, metadata: &mut MessageMetadata) {
         if let Some(is_comma) = self.manner.decimal_comma {
-            metadata.set(MessageMetadata::DECIMAL_COMMA, is_comma.to_string());
+            metadata.set(
+                Text::from_static(MessageMetadata::DECIMAL_COMMA),
+                Text::from_static(if is_comma { "true" } else { "false" }),
+            );
         }
         if self.has_empty_field {
             metadata.set(
