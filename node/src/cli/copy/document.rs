@@ -58,6 +58,10 @@ pub(super) fn plan(
     if request.to.server_kind() != Some(ServerKind::Mongodb) {
         document["sink"]["id"] = COPY_SINK_ID.into();
     }
+    if request.loads_file() && !follow {
+        // With `delivered`, every row needs its own position, which is larger than most rows.
+        document["acknowledge"] = "durable".into();
+    }
     if let CopyEndpoint::File(path, _) = &request.to {
         document["sink"]["filename"] = json!(partial_path(path));
     }

@@ -79,6 +79,34 @@ fn replace_does_not_cascade_in_postgres_or_sqlite() {
 }
 
 #[test]
+fn killed_file_load_resumes_without_repeating_a_row() {
+    let target = PostgresTestServer::start();
+    target.psql(
+        "CREATE TABLE items (n bigint); CREATE TABLE gate (); \
+         CREATE FUNCTION wait() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
+         WHILE NOT EXISTS (SELECT FROM public.gate) LOOP PERFORM pg_sleep(0.05); END LOOP; \
+         RETURN NEW; END $$; \
+         CREATE TRIGGER wait BEFORE INSERT ON items FOR EACH ROW WHEN (NEW.n = 9000) \
+         EXECUTE FUNCTION wait()",
+    );
+    let directory = CopyDirectory::new();
+    let rows: Vec<_> = (1..=10_000).map(|n| n.to_string()).collect();
+    directory.write("items.csv", &format!("n\n{}\n", rows.join("\n")));
+    let sides = format!("items.csv {}", target.url());
+
+    let copy = directory.start(&sides);
+    wait_for("the first rows to arrive", || {
+        target.psql("SELECT count(*) FROM items").trim() != "0"
+    });
+    drop(copy);
+    target.psql("INSERT INTO gate DEFAULT VALUES");
+
+    directory.copy(&sides, 0, "resuming");
+    let counts = target.psql("SELECT count(*), count(DISTINCT n) FROM items");
+    assert_eq!(counts.trim(), "10000|10000");
+}
+
+#[test]
 fn i11_followed_copy_resumes_after_a_kill_and_drops_its_slot_on_request() {
     let source = PostgresTestServer::start_with(&[("wal_level", "logical")]);
     let target = PostgresTestServer::start();
