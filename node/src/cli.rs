@@ -322,8 +322,6 @@ fn configure(
 fn init(settings: &RawSettings) -> Result<(NodeConfig, LogRing), ConfigErrors> {
     let config = NodeConfig::new(settings)?;
     let logs = logging::start(&config);
-    #[cfg(target_os = "linux")]
-    crate::process::memory::start_trimming();
 
     for unknown in settings
         .unknown_variables

@@ -18,10 +18,7 @@ mod platform;
 mod process;
 mod single_workflow;
 
-/// Messages are allocated on one thread and freed on another, which mimalloc handles well.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 fn main() -> std::process::ExitCode {
+    process::allocator::configure();
     cli::main()
 }
