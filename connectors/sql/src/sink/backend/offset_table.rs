@@ -11,6 +11,9 @@ use hermod_sdk::{
 use super::origins::{FENCE_ROWS, OtherWriter, TableOriginSet};
 use crate::hex::decode_hex;
 
+/// Maximum size of the table states that one statement stores, unless it stores only one.
+const STATES_BYTES_MAX: usize = 64 << 10;
+
 /// A result row with every value as text.
 pub type SqlTextRow = Vec<Option<String>>;
 
@@ -27,11 +30,39 @@ pub trait SqlTextClient: Send {
     /// Runs a statement and returns its rows, if any.
     async fn query_as_text(&mut self, sql: &str) -> Result<Vec<SqlTextRow>, ConnectorError>;
 
+    /// Runs statements in order until one fails, and returns the rows of each. A client that can
+    /// sends them in one round trip.
+    async fn query_all_as_text(
+        &mut self,
+        statements: &[&str],
+    ) -> Result<Vec<Vec<SqlTextRow>>, ConnectorError> {
+        let mut results = Vec::with_capacity(statements.len());
+        for sql in statements {
+            results.push(self.query_as_text(sql).await?);
+        }
+        Ok(results)
+    }
+
     /// Quotes a string as a SQL literal.
     fn literal(&self, text: &str) -> String;
 
     /// Returns the name of the offset table.
     fn offset_table_name(&self) -> &str;
+}
+
+/// Runs statements, and returns the rows of the last.
+async fn query_last<C: SqlTextClient>(
+    client: &mut C,
+    statements: &[&str],
+) -> Result<Vec<SqlTextRow>, ConnectorError> {
+    let mut results = client.query_all_as_text(statements).await?;
+    Ok(results.pop().unwrap_or_default())
+}
+
+/// Decodes the hex-encoded bytes in the first row. They are empty if there is no row.
+fn stored_bytes(rows: &[SqlTextRow]) -> Result<Vec<u8>, ConnectorError> {
+    let encoded = rows.first().and_then(|row| row.first()?.as_deref());
+    decode_hex(encoded.unwrap_or_default()).ok_or_else(corrupt_position)
 }
 
 fn sink_predicate(client: &impl SqlTextClient, cx: &SinkContext) -> String {
@@ -77,14 +108,14 @@ pub async fn acquire<C: SqlTextClient>(
     );
     let epoch = to_db_integer(cx.epoch)?;
     let stream = client.literal(&cx.stream);
-    client.query_as_text(C::BEGIN).await?;
+
     // I5: lock the fence row first, so that two writers never raise epochs concurrently.
-    client.query_as_text(&insert(client, cx, "", 0)).await?;
+    let insert_fence = insert(client, cx, "", 0);
     let fence = format!(
         "SELECT CAST(epoch AS CHAR) FROM {offset_table} WHERE {sink_filter} AND stream = ''{}",
         C::LOCK
     );
-    let rows = client.query_as_text(&fence).await?;
+    let rows = query_last(client, &[C::BEGIN, &insert_fence, &fence]).await?;
     let fence = rows.first().map(|row| integer(row, 0)).transpose()?;
     let fence = from_db_integer(fence.flatten().unwrap_or_default())?;
     if fence > cx.epoch {
@@ -99,16 +130,13 @@ pub async fn acquire<C: SqlTextClient>(
     let bump_epoch = format!(
         "UPDATE {offset_table} SET epoch = {epoch}, updated_at = CURRENT_TIMESTAMP WHERE {sink_filter}{scope} AND epoch < {epoch}"
     );
-    client.query_as_text(&bump_epoch).await?;
-    client
-        .query_as_text(&insert(client, cx, &cx.stream, epoch))
-        .await?;
+    let insert_stream = insert(client, cx, &cx.stream, epoch);
     let streams = format!(
         "SELECT stream, CAST(epoch AS CHAR), CAST(sequence AS CHAR), HEX(position) FROM {offset_table} \
          WHERE {sink_filter} AND stream <> '' ORDER BY stream"
     );
     let mut committed = Vec::new();
-    for row in client.query_as_text(&streams).await? {
+    for row in query_last(client, &[&bump_epoch, &insert_stream, &streams]).await? {
         let name = row.first().cloned().flatten().unwrap_or_default();
         let stream_epoch = from_db_integer(integer(&row, 1)?.unwrap_or_default())?;
         if *name == *cx.stream && stream_epoch > cx.epoch {
@@ -161,23 +189,23 @@ pub async fn rewind<C: SqlTextClient>(
     let last = last.map(to_db_integer).transpose()?;
     let last = last.map_or("NULL".to_owned(), |last| last.to_string());
     let row_filter = format!("{sink_filter} AND stream = {stream} AND epoch = {epoch}");
-    client.query_as_text(C::BEGIN).await?;
     let lock_query = format!(
         "SELECT stream FROM {offset_table} WHERE {row_filter}{}",
         C::LOCK
     );
-    if client.query_as_text(&lock_query).await?.is_empty() {
+    if query_last(client, &[C::BEGIN, &lock_query])
+        .await?
+        .is_empty()
+    {
         client.query_as_text("ROLLBACK").await?;
         // I5: a newer owner has raised the epoch.
         let message = format!("stream `{}` is no longer owned at epoch {epoch}", cx.stream);
         return Err(ConnectorError::new(ErrorKind::Fenced, message));
     }
-    client
-        .query_as_text(&format!(
-            "UPDATE {offset_table} SET sequence = {last}, updated_at = CURRENT_TIMESTAMP WHERE {row_filter}"
-        ))
-        .await?;
-    client.query_as_text("COMMIT").await.map(drop)
+    let update = format!(
+        "UPDATE {offset_table} SET sequence = {last}, updated_at = CURRENT_TIMESTAMP WHERE {row_filter}"
+    );
+    query_last(client, &[&update, "COMMIT"]).await.map(drop)
 }
 
 /// Adds origins to those recorded in the sink's fence row, and returns the combined set.
@@ -191,21 +219,21 @@ pub async fn record_origins<C: SqlTextClient>(
         sink_predicate(client, cx),
     );
     let fence_filter = format!("{sink_filter} AND stream = ''");
-    let select = format!(
-        "SELECT HEX(position) FROM {offset_table} WHERE {fence_filter}{}",
-        C::LOCK
-    );
-    client.query_as_text(C::BEGIN).await?;
+    let select = format!("SELECT HEX(position) FROM {offset_table} WHERE {fence_filter}");
+
+    // Origins are never removed, so those that are recorded need no lock.
     let rows = client.query_as_text(&select).await?;
-    let encoded = rows.first().and_then(|row| row.first().cloned().flatten());
-    let encoded = decode_hex(&encoded.unwrap_or_default()).ok_or_else(corrupt_position)?;
-    let mut origins = TableOriginSet::from_bytes(&encoded)?;
-    if origins.merge(new) {
-        let encoded = hex_literal(&origins.to_bytes());
-        let update = format!("UPDATE {offset_table} SET position = {encoded} WHERE {fence_filter}");
-        client.query_as_text(&update).await?;
+    let mut origins = TableOriginSet::from_bytes(&stored_bytes(&rows)?)?;
+    if !origins.merge(new) {
+        return Ok(origins);
     }
-    client.query_as_text("COMMIT").await?;
+
+    let rows = query_last(client, &[C::BEGIN, &(select + C::LOCK)]).await?;
+    let mut origins = TableOriginSet::from_bytes(&stored_bytes(&rows)?)?;
+    origins.merge(new);
+    let encoded = hex_literal(&origins.to_bytes());
+    let update = format!("UPDATE {offset_table} SET position = {encoded} WHERE {fence_filter}");
+    query_last(client, &[&update, "COMMIT"]).await?;
     Ok(origins)
 }
 
@@ -226,25 +254,37 @@ pub async fn other_writers<C: SqlTextClient>(
     Ok(rows.into_iter().filter_map(writer).collect())
 }
 
-fn table_state_predicate(client: &impl SqlTextClient, cx: &SinkContext, key: &str) -> String {
-    let (workflow, key) = (client.literal(&cx.workflow), client.literal(key));
-    format!("workflow = {workflow} AND sink = {key} AND stream = ''")
-}
-
 /// Reads the table state that is stored under a key. Empty if there is none.
 pub async fn load_table_state<C: SqlTextClient>(
     client: &mut C,
     cx: &SinkContext,
     key: &str,
 ) -> Result<Vec<u8>, ConnectorError> {
-    let select = format!(
-        "SELECT HEX(position) FROM {} WHERE {}",
-        client.offset_table_name(),
-        table_state_predicate(client, cx, key)
-    );
-    let rows = client.query_as_text(&select).await?;
-    let encoded = rows.first().and_then(|row| row.first().cloned().flatten());
-    decode_hex(&encoded.unwrap_or_default()).ok_or_else(corrupt_position)
+    let mut states = load_table_states(client, cx, &[key.to_owned()]).await?;
+    Ok(states.pop().unwrap_or_default())
+}
+
+/// Reads several table states, in the order of their keys.
+pub async fn load_table_states<C: SqlTextClient>(
+    client: &mut C,
+    cx: &SinkContext,
+    keys: &[String],
+) -> Result<Vec<Vec<u8>>, ConnectorError> {
+    let workflow = client.literal(&cx.workflow);
+    let selects: Vec<String> = keys
+        .iter()
+        .map(|key| {
+            format!(
+                "SELECT HEX(position) FROM {} WHERE workflow = {workflow} AND sink = {} AND stream = ''",
+                client.offset_table_name(),
+                client.literal(key)
+            )
+        })
+        .collect();
+
+    let selects: Vec<&str> = selects.iter().map(String::as_str).collect();
+    let results = client.query_all_as_text(&selects).await?;
+    results.iter().map(|rows| stored_bytes(rows)).collect()
 }
 
 /// Stores a table state under a key.
@@ -254,17 +294,65 @@ pub async fn save_table_state<C: SqlTextClient>(
     key: &str,
     state: &[u8],
 ) -> Result<(), ConnectorError> {
-    let mut row = cx.clone();
-    row.sink = key.into();
-    let insert = insert(client, &row, "", to_db_integer(cx.epoch)?);
-    let update = format!(
-        "UPDATE {} SET position = {}, updated_at = CURRENT_TIMESTAMP WHERE {}",
-        client.offset_table_name(),
-        hex_literal(state),
-        table_state_predicate(client, cx, key)
-    );
-    client.query_as_text(&insert).await?;
-    client.query_as_text(&update).await.map(drop)
+    save_table_states(client, cx, &[(key.to_owned(), state.to_vec())]).await
+}
+
+/// Stores several table states, whose keys are distinct.
+pub async fn save_table_states<C: SqlTextClient>(
+    client: &mut C,
+    cx: &SinkContext,
+    mut states: &[(String, Vec<u8>)],
+) -> Result<(), ConnectorError> {
+    // Outside a transaction, each statement waits for the server's disk, so states share them.
+    let mut statements = Vec::new();
+    while !states.is_empty() {
+        let mut bytes = 0;
+        let fitting = states.iter().take_while(|(key, state)| {
+            bytes += key.len() + state.len();
+            bytes <= STATES_BYTES_MAX
+        });
+        let (first, rest) = states.split_at(fitting.count().max(1));
+        statements.extend(save_states_sql(client, cx, first)?);
+        states = rest;
+    }
+
+    let statements: Vec<&str> = statements.iter().map(String::as_str).collect();
+    client.query_all_as_text(&statements).await.map(drop)
+}
+
+/// Returns the statements that create the missing rows of some table states, and then fill all.
+fn save_states_sql<C: SqlTextClient>(
+    client: &C,
+    cx: &SinkContext,
+    states: &[(String, Vec<u8>)],
+) -> Result<[String; 2], ConnectorError> {
+    let offset_table = client.offset_table_name();
+    let workflow = client.literal(&cx.workflow);
+    let epoch = to_db_integer(cx.epoch)?;
+
+    let mut keys = Vec::new();
+    let mut rows = Vec::new();
+    let mut cases = Vec::new();
+    for (key, state) in states {
+        let key = client.literal(key);
+        rows.push(format!("({workflow}, {key}, '', {epoch})"));
+        cases.push(format!("WHEN {key} THEN {}", hex_literal(state)));
+        keys.push(key);
+    }
+
+    Ok([
+        format!(
+            "INSERT INTO {offset_table} (workflow, sink, stream, epoch) VALUES {} {}",
+            rows.join(", "),
+            C::ON_CONFLICT_IGNORE
+        ),
+        format!(
+            "UPDATE {offset_table} SET position = CASE sink {} END, updated_at = CURRENT_TIMESTAMP \
+             WHERE workflow = {workflow} AND sink IN ({}) AND stream = ''",
+            cases.join(" "),
+            keys.join(", ")
+        ),
+    ])
 }
 
 /// Starts a transaction and locks the stream's offset row.
@@ -280,8 +368,7 @@ pub async fn begin<C: SqlTextClient>(
         sink_predicate(client, cx),
         C::LOCK
     );
-    client.query_as_text(C::BEGIN).await?;
-    let rows = client.query_as_text(&lock).await?;
+    let rows = query_last(client, &[C::BEGIN, &lock]).await?;
     let parse_row = |row: &SqlTextRow| -> Result<_, ConnectorError> {
         Ok((integer(row, 0)?.unwrap_or_default(), integer(row, 1)?))
     };
