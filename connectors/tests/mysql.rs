@@ -1,7 +1,9 @@
 //! Tests the `mysql` sink against a real MariaDB server.
 
 mod contract;
+mod interruptions;
 mod rejections;
+mod round_trips;
 mod snapshots;
 mod tables;
 

@@ -6,10 +6,12 @@
 //! Source: MySQL Internals, "Client/Server Protocol"; MariaDB, "Client/Server Protocol".
 
 mod auth;
+mod boundary;
 mod counting;
 mod packets;
 mod prepared;
 mod rows;
+mod script;
 
 use std::{
     sync::{
@@ -20,7 +22,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use mysql_common::constants::Command;
+use mysql_common::constants::{CapabilityFlags, Command};
 use tokio::time::timeout;
 
 use super::error::MysqlSessionError;
@@ -30,6 +32,7 @@ use packets::MysqlPacketStream;
 
 pub(crate) use prepared::{MysqlParameter, MysqlParameterList, MysqlPreparedStatement};
 pub(crate) use rows::{MysqlTextRow, quote_identifier, quote_literal, read_length_encoded};
+pub(crate) use script::{MysqlQueryResult, MysqlResponse};
 
 /// Results must not depend on the server's defaults. `sql_select_limit` would silently cut them
 /// short, and the other limits would make a statement fail every time it is tried.
@@ -49,6 +52,8 @@ pub(crate) struct MysqlSession {
     pub(crate) version: String,
     /// Timeout for short queries.
     query_timeout: Duration,
+    /// Maximum size of a query with several statements. `None` if the server accepts only one.
+    query_bytes_max: Option<usize>,
     /// Total number of bytes received.
     bytes_received: Arc<AtomicU64>,
 }
@@ -58,15 +63,19 @@ impl MysqlSession {
     pub(crate) async fn connect(options: &MysqlConnectOptions) -> Result<Self, MysqlSessionError> {
         let time_limit = options.timeout;
         let connected = timeout(time_limit, auth::connect(options)).await;
-        let (mut packets, version) = connected.map_err(|_| MysqlSessionError::Timeout {
-            server: options.to_string(),
-            limit: time_limit,
-        })??;
+        let (mut packets, version, capabilities) =
+            connected.map_err(|_| MysqlSessionError::Timeout {
+                server: options.to_string(),
+                limit: time_limit,
+            })??;
         let mut session = Self {
             bytes_received: ByteCountingTransport::wrap(&mut packets.transport),
             packets,
             version,
             query_timeout: time_limit,
+            query_bytes_max: capabilities
+                .contains(CapabilityFlags::CLIENT_MULTI_STATEMENTS)
+                .then_some(script::DEFAULT_QUERY_BYTES),
         };
         let timeouts = if session.is_mariadb() {
             MARIADB_TIMEOUTS
@@ -164,6 +173,9 @@ impl MysqlSession {
 
     /// Sends a statement. [`read_response`](Self::read_response) must be called next.
     pub(crate) async fn send_query(&mut self, sql: &str) -> Result<(), MysqlSessionError> {
+        if !boundary::is_single(sql) {
+            return Err(MysqlSessionError::UnclearBoundary);
+        }
         self.packets
             .command(Command::COM_QUERY as u8, sql.as_bytes())
             .await
@@ -254,6 +266,7 @@ mod tests {
             packets,
             version: String::new(),
             query_timeout: Duration::from_secs(1),
+            query_bytes_max: None,
         };
         let send_slowly = async {
             server.write_all(&[100, 0, 0, 0]).await.unwrap();

@@ -29,6 +29,9 @@ pub(crate) enum MysqlSessionError {
     /// The server did not respond in time.
     #[error("`{server}` did not respond within {} s", limit.as_secs_f32())]
     Timeout { server: String, limit: Duration },
+    /// A statement was not sent, because the server might have taken it for several.
+    #[error("a generated statement has an unquoted `;`, an open quote or a comment")]
+    UnclearBoundary,
     /// The configuration or the account does not permit access.
     #[error("{0}")]
     Login(String),
@@ -52,6 +55,7 @@ impl MysqlSessionError {
             Self::Server { code, .. } => *code,
             Self::Login(_) => return ErrorKind::ACTION_REQUIRED,
             Self::Identity(error) => return error.kind(),
+            Self::UnclearBoundary => return ErrorKind::Internal,
             Self::Io { source, .. } => {
                 return hermod_connectors_kit::connection::proxy::connect_error_kind(source);
             }

@@ -1,10 +1,13 @@
 //! MySQL and MariaDB backend for the `sql_query` source.
 
+mod description;
 mod native;
 pub mod scan;
+#[cfg(test)]
+mod tests;
 mod transactions;
 
-use std::{collections::HashMap, time::Duration};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use hermod_connectors_kit::connection::{
@@ -12,7 +15,6 @@ use hermod_connectors_kit::connection::{
     identity::IdentityTarget,
 };
 use hermod_connectors_sql::{
-    name::SqlTableName,
     query::{
         config::SqlReaderConfig,
         cursor::SqlCursorValue,
@@ -22,15 +24,13 @@ use hermod_connectors_sql::{
     },
     tls_mode::PostgresTlsMode,
 };
-use hermod_sdk::{
-    Column, ColumnKind, ConfigProblems, ConnectorError, Dataset, ErrorKind, Secret, SourceSystem,
-};
+use hermod_sdk::{Column, ColumnKind, ConfigProblems, ConnectorError, Dataset, ErrorKind, Secret};
 
 use super::{MysqlTlsMode, error::MysqlSessionError};
 use crate::{
     client::{MysqlSession, MysqlTextRow, quote_identifier, quote_literal},
     config::{MysqlConnectOptions, MysqlConnectParams, parse_url},
-    source::text_result::{TextValueWriter, column},
+    source::text_result::TextValueWriter,
 };
 
 /// A read-only session.
@@ -133,14 +133,16 @@ impl MysqlReader {
         } else {
             format!("max_execution_time = {}", config.timeout_ms)
         };
-        for sql in [
-            "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY".to_owned(),
+        let statements = [
+            "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY",
             // I11: a transaction left open between polls would block DDL and all writers queued
             // behind it.
-            format!("SET SESSION {timeout_setting}, autocommit = 1"),
-        ] {
-            session.run(&sql).await.map_err(with_hint)?;
-        }
+            &format!("SET SESSION {timeout_setting}, autocommit = 1"),
+            "SELECT @@max_allowed_packet",
+        ];
+        let [.., limit] = session.rows_of(&statements).await.map_err(with_hint)?;
+        session.adopt_packet_limit(limit.first().and_then(|row| row.number(0)));
+
         Ok(Self {
             session,
             columns: Vec::new(),
@@ -150,7 +152,7 @@ impl MysqlReader {
     /// Runs a potentially slow statement and returns all rows.
     async fn fetch_all(&mut self, sql: &str) -> Result<Vec<MysqlTextRow>, ConnectorError> {
         let mut rows = Vec::new();
-        if self.session.query(sql).await.map_err(with_hint)? {
+        if self.start_select(sql, &[]).await.map_err(with_hint)? {
             while let Some(row) = self.session.next_row().await.map_err(with_hint)? {
                 rows.push(row);
             }
@@ -158,83 +160,47 @@ impl MysqlReader {
         Ok(rows)
     }
 
-    /// Returns the select list for all columns of a table. I12: `*` omits invisible ones.
-    async fn select_list(&mut self, name: &SqlTableName) -> Result<String, ConnectorError> {
-        let schema = name.schema.as_deref();
-        let schema = schema.map_or_else(|| "DATABASE()".to_owned(), quote_literal);
-        let rows = self
-            .fetch_all(&format!(
-                "SELECT COLUMN_NAME, EXTRA LIKE '%INVISIBLE%' FROM information_schema.COLUMNS \
-                 WHERE BINARY TABLE_SCHEMA = {schema} AND BINARY TABLE_NAME = {} ORDER BY ORDINAL_POSITION",
-                quote_literal(&name.table)
-            ))
-            .await?;
-        if !rows.iter().any(|row| row.text(1) == "1") {
-            return Ok("*".to_owned());
+    /// Starts a statement in one round trip. Returns whether a result set follows.
+    async fn start_select(
+        &mut self,
+        sql: &str,
+        values: &[SqlCursorValue],
+    ) -> Result<bool, MysqlSessionError> {
+        if values.is_empty() && !sql.contains(';') {
+            return self.session.query(sql).await;
         }
-        let names = rows.iter().map(|row| quote_identifier(&row.text(0)));
-        Ok(names.collect::<Vec<_>>().join(", "))
-    }
 
-    /// Returns the type of each column of a table, whether it is nullable, and whether it ignores case.
-    async fn column_types(
-        &mut self,
-        schema: &str,
-        table: &str,
-    ) -> Result<HashMap<String, (String, bool, bool)>, ConnectorError> {
-        let rows = self
-            .fetch_all(&format!(
-                "SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE = 'YES', COLLATION_NAME FROM information_schema.COLUMNS WHERE {}",
-                table_condition(schema, table)
-            ))
-            .await?;
-        let column = |row: &MysqlTextRow| {
-            let ignores_case = row.text(3).ends_with("_ci");
-            (row.text(0), (row.text(1), row.text(2) == "1", ignores_case))
-        };
-        Ok(rows.iter().map(column).collect())
-    }
+        // The server prepares only a single statement, whatever a user's query contains.
+        let prepare = format!("PREPARE hermod_page FROM {}", quote_literal(sql));
+        if values.is_empty() {
+            let statements = [&prepare, "EXECUTE hermod_page"];
+            return self.session.query_last(&statements).await;
+        }
 
-    /// Returns the columns of the first index that uniquely identifies every row.
-    async fn unique_key(
-        &mut self,
-        schema: &str,
-        table: &str,
-    ) -> Result<Vec<String>, ConnectorError> {
-        let rows = self
-            .fetch_all(&format!(
-                "SELECT INDEX_NAME, COLUMN_NAME, NULLABLE = 'YES' OR SUB_PART IS NOT NULL FROM information_schema.STATISTICS \
-                 WHERE {} AND NON_UNIQUE = 0 ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX",
-                table_condition(schema, table)
-            ))
-            .await?;
-        let is_unique_key = |index: &str| {
-            let mut columns = rows.iter().filter(|row| row.text(0) == index);
-            columns.all(|row| row.text(2) == "0")
-        };
-        let index = rows
+        let variables: Vec<_> = (0..values.len())
+            .map(|index| format!("@hermod_{index}"))
+            .collect();
+        let assignments: Vec<_> = variables
             .iter()
-            .map(|row| row.text(0))
-            .find(|name| is_unique_key(name));
-        let columns = rows.iter().filter(|row| Some(row.text(0)) == index);
-        Ok(columns.map(|row| row.text(1)).collect())
+            .zip(values)
+            .map(|(variable, value)| format!("{variable} = {}", hex_expression(value)))
+            .collect();
+        let statements = [
+            format!("SET {}", assignments.join(", ")),
+            prepare,
+            format!("EXECUTE hermod_page USING {}", variables.join(", ")),
+        ];
+        self.session.query_last(&statements).await
     }
 }
 
-/// Returns a case-sensitive table filter for the catalog, which compares names case-insensitively
-/// by default.
-fn table_condition(schema: &str, table: &str) -> String {
-    format!(
-        "BINARY TABLE_SCHEMA = {} AND BINARY TABLE_NAME = {}",
-        quote_literal(schema),
-        quote_literal(table)
-    )
-}
-
-fn unsupported_type(column: &str) -> ConnectorError {
-    let message = format!("column `{column}` has an unsupported type");
-    ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
-        .with_remedy("use a `query` that omits the column or casts it to another type")
+/// Encodes a bound value so that its text never appears in a statement.
+fn hex_expression(value: &SqlCursorValue) -> String {
+    if let SqlCursorValue::Bytes(digits) = value {
+        return format!("x'{digits}'");
+    }
+    let digits = SqlCursorValue::from_bytes(value.text().as_bytes());
+    format!("CONVERT(x'{}' USING utf8mb4)", digits.text())
 }
 
 #[async_trait]
@@ -243,79 +209,13 @@ impl SqlQueryReader for MysqlReader {
         &mut self,
         origin: &SqlQueryOrigin,
     ) -> Result<SqlResultDescription, ConnectorError> {
-        let sql = match origin {
+        match origin {
             SqlQueryOrigin::Table(name) => {
-                let columns = self.select_list(name).await?;
-                format!("SELECT {columns} FROM {}", name.quoted(quote_identifier))
+                let facts = self.inspect_table(name).await.map_err(with_hint)?;
+                self.describe_table(name, &facts)
             }
-            SqlQueryOrigin::Query(query) => query.clone(),
-        };
-        let statement = self.session.prepare(&sql).await.map_err(with_hint)?;
-        self.session
-            .close_statement(&statement)
-            .await
-            .map_err(with_hint)?;
-        if statement.parameter_count > 0 {
-            let message = "`query` contains parameter placeholders, which are not supported";
-            return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
-                .with_remedy("remove the `?`: Hermod wraps the query in its own filter to skip rows it has already read"));
+            SqlQueryOrigin::Query(query) => self.describe_query(query).await,
         }
-        let mut description = SqlResultDescription::default();
-        let database = self.fetch_all("SELECT DATABASE()").await?;
-        let database = database.first().map(|row| row.text(0)).unwrap_or_default();
-        description.system = SourceSystem::Mysql;
-        description.database = database.clone().into();
-        let mut catalogs = HashMap::new();
-        if let SqlQueryOrigin::Table(SqlTableName { schema, table }) = origin {
-            let schema = schema.clone().unwrap_or(database);
-            description.key = self.unique_key(&schema, table).await?;
-            let catalog = self.column_types(&schema, table).await?;
-            description.database = schema.clone().into();
-            description.table = table.clone().into();
-            catalogs.insert((schema, table.clone()), catalog);
-        }
-        self.columns.clear();
-        for metadata in &statement.columns {
-            let name = metadata.name_str().into_owned();
-            let (source_table, original_name) = match origin {
-                SqlQueryOrigin::Table(_) => {
-                    let source_table = (
-                        description.database.to_string(),
-                        description.table.to_string(),
-                    );
-                    (source_table, name.clone())
-                }
-                SqlQueryOrigin::Query(_) => {
-                    let source_table = (
-                        metadata.schema_str().into_owned(),
-                        metadata.org_table_str().into_owned(),
-                    );
-                    (source_table, metadata.org_name_str().into_owned())
-                }
-            };
-            if !source_table.1.is_empty() && !catalogs.contains_key(&source_table) {
-                let catalog = self.column_types(&source_table.0, &source_table.1).await?;
-                catalogs.insert(source_table.clone(), catalog);
-            }
-            let catalog_entry = catalogs
-                .get(&source_table)
-                .and_then(|catalog| catalog.get(&original_name));
-            // An outer join can yield NULL for a NOT NULL column.
-            let is_nullable = catalog_entry.is_none_or(|(_, is_nullable, _)| *is_nullable)
-                || matches!(origin, SqlQueryOrigin::Query(_));
-            let described =
-                catalog_entry.and_then(|(native, ..)| column(name.clone(), native, is_nullable));
-            let described = described.or_else(|| {
-                // Computed columns are not in the catalog.
-                column(name.clone(), &native::type_name(metadata), is_nullable)
-            });
-            let (mut column, writer) = described.ok_or_else(|| unsupported_type(&name))?;
-            // A computed string has the server's default collation.
-            column.ignores_case = catalog_entry.is_none_or(|(.., ignores_case)| *ignores_case);
-            self.columns.push((column.kind, writer));
-            description.columns.push(column);
-        }
-        Ok(description)
     }
 
     fn quote_identifier(&self, name: &str) -> String {
@@ -351,28 +251,8 @@ impl SqlQueryReader for MysqlReader {
         select: &BoundSelect,
         rows: &mut SqlRowEncoder,
     ) -> Result<(), ConnectorError> {
-        let mut sql = select.sql.clone();
-        if !select.values.is_empty() {
-            // Send values hex-encoded and bind them, so that their text never appears in a
-            // statement.
-            let (mut set, mut using) = (Vec::new(), Vec::new());
-            for (index, value) in select.values.iter().enumerate() {
-                let value = match value {
-                    SqlCursorValue::Bytes(digits) => format!("x'{digits}'"),
-                    value => {
-                        let digits = SqlCursorValue::from_bytes(value.text().as_bytes());
-                        format!("CONVERT(x'{}' USING utf8mb4)", digits.text())
-                    }
-                };
-                set.push(format!("@hermod_{index} = {value}"));
-                using.push(format!("@hermod_{index}"));
-            }
-            self.fetch_all(&format!("SET {}", set.join(", "))).await?;
-            let prepare = format!("PREPARE hermod_page FROM {}", quote_literal(&select.sql));
-            self.fetch_all(&prepare).await?;
-            sql = format!("EXECUTE hermod_page USING {}", using.join(", "));
-        }
-        if !self.session.query(&sql).await.map_err(with_hint)? {
+        let started = self.start_select(&select.sql, &select.values).await;
+        if !started.map_err(with_hint)? {
             return Ok(());
         }
         while let Some(row) = self.session.next_row().await.map_err(with_hint)? {

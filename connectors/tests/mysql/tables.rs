@@ -392,3 +392,22 @@ async fn i12_mariadb_json_stays_a_document_in_a_json_column() {
         r#"{"a": 1} "a" null "plain""#
     );
 }
+
+#[tokio::test]
+async fn finds_tables_on_a_server_that_ignores_the_case_of_their_names() {
+    let server = MariaDbTestServer::start_mariadb(&[("lower-case-table-names", "1")]);
+    let database = server.database();
+    database.sql("CREATE TABLE users (id bigint PRIMARY KEY, note text)");
+    let mut sink = open(&database, json!({})).await;
+
+    for seq in [1, 3] {
+        let changes = ["Users", "Orders"].map(|table| note_change(table, CREATE, seq, ""));
+        assert_eq!(
+            outcome_codes(&write(&mut sink, &batch(seq, changes)).await),
+            "ww"
+        );
+    }
+
+    let ids = "SELECT id FROM users; SELECT id FROM orders";
+    assert_eq!(rows(&database, ids), "1 3 1 3");
+}

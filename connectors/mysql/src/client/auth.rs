@@ -24,10 +24,10 @@ use crate::{
 /// Maximum packet size announced to the server, equal to the largest that a server supports.
 const MAX_PACKET_BYTES: u32 = 1 << 30;
 
-/// Returns the authenticated connection and the server version.
+/// Returns the authenticated connection, the server version, and the capabilities of both sides.
 pub(crate) async fn connect(
     options: &MysqlConnectOptions,
-) -> Result<(MysqlPacketStream, String), MysqlSessionError> {
+) -> Result<(MysqlPacketStream, String, CapabilityFlags), MysqlSessionError> {
     let options = &with_token(options).await?;
     let mut packets = MysqlPacketStream::new(open(options).await?, options.to_string());
     let handshake = packets.receive().await?;
@@ -90,7 +90,8 @@ pub(crate) async fn connect(
     );
     packets.send(&serialize_packet(&response)).await?;
     authenticator.finish(&mut packets).await?;
-    Ok((packets, handshake.server_version_str().into_owned()))
+    let version = handshake.server_version_str().into_owned();
+    Ok((packets, version, client_flags))
 }
 
 /// Returns the options with a fresh token as the password, if they have an identity.
@@ -115,6 +116,8 @@ fn requested_flags(options: &MysqlConnectOptions) -> CapabilityFlags {
         | CapabilityFlags::CLIENT_PROTOCOL_41
         | CapabilityFlags::CLIENT_TRANSACTIONS
         | CapabilityFlags::CLIENT_SECURE_CONNECTION
+        | CapabilityFlags::CLIENT_MULTI_STATEMENTS
+        | CapabilityFlags::CLIENT_MULTI_RESULTS
         | CapabilityFlags::CLIENT_PLUGIN_AUTH
         | CapabilityFlags::CLIENT_PLUGIN_AUTH_LENENC_CLIENT_DATA
         | CapabilityFlags::CLIENT_CONNECT_ATTRS;

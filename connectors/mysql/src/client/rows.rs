@@ -81,8 +81,8 @@ pub(crate) fn quote_identifier(name: &str) -> String {
 
 /// Quotes a string as an SQL literal.
 ///
-/// Backslash escapes are safe because the session's `sql_mode` is empty and so excludes
-/// `NO_BACKSLASH_ESCAPES`.
+/// The session's `sql_mode` excludes `NO_BACKSLASH_ESCAPES`. Quotes are doubled nonetheless, so that
+/// a value cannot end its literal in either mode.
 pub(crate) fn quote_literal(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('\'');
@@ -93,7 +93,7 @@ pub(crate) fn quote_literal(text: &str) -> String {
     {
         out.push_str(&rest[..at]);
         out.push_str(match rest.as_bytes()[at] {
-            b'\'' => "\\'",
+            b'\'' => "''",
             b'\\' => "\\\\",
             _ => "\\0",
         });

@@ -11,7 +11,7 @@ use hermod_sdk::{
     temporal,
 };
 
-use super::MysqlReader;
+use super::{MysqlReader, with_hint};
 use crate::{
     client::{quote_identifier, quote_literal},
     error::MysqlSessionError,
@@ -72,15 +72,18 @@ impl SqlScanReader for MysqlScanReader {
         &mut self,
         origin: &SqlQueryOrigin,
     ) -> Result<Option<TableDescription>, ConnectorError> {
-        if let SqlQueryOrigin::Table(name) = origin {
-            let sql = format!("SELECT 1 FROM {} LIMIT 0", name.quoted(quote_identifier));
-            match self.reader.session.run(&sql).await {
+        let rows = match origin {
+            SqlQueryOrigin::Table(name) => match self.reader.inspect_table(name).await {
                 // The database or the table is unknown.
                 Err(error) if matches!(error.code(), Some(1049 | 1146)) => return Ok(None),
-                result => result?,
-            }
-        }
-        let mut description = table_description(self.reader.describe(origin).await?);
+                facts => self
+                    .reader
+                    .describe_table(name, &facts.map_err(with_hint)?)?,
+            },
+            SqlQueryOrigin::Query(query) => self.reader.describe_query(query).await?,
+        };
+
+        let mut description = table_description(rows);
         for (column, order) in description.columns.iter().zip(&mut description.orders) {
             if matches!(
                 column.kind,
@@ -136,7 +139,7 @@ impl SqlScanReader for MysqlScanReader {
         visitor: &mut dyn RowVisitor,
     ) -> Result<(), ConnectorError> {
         let reader = &mut self.reader;
-        if !reader.session.query(sql).await.map_err(scan_error)? {
+        if !reader.start_select(sql, &[]).await.map_err(scan_error)? {
             return Ok(());
         }
         let mut scanned = ScannedRow::default();
@@ -171,6 +174,6 @@ mod tests {
         assert_eq!(literal("enum('z','a')", "b"), None);
         assert_eq!(literal("set('x','y','z')", "x,z").unwrap(), "5");
         assert_eq!(literal("char(4)", "ab  ").unwrap(), "'ab'");
-        assert_eq!(literal("varchar(4)", "a' ").unwrap(), r"'a\' '");
+        assert_eq!(literal("varchar(4)", "a' ").unwrap(), "'a'' '");
     }
 }

@@ -2,7 +2,9 @@
 //! server applies atomically.
 
 use hermod_connectors_sql::sink::{
-    alteration::TableAlteration, table::SqlTargetTable, value::default_cell,
+    alteration::TableAlteration,
+    table::{SqlTableColumn, SqlTargetTable},
+    value::default_cell,
 };
 use hermod_sdk::{Column, ColumnDefault, ColumnKind, ConnectorError, ErrorKind};
 
@@ -20,10 +22,36 @@ const INDEX_PREFIX: u32 = 191;
 /// Builds the statement for a change to one table.
 pub(crate) struct MysqlAlterBuilder<'a> {
     pub(crate) table: &'a SqlTargetTable,
-    /// The result of `SHOW CREATE TABLE`. `MODIFY` resets any attribute that it does not repeat.
+    /// The result of `SHOW CREATE TABLE`, if the change [needs it](needs_create_sql).
     pub(crate) create_sql: &'a str,
     pub(crate) binary_collation: &'a str,
     pub(crate) requires_primary_key: bool,
+}
+
+/// Returns whether a change may have to repeat a column's attributes, which `MODIFY` otherwise resets.
+pub(crate) fn needs_create_sql(table: &SqlTargetTable, alteration: &TableAlteration) -> bool {
+    match alteration {
+        TableAlteration::AddColumns(_) | TableAlteration::DropIndex(_) => false,
+        TableAlteration::AddIndex {
+            columns, is_unique, ..
+        } => {
+            *is_unique
+                && columns
+                    .iter()
+                    .any(|index| merges_strings(&table.columns[*index]))
+        }
+        TableAlteration::SetDefault { default, .. } => {
+            matches!(default, ColumnDefault::Sequence { .. })
+        }
+        TableAlteration::ChangeType { .. }
+        | TableAlteration::AllowNull(_)
+        | TableAlteration::SetKey(_) => true,
+    }
+}
+
+/// Returns whether a column is a `varchar` whose collation may treat different strings as equal.
+fn merges_strings(column: &SqlTableColumn) -> bool {
+    column.spec.native.starts_with("varchar") && !column.type_name.ends_with("_bin")
 }
 
 fn rejected(reason: impl Into<String>) -> ConnectorError {
@@ -198,7 +226,7 @@ impl MysqlAlterBuilder<'_> {
                     " NOT NULL"
                 };
                 clauses.push(self.modify(*index, &type_name, null));
-            } else if is_resized || (is_varchar && !column.type_name.ends_with("_bin")) {
+            } else if is_resized || merges_strings(column) {
                 let (_, others) = split_collation(self.attributes(*index)?);
                 clauses.push(self.modify(*index, &type_name, others));
             }

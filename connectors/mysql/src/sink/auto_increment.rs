@@ -13,13 +13,6 @@ pub(super) async fn next_value(
     table: &SqlTargetTable,
     column: usize,
 ) -> Result<Option<u64>, MysqlSessionError> {
-    // MySQL 8 otherwise reports a value that is up to a day old.
-    if !session.is_mariadb() {
-        session
-            .run("/*!80003 SET SESSION information_schema_stats_expiry = 0 */")
-            .await?;
-    }
-
     let condition = format!(
         "TABLE_SCHEMA = {} AND TABLE_NAME = {}",
         quote_literal(table.name.schema.as_deref().unwrap_or_default()),
@@ -30,7 +23,15 @@ pub(super) async fn next_value(
          (SELECT 1 FROM information_schema.COLUMNS WHERE {condition} AND COLUMN_NAME = {} AND EXTRA LIKE '%auto_increment%')",
         quote_literal(&table.columns[column].spec.name)
     );
-    Ok(session.row(&query).await?.and_then(|row| row.number(0)))
+
+    // MySQL 8 otherwise reports a value that is up to a day old.
+    let refresh = if session.is_mariadb() {
+        "DO 0"
+    } else {
+        "SET @hermod = NULL /*!80003 , SESSION information_schema_stats_expiry = 0 */"
+    };
+    let [_, rows] = session.rows_of(&[refresh, &query]).await?;
+    Ok(rows.first().and_then(|row| row.number(0)))
 }
 
 /// Makes a sequence continue at `next` or later. Returns whether it exists.

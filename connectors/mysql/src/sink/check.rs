@@ -16,6 +16,10 @@ use crate::{
     managed::MysqlHosting,
 };
 
+/// Selects the session's own account in the catalog's lists of privileges.
+pub(super) const IS_GRANTEE: &str =
+    "GRANTEE = CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''')";
+
 /// Connects and, if all messages go to one table, inspects it. Creates and writes nothing.
 pub(crate) async fn probe(options: &MysqlOptions) -> Result<(), ConnectorError> {
     let (mut session, _) = connect(&options.connect_options()?).await?;
@@ -108,9 +112,9 @@ async fn check_privileges(
 ) -> Result<Option<PreflightFinding>, ConnectorError> {
     let query = format!(
         "SELECT PRIVILEGE_TYPE FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE <> 'USAGE' \
-         AND GRANTEE = CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''') \
+         AND {IS_GRANTEE} \
          UNION SELECT PRIVILEGE_TYPE FROM information_schema.SCHEMA_PRIVILEGES \
-         WHERE GRANTEE = CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''') AND {} LIKE TABLE_SCHEMA",
+         WHERE {IS_GRANTEE} AND {} LIKE TABLE_SCHEMA",
         quote_literal(database)
     );
     let granted: Vec<_> = session
@@ -193,13 +197,19 @@ fn check_keys(table: &SqlTargetTable) -> Vec<PreflightFinding> {
 /// Lists the existing tables.
 pub(crate) async fn discover(options: &MysqlOptions) -> Result<Vec<Dataset>, ConnectorError> {
     let (mut session, _) = connect(&options.connect_options()?).await?;
+    let (names, sizes): (Vec<_>, Vec<_>) = describe::list_tables(&mut session)
+        .await?
+        .into_iter()
+        .map(|((schema, table), size)| {
+            let schema = Some(schema);
+            (SqlTableName { schema, table }, size)
+        })
+        .unzip();
+    let tables = describe::describe_each(&mut session, &names).await?;
+
     let mut datasets = Vec::new();
-    for ((schema, table), (rows, bytes)) in describe::list_tables(&mut session).await? {
-        let name = SqlTableName {
-            schema: Some(schema),
-            table,
-        };
-        let table = match describe::describe(&mut session, &name).await {
+    for (table, (rows, bytes)) in tables.into_iter().zip(sizes) {
+        let table = match table {
             Ok(Some(table)) => table,
             // The table was just dropped.
             Ok(None) => continue,

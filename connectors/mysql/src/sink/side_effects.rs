@@ -1,51 +1,55 @@
 //! Reads the triggers of tables, and the foreign keys that reference them.
 
+use std::collections::BTreeSet;
+
 use hermod_connectors_sql::{
     name::SqlTableName,
     sink::table::{SqlTargetTable, TableSideEffects},
 };
 
 use crate::{
-    client::{MysqlSession, quote_literal},
+    client::{MysqlSession, MysqlTextRow, quote_literal},
     error::MysqlSessionError,
 };
 
-/// Describes what a change to a table sets off. Only its own database is searched, because MariaDB
-/// would open every table on the server.
-pub(super) async fn side_effects(
-    session: &mut MysqlSession,
+/// Returns the queries for what a change to some tables sets off: their triggers, their referenced
+/// columns, and the foreign keys with actions. Each row starts with the name of a table.
+///
+/// Only their own database is searched, because MariaDB would open every table on the server.
+pub(super) fn side_effect_queries(schema: &str, tables: &str) -> [String; 3] {
+    [
+        format!(
+            "SELECT EVENT_OBJECT_TABLE FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = {schema} \
+             AND EVENT_OBJECT_TABLE IN ({tables})"
+        ),
+        format!(
+            "SELECT REFERENCED_TABLE_NAME, REFERENCED_COLUMN_NAME FROM information_schema.KEY_COLUMN_USAGE \
+             WHERE TABLE_SCHEMA = {schema} AND REFERENCED_TABLE_SCHEMA = {schema} \
+             AND REFERENCED_TABLE_NAME IN ({tables})"
+        ),
+        format!(
+            "SELECT REFERENCED_TABLE_NAME FROM information_schema.REFERENTIAL_CONSTRAINTS \
+             WHERE CONSTRAINT_SCHEMA = {schema} AND REFERENCED_TABLE_NAME IN ({tables}) \
+             AND (UPDATE_RULE IN ('CASCADE', 'SET NULL') OR DELETE_RULE IN ('CASCADE', 'SET NULL'))"
+        ),
+    ]
+}
+
+/// Interprets one table's rows of the [`side_effect_queries`].
+pub(super) fn side_effects(
     table: &SqlTargetTable,
-) -> Result<TableSideEffects, MysqlSessionError> {
-    let schema = quote_literal(table.name.schema.as_deref().unwrap_or_default());
-    let name = quote_literal(&table.name.table);
-
-    let triggers = format!(
-        "SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = {schema} \
-         AND EVENT_OBJECT_TABLE = {name} LIMIT 1"
-    );
-    let columns = format!(
-        "SELECT DISTINCT REFERENCED_COLUMN_NAME FROM information_schema.KEY_COLUMN_USAGE \
-         WHERE TABLE_SCHEMA = {schema} AND REFERENCED_TABLE_SCHEMA = {schema} AND REFERENCED_TABLE_NAME = {name}"
-    );
-    let referenced = session.rows(&columns).await?;
-    let mut effects = TableSideEffects {
-        has_triggers: session.row(&triggers).await?.is_some(),
+    [triggers, referenced, actions]: &[Vec<MysqlTextRow>; 3],
+) -> TableSideEffects {
+    let cascading: BTreeSet<usize> = referenced
+        .iter()
+        .filter(|_| !actions.is_empty())
+        .filter_map(|row| table.column_index(&row.text(1)))
+        .collect();
+    TableSideEffects {
+        has_triggers: !triggers.is_empty(),
         is_referenced: !referenced.is_empty(),
-        cascading_columns: Vec::new(),
-    };
-
-    let actions = format!(
-        "SELECT 1 FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA = {schema} \
-         AND REFERENCED_TABLE_NAME = {name} \
-         AND (UPDATE_RULE IN ('CASCADE', 'SET NULL') OR DELETE_RULE IN ('CASCADE', 'SET NULL')) LIMIT 1"
-    );
-    if effects.is_referenced && session.row(&actions).await?.is_some() {
-        effects.cascading_columns = referenced
-            .iter()
-            .filter_map(|row| table.column_index(&row.text(0)))
-            .collect();
+        cascading_columns: cascading.into_iter().collect(),
     }
-    Ok(effects)
 }
 
 /// Lists the tables that have triggers, in one database or in all.

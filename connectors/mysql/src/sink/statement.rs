@@ -204,10 +204,12 @@ impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
             let missing = self.join_columns(" AND ", is_key, |name| format!("t.{name} IS NULL"));
             let from =
                 format!("FROM {staging} s LEFT JOIN {table} t ON {join_condition} WHERE {missing}");
+            let lacks_required = (self.step.table.columns.iter().enumerate())
+                .any(|(index, column)| column.is_required() && !self.step.columns.contains(&index));
             statements.push(GuardedStatement {
                 // A non-locking read uses the transaction's snapshot, which may include a row that
                 // another client has since deleted.
-                guard: Some(format!("SELECT 1 {from} LIMIT 1 FOR UPDATE")),
+                guard: lacks_required.then(|| format!("SELECT 1 {from} LIMIT 1 FOR UPDATE")),
                 sql: format!("INSERT INTO {table} ({names}) SELECT {values} {from}"),
             });
         }

@@ -1,14 +1,15 @@
 //! The MySQL backend of the generic SQL sink.
 
+mod connect;
 mod hidden_triggers;
 mod offsets;
+mod script;
 mod steps;
 mod stream;
 
 use std::{
     collections::HashSet,
     sync::{Arc, atomic::AtomicBool},
-    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -21,7 +22,7 @@ use hermod_connectors_sql::{
         offset_table::{self, SqlTextClient, SqlTextRow},
         origins::{OtherWriter, TableOriginSet},
         step::SqlWriteStep,
-        store::{SqlSinkConnection, SqlSinkDatabase},
+        store::SqlSinkConnection,
         table::SqlTargetTable,
     },
 };
@@ -35,50 +36,15 @@ use self::{
     stream::{PreparedInsert, StreamedInsert},
 };
 use super::{
-    MysqlOptions,
-    alter::{MysqlAlterBuilder, SURROGATE_KEY, SURROGATE_KEY_TYPE},
+    alter::{MysqlAlterBuilder, SURROGATE_KEY, SURROGATE_KEY_TYPE, needs_create_sql},
     auto_increment,
     column_type::mysql_types,
     describe,
     error::{classify_error, ddl_error, with_hint},
 };
-use crate::{
-    client::{MysqlSession, quote_identifier, quote_literal},
-    config::MysqlConnectOptions,
-    error::MysqlSessionError,
-};
+use crate::client::{MysqlSession, MysqlTextRow, quote_identifier, quote_literal};
 
-/// Strict mode: no silent truncation of strings or clamping of numbers, and zeros are stored as
-/// given.
-const SQL_MODE: &str =
-    "STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION";
-
-/// How long the server keeps an idle connection open, even in the middle of a transaction.
-const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
-
-/// Connection settings for the target server.
-pub(crate) struct MysqlSinkTarget {
-    connect_options: MysqlConnectOptions,
-    creates_tables: bool,
-    refuses_triggers: bool,
-    /// Maximum time to wait for a lock on a table, in seconds.
-    lock_timeout_seconds: u64,
-    /// False once a prepared statement has failed. It outlives a connection, because a proxy may
-    /// answer such a statement by disconnecting.
-    can_prepare: Arc<AtomicBool>,
-}
-
-impl MysqlSinkTarget {
-    pub(crate) fn new(options: &MysqlOptions) -> Result<Self, ConnectorError> {
-        Ok(Self {
-            connect_options: options.connect_options()?,
-            creates_tables: options.create_table,
-            refuses_triggers: options.write_settings()?.forbids_triggers(),
-            lock_timeout_seconds: options.timeout_ms.div_ceil(1000),
-            can_prepare: Arc::new(AtomicBool::new(true)),
-        })
-    }
-}
+pub(crate) use self::connect::{MysqlSinkTarget, connect};
 
 /// A connection. Dropping it closes the socket, which rolls back any open transaction.
 pub(crate) struct MysqlSinkConnection {
@@ -99,95 +65,16 @@ pub(crate) struct MysqlSinkConnection {
     is_broken: bool,
 }
 
-/// Connects and configures the session for writing.
-pub(crate) async fn connect(
-    options: &MysqlConnectOptions,
-) -> Result<(MysqlSession, String), ConnectorError> {
-    let mut session = MysqlSession::connect(options).await.map_err(with_hint)?;
-    let mode =
-        format!("SET SESSION sql_mode = '{SQL_MODE}', foreign_key_checks = 1, unique_checks = 1");
-    session.run(&mode).await?;
-    // I5: closing a suspended owner's connection rolls back its transaction, so that the next owner
-    // can proceed.
-    let idle_seconds = IDLE_TIMEOUT.as_secs();
-    session
-        .run(&format!("SET SESSION wait_timeout = {idle_seconds}"))
-        .await?;
-    let row = session.row("SELECT DATABASE()").await?;
-    let database = row.as_ref().map(|row| row.text(0)).unwrap_or_default();
-    if database.is_empty() {
-        let message = "no database is configured, so the sink cannot store its committed offsets";
-        return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
-            .with_remedy("specify a database in `dbname` or in the connection string"));
-    }
-    Ok((session, database))
-}
-
-#[async_trait]
-impl SqlSinkDatabase for MysqlSinkTarget {
-    type Store = MysqlSinkConnection;
-
-    async fn connect(&self) -> Result<MysqlSinkConnection, ConnectorError> {
-        let (mut session, database) = connect(&self.connect_options).await?;
-        let max_allowed_packet = session.row("SELECT @@max_allowed_packet").await?;
-        let max_allowed_packet = max_allowed_packet
-            .and_then(|row| row.number(0))
-            .unwrap_or(1 << 20) as usize;
-        let binary_collation = if session.is_mariadb() {
-            "utf8mb4_nopad_bin"
-        } else {
-            "utf8mb4_0900_bin"
-        };
-        let available = session
-            .row(&format!("SHOW COLLATION LIKE '{binary_collation}'"))
-            .await?;
-        // Each server has at most one of these settings.
-        let key_requirement = session
-            .row(
-                "SHOW VARIABLES WHERE Variable_name IN ('sql_require_primary_key', 'innodb_force_primary_key') \
-                 AND Value = 'ON'",
-            )
-            .await?;
-        // The default is a year, and DDL is exempt from the timeout of a write.
-        let lock_timeout = format!(
-            "SET SESSION lock_wait_timeout = {}",
-            self.lock_timeout_seconds
-        );
-        session.run(&lock_timeout).await?;
-        let offset_table = format!("{}.hermod_tokens", quote_identifier(&database));
-        let mut connection = MysqlSinkConnection {
-            session,
-            offset_table,
-            // Leave room for the command byte.
-            max_packet: max_allowed_packet - 1024.min(max_allowed_packet / 2),
-            binary_collation: if available.is_some() {
-                binary_collation
-            } else {
-                "utf8mb4_bin"
-            },
-            requires_primary_key: key_requirement.is_some(),
-            staging: HashSet::new(),
-            trigger_watch: None,
-            stream: None,
-            prepared_insert: None,
-            can_prepare: self.can_prepare.clone(),
-            is_broken: false,
-        };
-        connection.ensure_offset_table(self.creates_tables).await?;
-        if self.refuses_triggers {
-            connection.watch_triggers().await;
-        }
-        Ok(connection)
-    }
-}
-
 impl MysqlSinkConnection {
-    /// Runs DDL statements.
-    async fn run_ddl(&mut self, statements: &[String]) -> Result<(), ConnectorError> {
-        for sql in statements {
-            let Err(error) = self.run(sql).await else {
-                continue;
+    /// Runs DDL statements until one fails.
+    async fn run_ddl(&mut self, mut statements: &[String]) -> Result<(), ConnectorError> {
+        loop {
+            let outcome = self.session.run_script(statements).await;
+            let Some(error) = outcome.error else {
+                return Ok(());
             };
+
+            let sql = &statements[outcome.responses.len()];
             match error.code() {
                 // Another node may have just added the same column.
                 Some(1060) if sql.starts_with("ALTER") => {}
@@ -200,28 +87,26 @@ impl MysqlSinkConnection {
                 }
                 _ => return Err(ddl_error(error)),
             }
+            statements = &statements[outcome.responses.len() + 1..];
         }
-        Ok(())
     }
 
-    /// Runs a potentially slow statement.
-    async fn run(&mut self, sql: &str) -> Result<(), MysqlSessionError> {
-        if self.session.query(sql).await? {
-            while self.session.next_row().await?.is_some() {}
-        }
-        Ok(())
+    /// Runs potentially slow statements that write no target table, until one fails.
+    async fn write(&mut self, statements: &[&str]) -> Result<(), SqlTransactionError> {
+        let Some(error) = self.session.run_script(statements).await.error else {
+            return Ok(());
+        };
+        self.is_broken |= error.code().is_none();
+        Err(classify_error(error, None))
     }
+}
 
-    async fn write(
-        &mut self,
-        sql: &str,
-        table: Option<&SqlTargetTable>,
-    ) -> Result<(), SqlTransactionError> {
-        self.run(sql).await.map_err(|error| {
-            self.is_broken |= error.code().is_none();
-            classify_error(error, table)
-        })
-    }
+fn text_rows(rows: &[MysqlTextRow]) -> Vec<SqlTextRow> {
+    let value =
+        |field: Option<&[u8]>| field.map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+    rows.iter()
+        .map(|row| row.fields().map(value).collect())
+        .collect()
 }
 
 #[async_trait]
@@ -231,16 +116,23 @@ impl SqlTextClient for MysqlSinkConnection {
     const ON_CONFLICT_IGNORE: &'static str = "ON DUPLICATE KEY UPDATE stream = VALUES(stream)";
 
     async fn query_as_text(&mut self, sql: &str) -> Result<Vec<SqlTextRow>, ConnectorError> {
-        let rows = self.session.rows(sql).await.map_err(|error| {
-            self.is_broken |= error.code().is_none();
-            with_hint(error)
-        })?;
-        let value =
-            |field: Option<&[u8]>| field.map(|bytes| String::from_utf8_lossy(bytes).into_owned());
-        Ok(rows
-            .iter()
-            .map(|row| row.fields().map(value).collect())
-            .collect())
+        let mut results = self.query_all_as_text(&[sql]).await?;
+        Ok(results.pop().unwrap_or_default())
+    }
+
+    async fn query_all_as_text(
+        &mut self,
+        statements: &[&str],
+    ) -> Result<Vec<Vec<SqlTextRow>>, ConnectorError> {
+        let results = self
+            .session
+            .rows_of_all(statements)
+            .await
+            .map_err(|error| {
+                self.is_broken |= error.code().is_none();
+                with_hint(error)
+            })?;
+        Ok(results.iter().map(|rows| text_rows(rows)).collect())
     }
 
     fn literal(&self, text: &str) -> String {
@@ -265,12 +157,7 @@ impl SqlSinkConnection for MysqlSinkConnection {
         &mut self,
         tables: &[&SqlTargetTable],
     ) -> Result<Vec<u64>, SqlTransactionError> {
-        self.end_stream().await?;
-
-        let names: Vec<_> = tables.iter().map(|table| &table.name).collect();
-        Ok(describe::definition_hashes(&mut self.session, &names)
-            .await
-            .map_err(with_hint)?)
+        self.apply_and_hash_definitions(&[], tables).await
     }
 
     async fn describe(
@@ -278,6 +165,14 @@ impl SqlSinkConnection for MysqlSinkConnection {
         name: &SqlTableName,
     ) -> Result<Option<SqlTargetTable>, ConnectorError> {
         describe::describe(&mut self.session, name).await
+    }
+
+    async fn describe_all(
+        &mut self,
+        names: &[SqlTableName],
+    ) -> Result<Vec<Option<SqlTargetTable>>, ConnectorError> {
+        let tables = describe::describe_each(&mut self.session, names).await?;
+        tables.into_iter().collect()
     }
 
     async fn types(&mut self, columns: &[Column]) -> Result<Vec<String>, ConnectorError> {
@@ -341,9 +236,13 @@ impl SqlSinkConnection for MysqlSinkConnection {
         table: &SqlTargetTable,
         alteration: &TableAlteration,
     ) -> Result<Vec<String>, ConnectorError> {
-        let query = format!("SHOW CREATE TABLE {}", table.sql);
-        let row = self.session.row(&query).await.map_err(with_hint)?;
-        let create_sql = row.map(|row| row.text(1)).unwrap_or_default();
+        let mut create_sql = String::new();
+        if needs_create_sql(table, alteration) {
+            let query = format!("SHOW CREATE TABLE {}", table.sql);
+            let row = self.session.row(&query).await.map_err(with_hint)?;
+            create_sql = row.map(|row| row.text(1)).unwrap_or_default();
+        }
+
         let builder = MysqlAlterBuilder {
             table,
             create_sql: &create_sql,
@@ -384,7 +283,8 @@ impl SqlSinkConnection for MysqlSinkConnection {
             clauses.push(format!("RENAME COLUMN {from} TO {to}"));
         }
         let sql = format!("ALTER TABLE {} {}", table.sql, clauses.join(", "));
-        self.run(&sql).await.map_err(ddl_error)
+        let outcome = self.session.run_script(&[sql]).await;
+        outcome.into_result().map(drop).map_err(ddl_error)
     }
 
     async fn load_table_state(
@@ -402,6 +302,22 @@ impl SqlSinkConnection for MysqlSinkConnection {
         state: &[u8],
     ) -> Result<(), ConnectorError> {
         offset_table::save_table_state(self, cx, key, state).await
+    }
+
+    async fn load_table_states(
+        &mut self,
+        cx: &SinkContext,
+        keys: &[String],
+    ) -> Result<Vec<Vec<u8>>, ConnectorError> {
+        offset_table::load_table_states(self, cx, keys).await
+    }
+
+    async fn save_table_states(
+        &mut self,
+        cx: &SinkContext,
+        states: &[(String, Vec<u8>)],
+    ) -> Result<(), ConnectorError> {
+        offset_table::save_table_states(self, cx, states).await
     }
 
     async fn execute_ddl(
@@ -456,22 +372,20 @@ impl SqlSinkConnection for MysqlSinkConnection {
         if let Some(watch) = &mut self.trigger_watch {
             watch.is_active = true;
         }
-        self.write("START TRANSACTION", None).await
+        self.write(&["START TRANSACTION"]).await
     }
 
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
-        self.close_prepared_insert().await?;
-        for run in steps
-            .chunk_by(|one, next| one.as_replica == next.as_replica)
-            .collect::<Vec<_>>()
-        {
-            if run[0].as_replica {
-                self.apply_unchecked(run).await?;
-            } else {
-                self.apply_steps(run).await?;
-            }
-        }
-        Ok(())
+        self.run_steps(steps, &[]).await.map(drop)
+    }
+
+    async fn apply_and_hash_definitions(
+        &mut self,
+        steps: &[SqlWriteStep<'_>],
+        tables: &[&SqlTargetTable],
+    ) -> Result<Vec<u64>, SqlTransactionError> {
+        self.end_stream().await?;
+        self.run_steps(steps, tables).await
     }
 
     fn can_stream_into(&self, _table: &SqlTargetTable) -> bool {
@@ -487,7 +401,7 @@ impl SqlSinkConnection for MysqlSinkConnection {
         if let Err(SqlTransactionError::Other(error)) = self.end_stream().await {
             return Err(error.into());
         }
-        self.write(sql, None).await
+        self.write(&[sql]).await
     }
 
     async fn commit(
@@ -498,8 +412,8 @@ impl SqlSinkConnection for MysqlSinkConnection {
         position: Option<&Position>,
     ) -> Result<(), SqlTransactionError> {
         let update = offset_table::update_offset_sql(self, cx, batch, last, position)?;
-        self.write(&update, None).await?;
-        self.write("COMMIT", None).await
+        // I3: the server does not run the commit if the update fails.
+        self.write(&[&update, "COMMIT"]).await
     }
 
     fn is_closed(&self) -> bool {

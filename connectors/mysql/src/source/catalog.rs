@@ -5,7 +5,7 @@ pub(crate) mod foreign_keys;
 mod keys;
 pub(crate) mod scope;
 
-use std::collections::HashMap;
+use std::{collections::HashMap, mem::take};
 
 use super::codec::{
     column_type::MysqlCdcType,
@@ -89,6 +89,11 @@ impl MysqlCatalogTable {
         MysqlCapturedTable::new(&self.database, &self.name, self.columns.clone())
     }
 
+    /// Returns the statement that reads all rows, in any order.
+    pub(crate) fn select_all(&self) -> String {
+        format!("SELECT {} FROM {}", self.select_list(), self.quoted_name())
+    }
+
     /// Returns the select list whose results [`BinlogValueEncoding::write_text_value`] decodes.
     pub(crate) fn select_list(&self) -> String {
         let columns = self.columns.iter().map(|column| match column.kind {
@@ -145,19 +150,22 @@ pub(crate) async fn list_tables(
     scope: &MysqlTableFilter,
     charsets: &MysqlCharsets,
 ) -> Result<Vec<MysqlCatalogTable>, MysqlSessionError> {
-    const UNKNOWN_VARIABLE: u16 = 1193;
-    if !session.is_mariadb() {
-        // The binlog has generated invisible primary keys even if the server hides them.
-        let sql = "SET SESSION show_gipk_in_create_table_and_information_schema = ON";
-        match session.run(sql).await {
-            Err(error) if error.code() == Some(UNKNOWN_VARIABLE) => {}
-            result => result?,
-        }
-    }
+    list_tables_after(session, None, scope, charsets).await
+}
+
+/// Like [`list_tables`], but first runs a statement in the same round trip, such as one that locks
+/// the tables.
+pub(crate) async fn list_tables_after(
+    session: &mut MysqlSession,
+    first: Option<&str>,
+    scope: &MysqlTableFilter,
+    charsets: &MysqlCharsets,
+) -> Result<Vec<MysqlCatalogTable>, MysqlSessionError> {
     loop {
         // A table may be renamed or get a new key between two queries.
-        if let Some(tables) = try_list_tables(session, scope, charsets).await? {
-            return Ok(tables);
+        let [tables, keys, columns, keys_after] = read_catalog(session, first, scope).await?;
+        if keys == keys_after {
+            return Ok(assemble_tables(&tables, &keys, &columns, scope, charsets));
         }
     }
 }
@@ -173,19 +181,55 @@ pub(crate) async fn find_table(
     Ok(tables.into_iter().next())
 }
 
-/// Returns `None` if a key changed while the catalog was being read.
-async fn try_list_tables(
+/// Returns the rows about the tables, their unique indexes, their columns, and the indexes again.
+async fn read_catalog(
     session: &mut MysqlSession,
+    first: Option<&str>,
     scope: &MysqlTableFilter,
-    charsets: &MysqlCharsets,
-) -> Result<Option<Vec<MysqlCatalogTable>>, MysqlSessionError> {
+) -> Result<[Vec<MysqlTextRow>; 4], MysqlSessionError> {
+    const UNKNOWN_VARIABLE: u16 = 1193;
+    // The binlog has generated invisible primary keys even if the server hides them.
+    const SHOW_GENERATED_KEYS: &str =
+        "SET SESSION show_gipk_in_create_table_and_information_schema = ON";
+
     let condition = scope.catalog_condition();
-    let sql = format!(
+    let tables = format!(
         "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_ROWS, DATA_LENGTH, ENGINE, TABLE_TYPE \
          FROM information_schema.TABLES WHERE {condition} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')"
     );
+    let keys = keys::unique_indexes_sql(&condition);
+    let columns = format!(
+        "SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, CHARACTER_SET_NAME, COLLATION_NAME, COLUMN_KEY, \
+         GENERATION_EXPRESSION FROM information_schema.COLUMNS WHERE {condition} ORDER BY ORDINAL_POSITION"
+    );
+    let queries = [&*tables, &keys, &columns, &keys];
+    let statements: Vec<&str> = first
+        .into_iter()
+        .chain((!session.is_mariadb()).then_some(SHOW_GENERATED_KEYS))
+        .chain(queries)
+        .collect();
+
+    let mut results = match session.rows_of_all(&statements).await {
+        Err(error) if error.code() == Some(UNKNOWN_VARIABLE) => {
+            return session.rows_of(&queries).await;
+        }
+        results => results?,
+    };
+    let start = results.len() - queries.len();
+    Ok(std::array::from_fn(|index| {
+        take(&mut results[start + index])
+    }))
+}
+
+fn assemble_tables(
+    table_rows: &[MysqlTextRow],
+    key_rows: &[MysqlTextRow],
+    column_rows: &[MysqlTextRow],
+    scope: &MysqlTableFilter,
+    charsets: &MysqlCharsets,
+) -> Vec<MysqlCatalogTable> {
     let mut tables = HashMap::new();
-    for row in session.rows(&sql).await? {
+    for row in table_rows {
         let table = MysqlCatalogTable {
             database: row.text(0),
             name: row.text(1),
@@ -205,27 +249,18 @@ async fn try_list_tables(
             tables.insert(table.table_name(), table);
         }
     }
-    let keys_sql = keys::unique_indexes_sql(&condition);
-    let key_rows = session.rows(&keys_sql).await?;
-    let sql = format!(
-        "SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, CHARACTER_SET_NAME, COLLATION_NAME, COLUMN_KEY, \
-         GENERATION_EXPRESSION FROM information_schema.COLUMNS WHERE {condition} ORDER BY ORDINAL_POSITION"
-    );
-    let column_rows = session.rows(&sql).await?;
-    if session.rows(&keys_sql).await? != key_rows {
-        return Ok(None);
-    }
+
     let marked = column_rows.iter().filter(|row| row.text(7) == "PRI");
     let marked = marked.map(|row| ((row.text(0), row.text(1)), row.text(2)));
-    keys::assign(&mut tables, &key_rows, marked);
-    add_columns(&column_rows, scope, charsets, &mut tables);
+    keys::assign(&mut tables, key_rows, marked);
+    add_columns(column_rows, scope, charsets, &mut tables);
     // A table without columns was just dropped.
     let exists = |tables: &MysqlCatalogTable| {
         !tables.columns.is_empty() || !tables.unsupported_columns.is_empty()
     };
     let mut tables: Vec<MysqlCatalogTable> = tables.into_values().filter(exists).collect();
     tables.sort_by(|a, b| (&a.database, &a.name).cmp(&(&b.database, &b.name)));
-    Ok(Some(tables))
+    tables
 }
 
 /// Adds the captured columns to tables whose keys are already known.

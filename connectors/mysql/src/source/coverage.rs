@@ -8,7 +8,10 @@ use super::{
     position::MysqlCdcPosition,
     snapshot::chunk::binlog_status,
 };
-use crate::{client::MysqlSession, error::MysqlSessionError};
+use crate::{
+    client::{MysqlQueryResult, MysqlSession},
+    error::MysqlSessionError,
+};
 
 /// I9: maximum number of omitted tables that a warning names.
 const LISTED_TABLES_MAX: usize = 10;
@@ -105,18 +108,20 @@ pub(crate) async fn misspelled_exclusion(
         return Ok(None);
     };
     // The entry may name a hidden column.
-    Ok((!has_hidden_columns(session, table).await?).then_some(reason))
+    let probe = session.rows(&hidden_columns_probe(table)).await;
+    Ok((!has_hidden_columns(probe)?).then_some(reason))
 }
 
-/// Returns whether the table has columns that the account may not read, which the catalog hides.
-pub(crate) async fn has_hidden_columns(
-    session: &mut MysqlSession,
-    table: &MysqlCatalogTable,
-) -> Result<bool, MysqlSessionError> {
-    let sql = format!("SELECT * FROM {} LIMIT 0", table.quoted_name());
-    match session.run(&sql).await {
+/// Returns the query whose result [`has_hidden_columns`] interprets.
+pub(crate) fn hidden_columns_probe(table: &MysqlCatalogTable) -> String {
+    format!("SELECT * FROM {} LIMIT 0", table.quoted_name())
+}
+
+/// Returns whether a table has columns that the account may not read, which the catalog hides.
+pub(crate) fn has_hidden_columns(probe: MysqlQueryResult) -> Result<bool, MysqlSessionError> {
+    match probe {
         Err(error) if matches!(error.code(), Some(1142 | 1143)) => Ok(true),
-        result => result.map(|()| false),
+        result => result.map(|_| false),
     }
 }
 

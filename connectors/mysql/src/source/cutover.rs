@@ -6,7 +6,7 @@ use hermod_sdk::{
 
 use super::{
     MysqlCdcConfig, MysqlCdcPosition, MysqlSnapshot,
-    catalog::{self, definition::next_auto_increment, scope::MysqlTableFilter},
+    catalog::{self, definition::next_auto_increments, scope::MysqlTableFilter},
     codec::value::charset::MysqlCharsets,
     setup,
     stream::replica,
@@ -46,7 +46,8 @@ pub(crate) async fn sequences(
         scope.catalog_condition()
     );
 
-    let mut sequences = Vec::new();
+    let mut counted = Vec::new();
+    let mut columns = Vec::new();
     for row in session.rows(&sql).await? {
         let Ok(index) = tables.binary_search_by_key(
             &(row.text(0), row.text(1)),
@@ -54,16 +55,21 @@ pub(crate) async fn sequences(
         ) else {
             continue;
         };
-        let table = &tables[index];
-        // If the counter is hidden from the account, a target still moves past the values in its rows.
-        let next = next_auto_increment(&mut session, table).await?.unwrap_or(1);
+        counted.push(&tables[index]);
+        columns.push(row.text(2));
+    }
+    let counters = next_auto_increments(&mut session, &counted).await?;
 
+    let mut sequences = Vec::new();
+    for ((table, column), next) in counted.iter().zip(&columns).zip(counters) {
+        // If the counter is hidden from the account, a target still moves past the values in its rows.
+        let next = next.unwrap_or(1);
         let mut sequence = SourceSequence::new("", "", next.into());
         sequence.columns.push(SequenceColumn::new(
             &table.database,
             "",
             &table.name,
-            &row.text(2),
+            column,
         ));
         sequences.push(sequence);
     }

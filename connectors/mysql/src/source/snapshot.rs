@@ -8,6 +8,7 @@
 
 pub(crate) mod chunk;
 pub(crate) mod keyless;
+mod lock_probe;
 pub(crate) mod only;
 pub(crate) mod partial_row;
 pub(crate) mod repair;
@@ -387,17 +388,16 @@ async fn wait_for_prepared(uncommitted: &[u32], mut prepared: watch::Receiver<Ve
 pub(crate) async fn connect(config: &MysqlCdcConfig) -> Result<MysqlSession, ConnectorError> {
     let options = config.connect_options()?;
     let mut session = MysqlSession::connect(&options).await?;
-    // I11: under SERIALIZABLE, which may be the server default, a plain read locks rows.
-    session
-        .run("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
-        .await?;
+
     // Never leave a transaction open by accident, tolerate backpressure from the consumer, and let
     // lock waits time out before the connection does.
     let lock_timeout = (options.timeout.min(READ_TIMEOUT).as_secs() / 2).max(1);
     let settings = format!(
         "SET autocommit = 1, net_write_timeout = 86400, lock_wait_timeout = {lock_timeout}"
     );
-    session.run(&settings).await?;
+    // I11: under SERIALIZABLE, which may be the server default, a plain read locks rows.
+    let isolation = "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ";
+    session.rows_of(&[isolation, &settings]).await?;
     Ok(session)
 }
 

@@ -6,39 +6,38 @@
 use std::{
     collections::HashMap,
     mem::{Discriminant, discriminant},
-    slice,
 };
 
-use hermod_connectors_sql::sink::{
-    error::SqlTransactionError,
-    replica::triggers_error,
-    step::{SqlStatementKind, SqlWriteStep},
-};
+use hermod_connectors_sql::sink::step::{SqlStatementKind, SqlWriteStep};
 
 use super::MysqlSinkConnection;
+use crate::{client::MysqlQueryResult, error::MysqlSessionError, sink::check::IS_GRANTEE};
 
-/// Tracing costs three round trips, so it covers the first steps of each kind and table, and then
+/// Tracing costs three statements, so it covers the first steps of each kind and table, and then
 /// one in this many.
 const SAMPLE_STEPS: u64 = 32;
 
 /// Keeps the flags of the next statements, but no text.
-const START_TRACE: &str = "SET SESSION optimizer_trace = 'enabled=on', optimizer_trace_offset = 0, \
+pub(super) const START_TRACE: &str = "SET SESSION optimizer_trace = 'enabled=on', optimizer_trace_offset = 0, \
     optimizer_trace_limit = 64, optimizer_trace_max_mem_size = 0";
-const STOP_TRACE: &str = "SET SESSION optimizer_trace = 'enabled=off'";
-const FLAGGED: &str =
+pub(super) const STOP_TRACE: &str = "SET SESSION optimizer_trace = 'enabled=off'";
+pub(super) const FLAGGED: &str =
     "SELECT 1 FROM information_schema.OPTIMIZER_TRACE WHERE INSUFFICIENT_PRIVILEGES";
 
 /// Chooses the steps to trace.
-#[derive(Default)]
 pub(super) struct TriggerWatch {
     /// Whether the open transaction writes only captured rows.
     pub(super) is_active: bool,
+    /// A database whose triggers the user can list.
+    listed_database: Option<String>,
     steps: HashMap<(String, Discriminant<SqlStatementKind>), u64>,
 }
 
 impl TriggerWatch {
     fn is_due(&mut self, step: &SqlWriteStep<'_>) -> bool {
-        if !self.is_active {
+        let is_listed =
+            self.listed_database.is_some() && self.listed_database == step.table.name.schema;
+        if !self.is_active || is_listed {
             return false;
         }
 
@@ -59,30 +58,41 @@ impl MysqlSinkConnection {
             .is_some_and(|watch| watch.is_due(step))
     }
 
-    /// Runs a step, and fails if it is seen to fire a trigger that `apply_as` does not accept.
-    pub(super) async fn apply_traced(
-        &mut self,
-        step: &SqlWriteStep<'_>,
-    ) -> Result<(), SqlTransactionError> {
-        self.write(START_TRACE, None).await?;
-        let result = self.apply_step(step).await;
-        if matches!(result, Err(SqlTransactionError::Other(_))) {
-            return result;
+    /// Starts watching, unless the server lists all triggers anyway or has no optimizer trace. A
+    /// privilege that the user has only through a role is not recognized.
+    pub(super) async fn watch_triggers(&mut self, database: &str) -> Result<(), MysqlSessionError> {
+        if self.session.is_mariadb() {
+            return Ok(());
         }
 
-        let has_fired = !self.finds_no_rows(FLAGGED, step.table).await?;
-        self.write(STOP_TRACE, None).await?;
-        if has_fired {
-            return Err(triggers_error(slice::from_ref(&step.table.name)).into());
-        }
-        result
-    }
+        // With partial revokes, a global privilege may have exceptions, and patterns do not apply.
+        let revokes =
+            "SHOW GLOBAL VARIABLES WHERE Variable_name = 'partial_revokes' AND Value = 'ON'";
+        let global = format!(
+            "SELECT 1 FROM information_schema.USER_PRIVILEGES WHERE {IS_GRANTEE} AND PRIVILEGE_TYPE = 'TRIGGER'"
+        );
+        // The server applies only one of the grants whose patterns match, so all must have it.
+        let local = format!(
+            "SELECT 1 FROM (SELECT MAX(PRIVILEGE_TYPE = 'TRIGGER') AS can_list, MAX(BINARY TABLE_SCHEMA = DATABASE() \
+             OR BINARY REPLACE(TABLE_SCHEMA, '\\\\', '') = DATABASE()) AS is_named \
+             FROM information_schema.SCHEMA_PRIVILEGES WHERE {IS_GRANTEE} AND DATABASE() LIKE TABLE_SCHEMA \
+             GROUP BY HEX(TABLE_SCHEMA)) grants HAVING MIN(can_list) AND MAX(is_named)"
+        );
+        let results = self
+            .session
+            .rows_of_each(&[STOP_TRACE, FLAGGED, revokes, &global, &local])
+            .await?;
 
-    /// Starts watching, unless the server lists its triggers anyway or has no optimizer trace.
-    pub(super) async fn watch_triggers(&mut self) {
-        let is_possible = !self.session.is_mariadb()
-            && self.run(STOP_TRACE).await.is_ok()
-            && self.run(FLAGGED).await.is_ok();
-        self.trigger_watch = is_possible.then(TriggerWatch::default);
+        let has_rows = |result: &MysqlQueryResult| result.as_ref().is_ok_and(|it| !it.is_empty());
+        let can_trace = results[..2].iter().all(Result::is_ok);
+        let grants_are_plain = results[2].as_ref().is_ok_and(Vec::is_empty);
+        let lists_all = grants_are_plain && has_rows(&results[3]);
+        let lists_database = grants_are_plain && has_rows(&results[4]);
+        self.trigger_watch = (can_trace && !lists_all).then(|| TriggerWatch {
+            is_active: false,
+            listed_database: lists_database.then(|| database.to_owned()),
+            steps: HashMap::new(),
+        });
+        Ok(())
     }
 }

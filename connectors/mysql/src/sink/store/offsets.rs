@@ -3,7 +3,10 @@
 use hermod_sdk::{ConnectorError, ErrorKind};
 
 use super::MysqlSinkConnection;
-use crate::sink::error::with_hint;
+use crate::{client::MysqlQueryResult, sink::error::with_hint};
+
+/// Fails if the session's database has no offset table.
+pub(super) const PROBE_OFFSET_TABLE: &str = "SELECT 1 FROM hermod_tokens LIMIT 1";
 
 /// Returns the statement that creates the offset table.
 fn create_offset_table_sql(offset_table: &str) -> String {
@@ -16,12 +19,13 @@ fn create_offset_table_sql(offset_table: &str) -> String {
 }
 
 impl MysqlSinkConnection {
+    /// `probe` is the result of [`PROBE_OFFSET_TABLE`].
     pub(super) async fn ensure_offset_table(
         &mut self,
+        probe: MysqlQueryResult,
         may_create: bool,
     ) -> Result<(), ConnectorError> {
-        let probe = format!("SELECT 1 FROM {} LIMIT 1", self.offset_table);
-        match self.session.rows(&probe).await {
+        match probe {
             Ok(_) => return Ok(()),
             Err(error) if error.code() == Some(1146) => {}
             Err(error) => return Err(with_hint(error)),

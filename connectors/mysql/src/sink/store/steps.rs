@@ -1,131 +1,191 @@
-//! Runs write steps in the open transaction.
+//! Runs write steps in the open transaction, normally in one round trip.
+//!
+//! The server stops at a statement that fails. A failure that only shows in a response, such as a
+//! delete that found no row, does not stop it. The caller's rollback then undoes the later
+//! statements too.
+
+use std::slice;
 
 use hermod_connectors_sql::sink::{
-    error::SqlTransactionError,
-    step::{SqlStatementKind, SqlWriteStep},
-    table::{ColumnWritability, SqlTargetTable},
+    error::SqlTransactionError, replica::triggers_error, step::SqlWriteStep, table::SqlTargetTable,
 };
-use hermod_sdk::fingerprint;
 
-use super::MysqlSinkConnection;
+use super::{
+    MysqlSinkConnection,
+    hidden_triggers::{FLAGGED, STOP_TRACE},
+    script::{ScriptStatement, StatementPurpose, WriteScript},
+};
 use crate::{
-    client::quote_identifier,
+    client::{MysqlResponse, MysqlTextRow},
+    error::MysqlSessionError,
     sink::{
-        error::classify_error,
-        statement::{GuardedStatement, MysqlStatementBuilder, needs_staging},
+        describe,
+        error::{classify_error, with_hint},
     },
 };
 
+/// The result of sending a script once.
+enum ScriptPass {
+    /// Holds the rows of the last statement.
+    Done(Vec<MysqlTextRow>),
+    /// The guarded statement with this index was left out, but is needed.
+    Needs(usize),
+}
+
 impl MysqlSinkConnection {
-    /// Runs steps without the checks and actions of foreign keys.
-    pub(super) async fn apply_unchecked(
+    /// Runs steps, and then returns the hashes of the definitions of `tables`.
+    pub(super) async fn run_steps(
         &mut self,
         steps: &[SqlWriteStep<'_>],
-    ) -> Result<(), SqlTransactionError> {
-        self.write("SET SESSION foreign_key_checks = 0", None)
-            .await?;
-        let result = self.apply_steps(steps).await;
-
-        // A rollback does not restore the setting. After any other error, the connection is closed.
-        if !matches!(result, Err(SqlTransactionError::Other(_))) {
-            self.write("SET SESSION foreign_key_checks = 1", None)
-                .await?;
+        tables: &[&SqlTargetTable],
+    ) -> Result<Vec<u64>, SqlTransactionError> {
+        if !steps.is_empty() {
+            self.close_prepared_insert().await?;
         }
-        result
+        let script = self.build_script(steps, Self::is_trace_due)?;
+        self.run_script(script, tables).await
     }
 
-    pub(super) async fn apply_steps(
+    /// Like [`run_steps`](Self::run_steps), for statements that are already built.
+    pub(super) async fn run_script(
         &mut self,
-        steps: &[SqlWriteStep<'_>],
-    ) -> Result<(), SqlTransactionError> {
-        for step in steps {
-            if self.is_trace_due(step) {
-                self.apply_traced(step).await?;
-            } else {
-                self.apply_step(step).await?;
-            }
+        mut script: WriteScript<'_>,
+        tables: &[&SqlTargetTable],
+    ) -> Result<Vec<u64>, SqlTransactionError> {
+        if !tables.is_empty() {
+            let query = describe::definition_hashes_sql(tables);
+            script.push(query, StatementPurpose::HashDefinitions, None);
         }
-        Ok(())
-    }
 
-    pub(super) async fn apply_step(
-        &mut self,
-        step: &SqlWriteStep<'_>,
-    ) -> Result<(), SqlTransactionError> {
-        let staging = if needs_staging(step) && !step.rows.is_empty() {
-            self.ensure_staging_table(step.table).await?
-        } else {
-            String::new()
-        };
-        let builder = MysqlStatementBuilder::new(step, self.max_packet, &staging);
-        let statements = builder.statements();
-        let statements = statements.map_err(SqlTransactionError::rejected)?;
-        for GuardedStatement { guard, sql } in statements {
-            if let Some(query) = guard
-                && self.finds_no_rows(&query, step.table).await?
-            {
-                continue;
-            }
-            self.write(&sql, Some(step.table)).await?;
-            let unchanged = "SELECT 1 FROM DUAL WHERE ROW_COUNT() < 1";
-            if matches!(step.action, SqlStatementKind::DeleteMatching { .. })
-                && !self.finds_no_rows(unchanged, step.table).await?
-            {
-                return Err(SqlTransactionError::no_matching_row(&step.table.name));
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns whether a query returns no rows.
-    pub(super) async fn finds_no_rows(
-        &mut self,
-        query: &str,
-        table: &SqlTargetTable,
-    ) -> Result<bool, SqlTransactionError> {
-        let rows = self.session.rows(query).await;
-        let rows = rows.map_err(|error| {
-            self.is_broken |= error.code().is_none();
-            classify_error(error, Some(table))
-        })?;
-        Ok(rows.is_empty())
-    }
-
-    /// Creates the staging table for a target table. It is dropped when the session ends.
-    async fn ensure_staging_table(
-        &mut self,
-        table: &SqlTargetTable,
-    ) -> Result<String, SqlTransactionError> {
-        let columns = table
-            .columns
+        // A guarded statement is rarely needed, so waiting for each guard would cost more than
+        // starting over does.
+        let has_guards = script
+            .statements
             .iter()
-            .filter(|column| column.writability != ColumnWritability::Never);
-        let columns: Vec<_> = columns
-            .map(|column| {
-                format!(
-                    "{} {} NULL",
-                    quote_identifier(&column.spec.name),
-                    column.type_name
-                )
-            })
-            .collect();
-        let columns = columns.join(", ");
-        // Adding a column requires a new staging table. Hash the definition, since table names are
-        // limited to 64 characters.
-        let definition = format!("{} ({columns})", table.sql);
-        let name = format!("hermod_{:016x}", fingerprint(definition.as_bytes()));
-        let schema = self.offset_table.trim_end_matches("hermod_tokens");
-        let staging = format!("{schema}{}", quote_identifier(&name));
-        if self.staging.contains(&name) {
-            return Ok(staging);
-        }
-        // The server may require a primary key even here.
-        let sql = format!(
-            "CREATE TEMPORARY TABLE {staging} ({columns}, _hermod_staged_row bigint unsigned NOT NULL AUTO_INCREMENT \
-             PRIMARY KEY) ENGINE = InnoDB"
-        );
-        self.write(&sql, None).await?;
-        self.staging.insert(name);
-        Ok(staging)
+            .any(|statement| statement.purpose == StatementPurpose::Guard);
+        let mut opening = has_guards.then_some("SAVEPOINT guarded");
+        let rows = loop {
+            match self.send_script(opening, &script).await? {
+                ScriptPass::Done(rows) => break rows,
+                ScriptPass::Needs(index) => {
+                    script.statements[index - 1].purpose = StatementPurpose::Plain;
+                    script.statements[index].purpose = StatementPurpose::Plain;
+                    opening = Some("ROLLBACK TO SAVEPOINT guarded");
+                }
+            }
+        };
+
+        self.staging.extend(script.staging);
+        Ok(rows.iter().map(describe::definition_hash).collect())
     }
+
+    async fn send_script(
+        &mut self,
+        opening: Option<&str>,
+        script: &WriteScript<'_>,
+    ) -> Result<ScriptPass, SqlTransactionError> {
+        let sent: Vec<_> = script
+            .statements
+            .iter()
+            .enumerate()
+            .filter(|(_, statement)| statement.purpose != StatementPurpose::Guarded)
+            .collect();
+        let texts: Vec<&str> = opening
+            .into_iter()
+            .chain(sent.iter().map(|(_, statement)| &*statement.sql))
+            .collect();
+        let outcome = self.session.run_script(&texts).await;
+
+        let skipped = usize::from(opening.is_some());
+        let Some(responses) = outcome.responses.get(skipped..) else {
+            let error = outcome.error.expect("a missing response has a reason");
+            self.is_broken = true;
+            return Err(with_hint(error).into());
+        };
+        let failure = match outcome.error {
+            Some(error) => Some(self.recover(script, sent[responses.len()].1, error).await),
+            None => None,
+        };
+        judge(&sent, responses, failure)
+    }
+
+    /// Restores the session's settings, which a rollback does not, and classifies a statement's error.
+    async fn recover(
+        &mut self,
+        script: &WriteScript<'_>,
+        failed: &ScriptStatement<'_>,
+        error: MysqlSessionError,
+    ) -> SqlTransactionError {
+        if error.code().is_none() {
+            self.is_broken = true;
+            return classify_error(error, None);
+        }
+
+        let mut statements = Vec::new();
+        if failed.is_traced {
+            statements.extend([FLAGGED, STOP_TRACE]);
+        }
+        statements.extend(script.restore_checks);
+        let restored = self.session.rows_of_all(&statements).await;
+        self.is_broken |= restored.is_err();
+
+        let failure = match failed.purpose {
+            StatementPurpose::HashDefinitions => with_hint(error).into(),
+            _ => classify_error(error, failed.table),
+        };
+        match (restored, failed.table) {
+            _ if matches!(failure, SqlTransactionError::Other(_)) => failure,
+            (Err(error), _) => with_hint(error).into(),
+            (Ok(results), Some(table)) if failed.is_traced && !results[0].is_empty() => {
+                hidden_trigger(table)
+            }
+            (Ok(_), _) => failure,
+        }
+    }
+}
+
+/// Finds the first statement whose response is not the expected one. `failure` is that of the
+/// statement after the last response.
+fn judge(
+    sent: &[(usize, &ScriptStatement<'_>)],
+    responses: &[MysqlResponse],
+    failure: Option<SqlTransactionError>,
+) -> Result<ScriptPass, SqlTransactionError> {
+    let answered = || {
+        sent.iter()
+            .zip(responses)
+            .filter_map(|((index, statement), response)| {
+                Some((*index, statement.purpose, statement.table?, response))
+            })
+    };
+
+    // I12: a hidden trigger may be the cause of anything else.
+    for (_, purpose, table, response) in answered() {
+        if purpose == StatementPurpose::FindTriggers && !response.rows.is_empty() {
+            return Err(hidden_trigger(table));
+        }
+    }
+
+    // Only after a rejection is the transaction certain to be still open.
+    let rejection = match failure {
+        Some(failure) if !matches!(failure, SqlTransactionError::Rejected(_)) => {
+            return Err(failure);
+        }
+        rejection => rejection,
+    };
+    for (index, purpose, table, response) in answered() {
+        if purpose == StatementPurpose::Guard && !response.rows.is_empty() {
+            return Ok(ScriptPass::Needs(index + 1));
+        }
+        if purpose == StatementPurpose::RemoveMatch && response.affected_rows == 0 {
+            return Err(SqlTransactionError::no_matching_row(&table.name));
+        }
+    }
+
+    let last_rows = responses.last().map(|response| response.rows.clone());
+    rejection.map_or(Ok(ScriptPass::Done(last_rows.unwrap_or_default())), Err)
+}
+
+fn hidden_trigger(table: &SqlTargetTable) -> SqlTransactionError {
+    triggers_error(slice::from_ref(&table.name)).into()
 }

@@ -6,14 +6,14 @@
 //! On MariaDB, full parts use one prepared statement. If that fails, the batch is written again with
 //! literals.
 
-use std::sync::atomic::Ordering;
+use std::{slice, sync::atomic::Ordering};
 
 use hermod_connectors_sql::sink::{
     error::SqlTransactionError, step::SqlWriteStep, store::SqlSinkConnection as _,
     table::SqlTargetTable,
 };
 
-use super::MysqlSinkConnection;
+use super::{MysqlSinkConnection, script::set_checks};
 use crate::{
     client::MysqlPreparedStatement,
     error::MysqlSessionError,
@@ -51,8 +51,7 @@ impl MysqlSinkConnection {
     ) -> Result<(), SqlTransactionError> {
         if self.stream.is_none() {
             if part.as_replica {
-                self.write("SET SESSION foreign_key_checks = 0", None)
-                    .await?;
+                self.write(&[set_checks(true)]).await?;
             }
             self.stream = Some(StreamedInsert {
                 table: part.table.clone(),
@@ -62,7 +61,8 @@ impl MysqlSinkConnection {
         }
         if self.is_trace_due(part) {
             self.await_part().await?;
-            return self.apply_traced(part).await;
+            let script = self.build_script(slice::from_ref(part), |_, _| true)?;
+            return self.run_script(script, &[]).await.map(drop);
         }
 
         if self.session.is_mariadb()
@@ -73,6 +73,13 @@ impl MysqlSinkConnection {
             return self.send_parameters(insert).await;
         }
         self.send_literals(part).await
+    }
+
+    /// Returns whether an open stream has turned `foreign_key_checks` off.
+    pub(super) fn stream_skips_foreign_keys(&self) -> bool {
+        self.stream
+            .as_ref()
+            .is_some_and(|stream| stream.skips_foreign_keys)
     }
 
     async fn send_literals(&mut self, part: &SqlWriteStep<'_>) -> Result<(), SqlTransactionError> {
@@ -184,8 +191,7 @@ impl MysqlSinkConnection {
             .is_some_and(|stream| stream.skips_foreign_keys)
             && !matches!(result, Err(SqlTransactionError::Other(_)))
         {
-            self.write("SET SESSION foreign_key_checks = 1", None)
-                .await?;
+            self.write(&[set_checks(false)]).await?;
         }
         result
     }

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::MysqlCatalogTable;
 use crate::{
-    client::{MysqlSession, quote_literal},
+    client::{MysqlQueryResult, MysqlSession, MysqlTextRow, quote_literal},
     error::MysqlSessionError,
     source::codec::{
         column_type::{MysqlCdcType, parse_labels},
@@ -27,24 +27,37 @@ pub(crate) async fn read(
     }
     let (database, name) = (quote_literal(&table.database), quote_literal(&table.name));
     let condition = format!("TABLE_SCHEMA = {database} AND TABLE_NAME = {name}");
+    let mut queries = vec![
+        format!(
+            "SELECT INDEX_NAME, NON_UNIQUE, COLUMN_NAME, SUB_PART IS NULL AND INDEX_TYPE IN ('BTREE', 'HASH') \
+             FROM information_schema.STATISTICS WHERE {condition} ORDER BY INDEX_NAME, SEQ_IN_INDEX"
+        ),
+        format!(
+            "SELECT COLUMN_NAME, EXTRA, COLUMN_DEFAULT FROM information_schema.COLUMNS \
+             WHERE {condition} ORDER BY ORDINAL_POSITION"
+        ),
+    ];
+    if parts.contains(&CopiedDefinition::Sequences) {
+        queries.push(counter_sql(table));
+    }
+    let mut results = session.rows_of_each(&queries).await?.into_iter();
+    let index_rows = results.next().transpose()?.unwrap_or_default();
+    let column_rows = results.next().transpose()?.unwrap_or_default();
+    let mut counter = results.next();
+
     let mut definition = TableDefinition::default();
     if parts.contains(&CopiedDefinition::Indexes) {
-        definition.indexes = read_indexes(session, table, &condition).await?;
+        definition.indexes = secondary_indexes(table, &index_rows);
     }
-    let sql = format!(
-        "SELECT COLUMN_NAME, EXTRA, COLUMN_DEFAULT FROM information_schema.COLUMNS \
-         WHERE {condition} ORDER BY ORDINAL_POSITION"
-    );
-    let rows = session.rows(&sql).await?;
-    for row in rows {
+    for row in column_rows {
         let (name, extra) = (row.text(0), row.text(1));
         let Some(column) = table.columns.iter().find(|column| column.name == name) else {
             continue;
         };
         let has_default = row.fields().nth(2).flatten().is_some();
         let is_counter = extra.contains("auto_increment");
-        let default = if is_counter && parts.contains(&CopiedDefinition::Sequences) {
-            let next = next_auto_increment(session, table).await?;
+        let default = if let Some(result) = counter.take_if(|_| is_counter) {
+            let next = parse_counter(result)?;
             next.map(|next| ColumnDefault::Sequence { next })
         } else if has_default && parts.contains(&CopiedDefinition::Defaults) {
             parse_default(column, &row.text(2), &extra, session.is_mariadb())
@@ -57,18 +70,10 @@ pub(crate) async fn read(
     Ok(Some(definition))
 }
 
-/// Reads the secondary indexes that consist of whole, captured columns.
-async fn read_indexes(
-    session: &mut MysqlSession,
-    table: &MysqlCatalogTable,
-    condition: &str,
-) -> Result<Vec<IndexDefinition>, MysqlSessionError> {
-    let sql = format!(
-        "SELECT INDEX_NAME, NON_UNIQUE, COLUMN_NAME, SUB_PART IS NULL AND INDEX_TYPE IN ('BTREE', 'HASH') \
-         FROM information_schema.STATISTICS WHERE {condition} ORDER BY INDEX_NAME, SEQ_IN_INDEX"
-    );
+/// Returns the secondary indexes that consist of whole, captured columns.
+fn secondary_indexes(table: &MysqlCatalogTable, rows: &[MysqlTextRow]) -> Vec<IndexDefinition> {
     let mut parts: BTreeMap<(String, bool), Vec<Option<String>>> = BTreeMap::new();
-    for row in session.rows(&sql).await? {
+    for row in rows {
         let name = row.text(2);
         let is_plain =
             row.number(3) == Some(1) && table.columns.iter().any(|column| column.name == name);
@@ -81,19 +86,29 @@ async fn read_indexes(
         let columns = columns.into_iter().map(Text::from).collect();
         (!is_key).then(|| IndexDefinition::new(name, columns, is_unique))
     });
-    Ok(indexes.collect())
+    indexes.collect()
 }
 
-/// Reads the counter from the table's definition, because MySQL caches the catalog's for a day.
-pub(crate) async fn next_auto_increment(
+/// Reads the value that each table's auto-increment counter assigns next.
+pub(crate) async fn next_auto_increments(
     session: &mut MysqlSession,
-    table: &MysqlCatalogTable,
-) -> Result<Option<u64>, MysqlSessionError> {
-    let sql = format!("SHOW CREATE TABLE {}", table.quoted_name());
-    let text = match session.row(&sql).await {
+    tables: &[&MysqlCatalogTable],
+) -> Result<Vec<Option<u64>>, MysqlSessionError> {
+    let queries: Vec<_> = tables.iter().map(|table| counter_sql(table)).collect();
+    let results = session.rows_of_each(&queries).await?;
+    results.into_iter().map(parse_counter).collect()
+}
+
+/// The counter is read from the table's definition, because MySQL caches the catalog's for a day.
+fn counter_sql(table: &MysqlCatalogTable) -> String {
+    format!("SHOW CREATE TABLE {}", table.quoted_name())
+}
+
+fn parse_counter(result: MysqlQueryResult) -> Result<Option<u64>, MysqlSessionError> {
+    let text = match result {
         // The table was just dropped, or the account may read only some of its columns.
         Err(error) if matches!(error.code(), Some(1049 | 1142 | 1146)) => return Ok(None),
-        row => row?.map(|row| row.text(1)).unwrap_or_default(),
+        rows => rows?.first().map(|row| row.text(1)).unwrap_or_default(),
     };
     let options = text.lines().find(|line| line.starts_with(") "));
     let mut options = options.unwrap_or_default().split(' ');

@@ -99,8 +99,23 @@ async fn read_keys(
         key.parent_columns.push(row.text(6).to_lowercase());
     }
 
-    for (table, keys) in &mut tables {
-        read_actions(session, table, keys).await?;
+    let queries: Vec<_> = tables
+        .keys()
+        .map(|(database, table)| {
+            format!(
+                "SHOW CREATE TABLE {}.{}",
+                quote_identifier(database),
+                quote_identifier(table)
+            )
+        })
+        .collect();
+    for (keys, result) in tables
+        .values_mut()
+        .zip(session.rows_of_each(&queries).await?)
+    {
+        if let Some(row) = result.unwrap_or_default().first() {
+            set_actions(&row.text(1), keys);
+        }
     }
     Ok(tables
         .into_values()
@@ -111,21 +126,7 @@ async fn read_keys(
 
 /// Parses the actions from the table's definition, because MariaDB's catalog hides them from accounts
 /// that have only SELECT.
-async fn read_actions(
-    session: &mut MysqlSession,
-    (database, table): &TableName,
-    keys: &mut BTreeMap<String, CascadingKey>,
-) -> Result<(), MysqlSessionError> {
-    let sql = format!(
-        "SHOW CREATE TABLE {}.{}",
-        quote_identifier(database),
-        quote_identifier(table)
-    );
-    let definition = match session.row(&sql).await {
-        Err(MysqlSessionError::Server { .. }) => return Ok(()),
-        row => row?.map(|row| row.text(1)).unwrap_or_default(),
-    };
-
+fn set_actions(definition: &str, keys: &mut BTreeMap<String, CascadingKey>) {
     for line in definition.lines() {
         if let Some((name, rest)) = line
             .trim_start()
@@ -139,7 +140,6 @@ async fn read_actions(
             key.on_update = parse_action(clauses, "ON UPDATE ");
         }
     }
-    Ok(())
 }
 
 fn parse_action(clauses: &str, event: &str) -> Option<ReferentialAction> {

@@ -92,30 +92,23 @@ impl MysqlAccount {
         tables: &[MysqlCatalogTable],
         report_fault: &mut impl FnMut(String, String),
     ) -> Result<(), MysqlSessionError> {
-        for table in tables {
-            let sql = format!(
-                "SELECT {} FROM {} LIMIT 0",
-                table.select_list(),
-                table.quoted_name()
-            );
-            match session.run(&sql).await {
-                Err(error)
-                    if error
-                        .code()
-                        .is_some_and(|code| ACCESS_DENIED.contains(&code)) =>
-                {
-                    let text = format!(
-                        "account `{}` is not allowed to read {}",
-                        self.user,
-                        table.quoted_name()
-                    );
-                    report_fault(text, self.grant_statement("SELECT", &table.quoted_name()));
-                }
-                // Other errors are unrelated to privileges.
-                Err(MysqlSessionError::Server { .. }) | Ok(()) => {}
-                Err(error) => return Err(error),
+        let probes: Vec<_> = tables
+            .iter()
+            .map(|table| format!("{} LIMIT 0", table.select_all()))
+            .collect();
+        for (table, result) in tables.iter().zip(session.rows_of_each(&probes).await?) {
+            // Other errors are unrelated to privileges.
+            let code = result.err().and_then(|error| error.code());
+            if code.is_some_and(|code| ACCESS_DENIED.contains(&code)) {
+                let text = format!(
+                    "account `{}` is not allowed to read {}",
+                    self.user,
+                    table.quoted_name()
+                );
+                report_fault(text, self.grant_statement("SELECT", &table.quoted_name()));
             }
         }
+
         if xa::list(session).await?.is_none() {
             let text = format!(
                 "applications use XA transactions, and account `{}` is not allowed to list the \

@@ -381,10 +381,11 @@ impl From<ChunkReadError> for ConnectorError {
 pub(crate) async fn begin_snapshot(
     session: &mut MysqlSession,
 ) -> Result<BinlogCoordinates, MysqlSessionError> {
-    session
-        .run("START TRANSACTION WITH CONSISTENT SNAPSHOT")
-        .await?;
-    let rows = session.rows("SHOW STATUS LIKE 'binlog_snapshot_%'").await?;
+    let statements = [
+        "START TRANSACTION WITH CONSISTENT SNAPSHOT",
+        "SHOW STATUS LIKE 'binlog_snapshot_%'",
+    ];
+    let [_, rows] = session.rows_of(&statements).await?;
     let value = |name: &str| {
         let row = rows
             .iter()

@@ -7,8 +7,10 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     READ_TIMEOUT,
-    chunk::{BinlogCoordinates, begin_snapshot, is_lock_conflict},
-    connect, visibility,
+    chunk::{BinlogCoordinates, begin_snapshot},
+    connect,
+    lock_probe::LockProbe,
+    visibility,
     xa::{self, XaListing},
 };
 use crate::{
@@ -30,8 +32,6 @@ const ROWS_PER_BUFFER: u64 = 256;
 /// How long [`try_consistent_view`] tries to find an exact position on MySQL.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_millis(5);
-/// Interval for checking whether the snapshot is blocking DDL.
-const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 /// Tables up to this size are read without pausing for slow sinks.
 const SMALL_TABLE_BYTES: u64 = 256 << 10;
 
@@ -113,18 +113,15 @@ pub(crate) async fn emit_tables(
 ) -> Result<Vec<u64>, BinlogTaskExit> {
     let id_prefix = base.copy.as_ref().map(|snapshot| snapshot.began.clone());
     session.run("SAVEPOINT unlocked").await?;
+    let probe = LockProbe::new(config);
     let mut counts = Vec::new();
     for definition in tables {
         let table = definition.snapshot_encoder();
         let id_prefix = id_prefix.as_deref().unwrap_or_default();
         let table_id_prefix = format!("{id_prefix}:{}.{}", definition.database, definition.name);
-        let sql = format!(
-            "SELECT {} FROM {}",
-            definition.select_list(),
-            definition.quoted_name()
-        );
+        let sql = definition.select_all();
         let (mut builder, mut index) = (RowMessageBuilder::default(), 0);
-        let mut ddl_blocked = pin!(until_ddl_waits(config, definition));
+        let mut ddl_blocked = pin!(probe.until_ddl_waits(definition));
         let has_rows = session.query_with_timeout(&sql, READ_TIMEOUT).await?;
         while has_rows && let Some(row) = session.next_row_with_timeout(READ_TIMEOUT).await? {
             let mut ids = MessageIds::new(&table_id_prefix, &mut index);
@@ -175,42 +172,5 @@ fn emit_rows(
             snapshot.rows += 1;
         }
         output.push_at(message, base.clone(), messages.peek().is_none());
-    }
-}
-
-/// Completes when DDL is waiting for a lock on the table.
-pub(super) async fn until_ddl_waits(config: &MysqlCdcConfig, table: &MysqlCatalogTable) {
-    let mut has_warned = false;
-    loop {
-        sleep(PROBE_INTERVAL).await;
-        match probe(config, table).await {
-            Ok(()) => return,
-            Err(_) if has_warned => {}
-            Err(error) => {
-                has_warned = true;
-                let (table, error) = (table.quoted_name(), error.report());
-                tracing::warn!(
-                    table,
-                    error,
-                    "cannot check for lock waits, so the snapshot may block DDL"
-                );
-            }
-        }
-    }
-}
-
-/// Repeats an empty SELECT on the table until it would block. Inspecting other sessions requires
-/// privileges, but any new reader queues behind waiting DDL.
-async fn probe(config: &MysqlCdcConfig, table: &MysqlCatalogTable) -> Result<(), ConnectorError> {
-    let mut session = connect(config).await?;
-    // MySQL rounds this up to one second.
-    session.run("SET lock_wait_timeout = 0").await?;
-    let sql = format!("SELECT 1 FROM {} LIMIT 0", table.quoted_name());
-    loop {
-        match session.run(&sql).await {
-            Err(failure) if is_lock_conflict(&failure) => return Ok(()),
-            result => result?,
-        }
-        sleep(PROBE_INTERVAL).await;
     }
 }

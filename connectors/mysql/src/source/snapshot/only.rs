@@ -4,9 +4,12 @@
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use hermod_connectors_sql::snapshot_only::{
-    BlocksOthers, CHUNK_BYTES, CHUNK_ROWS, OpenedTable, SnapshotListing, SnapshotOnlySource,
-    SnapshotReader, SnapshotRow, SnapshotStart, SnapshotTable,
+use hermod_connectors_sql::{
+    filter::CopiedDefinition,
+    snapshot_only::{
+        BlocksOthers, CHUNK_BYTES, CHUNK_ROWS, OpenedTable, SnapshotListing, SnapshotOnlySource,
+        SnapshotReader, SnapshotRow, SnapshotStart, SnapshotTable,
+    },
 };
 use hermod_sdk::{ConnectorError, ErrorKind, Position, Text};
 
@@ -14,6 +17,7 @@ use super::{
     READ_TIMEOUT,
     chunk::{ChunkKeyRange, ChunkReadError, TableChunkReader},
     connect, keyless,
+    lock_probe::LockProbe,
 };
 use crate::{
     client::{MysqlSession, MysqlTextRow},
@@ -58,8 +62,9 @@ pub(crate) fn open(
 }
 
 pub(crate) struct MysqlCopyReader {
-    config: Arc<MysqlCdcConfig>,
+    copied: Vec<CopiedDefinition>,
     session: MysqlSession,
+    lock_probe: LockProbe,
     scope: MysqlTableFilter,
     charsets: MysqlCharsets,
     tables: Vec<MysqlCatalogTable>,
@@ -85,9 +90,14 @@ impl MysqlCopyReader {
             warnings: coverage::unmatched_exclusions(&scope, &tables),
             ..SnapshotListing::default()
         };
-        for table in &tables {
+        let reads: Vec<_> = tables.iter().map(read_probe).collect();
+        let reads = session.rows_of_each(&reads).await?;
+        let stars: Vec<_> = tables.iter().map(coverage::hidden_columns_probe).collect();
+        let stars = session.rows_of_each(&stars).await?;
+        for ((table, read), star) in tables.iter().zip(reads).zip(stars) {
             check_table(&mut session, &scope, table).await?;
-            if coverage::has_hidden_columns(&mut session, table).await? {
+            read.map_err(read_error)?;
+            if coverage::has_hidden_columns(star)? {
                 coverage::require_omission(&scope, table)?;
                 listing.warnings.push(format!(
                     "the account may read only some columns of {}; the others are not copied",
@@ -100,13 +110,12 @@ impl MysqlCopyReader {
             });
         }
 
-        session
-            .run("START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY")
-            .await?;
-        session.run("SAVEPOINT unlocked").await?;
+        let begin = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY";
+        session.rows_of(&[begin, "SAVEPOINT unlocked"]).await?;
         let reader = Self {
-            config: Arc::new(config.clone()),
+            copied: config.copy.clone(),
             session,
+            lock_probe: LockProbe::new(config),
             scope,
             charsets,
             tables,
@@ -122,18 +131,22 @@ impl SnapshotReader for MysqlCopyReader {
         // The metadata lock keeps the definition from changing once it has been read again.
         let listed = &self.tables[index];
         let lock = format!("SELECT 1 FROM {} LIMIT 0", listed.quoted_name());
-        self.session.run(&lock).await.map_err(read_error)?;
-        let table = catalog::find_table(
-            &mut self.session,
-            &self.scope,
-            &self.charsets,
-            &listed.table_name(),
-        )
-        .await?
-        .ok_or_else(table_changed)?;
-        check_table(&mut self.session, &self.scope, &table).await?;
+        let scope = self.scope.only(&listed.database, &listed.name);
+        let table =
+            catalog::list_tables_after(&mut self.session, Some(&lock), &scope, &self.charsets)
+                .await
+                .map_err(read_error)?
+                .into_iter()
+                .next()
+                .ok_or_else(table_changed)?;
 
-        let definition = definition::read(&mut self.session, &table, &self.config.copy).await?;
+        check_table(&mut self.session, &self.scope, &table).await?;
+        let probe = read_probe(&table);
+        if probe != read_probe(listed) {
+            self.session.run(&probe).await.map_err(read_error)?;
+        }
+
+        let definition = definition::read(&mut self.session, &table, &self.copied).await?;
         let scan = self.scan.insert(TableScan::new(table));
         Ok(OpenedTable {
             database: scan.encoder.database.clone(),
@@ -145,11 +158,11 @@ impl SnapshotReader for MysqlCopyReader {
     }
 
     fn watch_locks(&self) -> BlocksOthers {
-        let config = Arc::clone(&self.config);
+        let probe = self.lock_probe.clone();
         let table = self.scan.as_ref().map(|scan| scan.table.clone());
         Box::pin(async move {
             match table {
-                Some(table) => keyless::until_ddl_waits(&config, &table).await,
+                Some(table) => probe.until_ddl_waits(&table).await,
                 None => std::future::pending().await,
             }
         })
@@ -257,7 +270,7 @@ impl TableScan {
                 )
             }
             Some(by_key) => by_key.select(&self.remaining),
-            None => select_all(&self.table),
+            None => self.table.select_all(),
         }
     }
 
@@ -308,18 +321,12 @@ async fn check_table(
     if TableChunkReader::try_new(table.clone()).is_err() {
         keyless::check_engine(table)?;
     }
-    session
-        .run(&format!("{} LIMIT 0", select_all(table)))
-        .await
-        .map_err(read_error)
+    Ok(())
 }
 
-fn select_all(table: &MysqlCatalogTable) -> String {
-    format!(
-        "SELECT {} FROM {}",
-        table.select_list(),
-        table.quoted_name()
-    )
+/// Returns a query that fails if the account may not read the table's captured columns.
+fn read_probe(table: &MysqlCatalogTable) -> String {
+    format!("{} LIMIT 0", table.select_all())
 }
 
 fn read_error(error: MysqlSessionError) -> ConnectorError {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use hermod_testkit::DelayingProxy;
+
 use super::*;
 
 #[tokio::test]
@@ -15,7 +17,7 @@ async fn i2_copies_each_row_once_despite_interruptions_and_server_limits() {
         "USE {db}; CREATE TABLE keyed (n int, name varchar(9), PRIMARY KEY (name, n)); INSERT INTO keyed VALUES {};
          CREATE TABLE keyless AS SELECT name FROM keyed; CREATE TABLE no_rows (n int);
          CREATE TABLE locking (PRIMARY KEY (n)) ENGINE = MyISAM AS SELECT n FROM keyed;
-         REVOKE ALL, GRANT OPTION FROM capture; GRANT SELECT ON {db}.* TO capture;
+         REVOKE ALL, GRANT OPTION FROM capture; GRANT SELECT ON test.* TO capture; GRANT SELECT ON {db}.* TO capture;
          SET GLOBAL sql_select_limit = 100",
         values.join(", ")
     ));
@@ -61,7 +63,7 @@ async fn i12_unreadable_column_must_be_excluded() {
     let db = create_database(&server);
     server.run(&format!(
         "USE {db}; CREATE TABLE t (id int PRIMARY KEY, secret int);
-         REVOKE ALL, GRANT OPTION FROM capture; GRANT SELECT (id) ON t TO capture"
+         REVOKE ALL, GRANT OPTION FROM capture; GRANT SELECT ON test.* TO capture; GRANT SELECT (id) ON t TO capture"
     ));
 
     let whole = factory(&server, &db, &json!({"snapshot": "only"}));
@@ -71,4 +73,36 @@ async fn i12_unreadable_column_must_be_excluded() {
     let config = json!({"snapshot": "only", "exclude_columns": ["t.secret"]});
     let partial = factory(&server, &db, &config);
     CdcReader::open(&partial, None).await.close().await;
+}
+
+#[tokio::test]
+async fn small_table_costs_four_round_trips() {
+    let server = SourceServer::shared();
+    let mut round_trips = Vec::new();
+    for tables in [5, 25] {
+        let db = create_database(server);
+        let statements: Vec<_> = (0..tables)
+            .map(|n| {
+                format!(
+                    "CREATE TABLE {db}.t{n} (id int AUTO_INCREMENT PRIMARY KEY, n int DEFAULT 7, KEY (n)); \
+                     INSERT INTO {db}.t{n} () VALUES (), ()"
+                )
+            })
+            .collect();
+        server.run(&statements.join("; "));
+        let proxy = DelayingProxy::to(server.port(), Duration::ZERO);
+        let config = json!({
+            "connection_string": format!("mysql://capture@127.0.0.1:{}/{db}", proxy.port()),
+            "sslmode": "disable",
+            "snapshot": "only",
+            "copy": ["indexes", "defaults", "sequences"],
+        });
+
+        let mut reader = CdcReader::open(&factory(server, &db, &config), None).await;
+        while let ReadOutcome::Batch(_) = reader.source.read(LIMIT).await.unwrap() {}
+        round_trips.push(proxy.round_trips());
+    }
+
+    // On a busy machine, a table may take long enough to be checked for waiting DDL.
+    assert!(round_trips[1] - round_trips[0] < 20 * 5, "{round_trips:?}");
 }
