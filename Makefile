@@ -173,7 +173,7 @@ bench-capture: ## CDC against the databases' own clients and Debezium; writes ta
 	@scripts/servers bench
 	HERMOD_DEBEZIUM="$$(benches/debezium/build)" $(CARGO) run --release -p hermod-benches -- capture
 
-bench-replication: ## Database copies against CREATE SUBSCRIPTION, pgloader and mysqldump; writes target/bench/replication.json
+bench-replication: ## Database copies against CREATE SUBSCRIPTION, pg_restore, psql, pgloader and mysqldump; writes target/bench/replication.json
 	@scripts/servers bench
 	$(CARGO) run --release -p hermod-benches -- replication
 

@@ -1,4 +1,4 @@
-//! Compares database replication by `hermod run` with each pair's usual tool.
+//! Compares database replication by `hermod run` and `hermod copy` with each pair's usual tool.
 //!
 //! | workload | input | reference |
 //! |---|---|---|
@@ -7,17 +7,20 @@
 //! | `pipe` | as `snapshot` | binary `COPY`, piped from `psql` to `psql` |
 //! | `mysql-to-postgres` | existing rows | `pgloader` |
 //! | `mysql-to-mysql` | existing rows | `mysqldump` piped to `mysql` |
+//! | `copy-database` | 104 tables with indexes, into an empty database | `pg_dump` and `pg_restore` |
+//! | `copy-csv` | a CSV file, into a new table | `\copy` |
 //!
-//! Both write to existing tables on the same target server, in the databases `theirs` and `ours`.
+//! Both write to the same target server, in the databases `theirs` and `ours`.
 
 mod copy;
+mod copy_command;
 mod mysql;
 mod polling;
 mod postgres;
 
 use std::path::Path;
 
-use self::{copy::SnapshotResult, postgres::SubscriptionRace};
+use self::{copy::SnapshotResult, copy_command::SMALL_ROWS, postgres::SubscriptionRace};
 use crate::{
     binary,
     case::BenchCase,
@@ -30,27 +33,55 @@ const SUBSCRIPTION: &str = "subscription";
 /// Copies a number of rows, given the binary and a directory for it.
 type SnapshotWorkload = fn(&Path, &Path, u64) -> anyhow::Result<SnapshotResult>;
 
-const SNAPSHOTS: [(&str, &str, SnapshotWorkload); 4] = [
-    ("snapshot", SUBSCRIPTION, |binary, dir, rows| {
-        SubscriptionRace::new(binary, dir).snapshot(rows, SubscriptionRace::subscribe)
-    }),
-    ("pipe", "psql", |binary, dir, rows| {
+const SNAPSHOT_ROWS: u64 = 2_000_000;
+
+/// A quick run copies this many times fewer rows.
+const QUICK_DIVISOR: u64 = 20;
+
+/// Each workload with its reference and its number of rows.
+const SNAPSHOTS: [(&str, &str, u64, SnapshotWorkload); 6] = [
+    (
+        "snapshot",
+        SUBSCRIPTION,
+        SNAPSHOT_ROWS,
+        |binary, dir, rows| {
+            SubscriptionRace::new(binary, dir).snapshot(rows, SubscriptionRace::subscribe)
+        },
+    ),
+    ("pipe", "psql", SNAPSHOT_ROWS, |binary, dir, rows| {
         SubscriptionRace::new(binary, dir).snapshot(rows, SubscriptionRace::pipe)
     }),
-    ("mysql-to-postgres", "pgloader", mysql::to_postgres),
-    ("mysql-to-mysql", "mysqldump", mysql::to_mysql),
+    (
+        "mysql-to-postgres",
+        "pgloader",
+        SNAPSHOT_ROWS,
+        mysql::to_postgres,
+    ),
+    (
+        "mysql-to-mysql",
+        "mysqldump",
+        SNAPSHOT_ROWS,
+        mysql::to_mysql,
+    ),
+    (
+        "copy-database",
+        "pg_restore",
+        1_600_000 + SMALL_ROWS,
+        copy_command::database,
+    ),
+    ("copy-csv", "psql", 1_000_000, copy_command::csv),
 ];
 
 /// Runs the selected workloads.
 pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
     let binary = binary::build()?;
 
-    let rows = options.pick(100_000, 2_000_000);
-    for (workload, reference, snapshot) in SNAPSHOTS {
+    for (workload, reference, rows, snapshot) in SNAPSHOTS {
         if !options.is_selected(workload) {
             continue;
         }
 
+        let rows = options.pick(rows / QUICK_DIVISOR, rows);
         let mut case = BenchCase::new(workload, "rows/s", reference);
         let mut peak_mb = 0.0;
         for _ in 0..options.runs {

@@ -28,6 +28,15 @@ pub(super) const STOP_AUTOVACUUM: &str = "ALTER TABLE orders SET (autovacuum_ena
 
 const ACCOUNTS_SUM: &str = "SELECT sum(abalance) FROM pgbench_accounts";
 
+/// Returns a query that generates rows for [`ORDERS`].
+pub(super) fn order_rows(rows: u64) -> String {
+    format!(
+        "SELECT n, n % 100, n % 100000 / 100.0, timestamptz '2026-01-01' + n * interval '1 s', \
+         md5(n::text) || md5((n + 1)::text), jsonb_build_object('lot', n % 1000) \
+         FROM generate_series(1, {rows}) n"
+    )
+}
+
 /// A source server, and a target server with the databases `theirs` and `ours`.
 pub(super) struct SubscriptionRace<'a> {
     source: PostgresTestServer,
@@ -116,9 +125,8 @@ impl<'a> SubscriptionRace<'a> {
         reference: fn(&Self) -> anyhow::Result<()>,
     ) -> anyhow::Result<SnapshotResult> {
         self.source.psql(&format!(
-            "{ORDERS}; INSERT INTO orders SELECT n, n % 100, n % 100000 / 100.0, \
-             timestamptz '2026-01-01' + n * interval '1 s', md5(n::text) || md5((n + 1)::text), \
-             jsonb_build_object('lot', n % 1000) FROM generate_series(1, {rows}) n"
+            "{ORDERS}; INSERT INTO orders {}",
+            order_rows(rows)
         ));
         self.source.psql("VACUUM ANALYZE orders");
         self.on_target("theirs", ORDERS)?;
