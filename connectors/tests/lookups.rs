@@ -3,10 +3,10 @@
 mod files;
 mod services;
 
-use std::{path::Path, sync::Arc};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use hermod_sdk::{ErrorKind, Lookup, LookupQuery, LookupResult};
-use hermod_testkit::{MariaDbTestServer, PgBouncerTestServer, PostgresTestServer};
+use hermod_testkit::{DelayingProxy, MariaDbTestServer, PgBouncerTestServer, PostgresTestServer};
 use serde_json::{Value, json};
 
 use crate::{
@@ -69,6 +69,33 @@ fn databases(dir: &Path) -> Vec<(String, SqlRunner)> {
 
 const TABLE: &str = "CREATE TABLE items (id BIGINT PRIMARY KEY, code VARCHAR(20), price DECIMAL(10,2)); \
     INSERT INTO items VALUES (1, 'it''s', 1.10), (2, '42', 2), (9007199254740993, 'a\"$1', 3.5), (4, '', NULL)";
+
+#[tokio::test]
+async fn hundred_keys_cost_one_round_trip_on_an_open_connection() {
+    let postgres = PostgresTestServer::shared().database();
+    let mariadb = MariaDbTestServer::shared().database();
+    postgres.sql(TABLE);
+    mariadb.sql(TABLE);
+
+    for (url, port) in [
+        (postgres.url(), PostgresTestServer::shared().port()),
+        (mariadb.url(), MariaDbTestServer::shared().port()),
+    ] {
+        let proxy = DelayingProxy::to(port, Duration::ZERO);
+        let url = url.replace(&format!(":{port}/"), &format!(":{}/", proxy.port()));
+        let config = json!({"connection_string": url, "table": "items"});
+        let by_id = lookup("sql_query", &config, &LookupQuery::by(["id"]));
+        let keys: Vec<_> = (0..100).map(Value::from).collect();
+        find_rendered(&by_id, &keys).await;
+
+        proxy.set_round_trip(Duration::from_millis(300));
+        let before = proxy.round_trips();
+        let found = find_rendered(&by_id, &keys).await;
+
+        assert_eq!(found.iter().filter(|row| *row != "-").count(), 3, "{url}");
+        assert_eq!(proxy.round_trips() - before, 1, "{url}");
+    }
+}
 
 #[tokio::test]
 async fn finds_rows_by_keys_of_every_type() {
