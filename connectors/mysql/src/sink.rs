@@ -65,8 +65,7 @@ impl Sink for MysqlSink {
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Nothing is buffered: `write` returns after the commit.
-        Ok(())
+        self.0.flush().await
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {

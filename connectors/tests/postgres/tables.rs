@@ -9,8 +9,8 @@ mod yugabyte;
 use std::sync::Arc;
 
 use hermod_sdk::{
-    Column, ColumnKind, ErrorKind, Message, Operation, RowMetadata, RowSchema, SinkWriteResult,
-    TableEvent, TableNoticeKind,
+    Column, ColumnKind, ErrorKind, IndexDefinition, Message, Operation, RowMetadata, RowSchema,
+    SinkWriteResult, TableDefinition, TableEvent, TableNoticeKind,
 };
 use serde_json::{Value, json};
 
@@ -117,6 +117,33 @@ async fn mirrors_source_table_names_by_default() {
     let offset_query = "SELECT sequence FROM public.hermod_tokens WHERE stream <> ''";
     assert_eq!(server.sql(offset_query), "8");
     sink.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn copied_index_does_not_take_over_a_users_index_of_the_same_name() {
+    let schema = create_schema();
+    shared().psql(&format!(
+        "CREATE TABLE {schema}.t (id bigint PRIMARY KEY, note text); \
+         CREATE INDEX by_note ON {schema}.t (note, id)"
+    ));
+    let mut sink = open(&minimal_config(&schema, json!({}))).await;
+    let unique = IndexDefinition::new("by_note", vec!["note".into()], true);
+    let indexes = format!(
+        "SELECT count(*), count(*) FILTER (WHERE indexname = 'by_note') FROM pg_indexes \
+         WHERE schemaname = '{schema}' AND tablename = 't'"
+    );
+
+    for (seq, wanted, expected) in [(1, vec![unique], "3|1"), (2, Vec::new(), "2|1")] {
+        let mut definition = TableDefinition::default();
+        definition.indexes = wanted;
+        let event = TableEvent::schema_change_with(&notes_schema(), Vec::new(), Some(definition));
+        let message = Message::of_table(format!("event-{seq}"), event).with_table("t");
+
+        let result = sink.write(&batch(seq, [message])).await.unwrap();
+
+        assert_eq!(result, SinkWriteResult::All);
+        assert_eq!(select(&indexes), expected);
+    }
 }
 
 #[tokio::test]

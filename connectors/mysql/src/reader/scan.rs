@@ -13,7 +13,7 @@ use hermod_sdk::{
 
 use super::{MysqlReader, with_hint};
 use crate::{
-    client::{quote_identifier, quote_literal},
+    client::{MysqlTextRow, quote_identifier, quote_literal},
     error::MysqlSessionError,
     source::codec::column_type::MysqlCdcType,
 };
@@ -29,6 +29,18 @@ impl MysqlScanReader {
     pub fn new(reader: MysqlReader) -> Self {
         let columns = Vec::new();
         Self { reader, columns }
+    }
+
+    fn encode(&self, row: &MysqlTextRow, columns: &[usize], scanned: &mut ScannedRow) {
+        scanned.clear();
+        for (column, value) in columns.iter().zip(row.fields()) {
+            let (_, writer) = &self.reader.columns[*column];
+            scanned.push_with(|out| {
+                if let Some(value) = value {
+                    writer.write(out, value);
+                }
+            });
+        }
     }
 }
 
@@ -138,22 +150,35 @@ impl SqlScanReader for MysqlScanReader {
         columns: &[usize],
         visitor: &mut dyn RowVisitor,
     ) -> Result<(), ConnectorError> {
-        let reader = &mut self.reader;
-        if !reader.start_select(sql, &[]).await.map_err(scan_error)? {
+        if !self
+            .reader
+            .start_select(sql, &[])
+            .await
+            .map_err(scan_error)?
+        {
             return Ok(());
         }
         let mut scanned = ScannedRow::default();
-        while let Some(row) = reader.session.next_row().await? {
-            scanned.clear();
-            for (column, value) in columns.iter().zip(row.fields()) {
-                let (_, writer) = &reader.columns[*column];
-                scanned.push_with(|out| {
-                    if let Some(value) = value {
-                        writer.write(out, value);
-                    }
-                });
-            }
+        while let Some(row) = self.reader.session.next_row().await? {
+            self.encode(&row, columns, &mut scanned);
             visitor.visit(&scanned);
+        }
+        Ok(())
+    }
+
+    async fn stream_all(
+        &mut self,
+        statements: &[String],
+        columns: &[usize],
+        visitor: &mut dyn RowVisitor,
+    ) -> Result<(), ConnectorError> {
+        let outcome = self.reader.session.run_script(statements).await;
+        let mut scanned = ScannedRow::default();
+        for response in outcome.into_result().map_err(scan_error)? {
+            for row in &response.rows {
+                self.encode(row, columns, &mut scanned);
+                visitor.visit(&scanned);
+            }
         }
         Ok(())
     }

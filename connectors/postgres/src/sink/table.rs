@@ -51,8 +51,7 @@ impl Sink for PostgresTable {
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Nothing is buffered: `write` returns only after the commit.
-        Ok(())
+        self.0.flush().await
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {

@@ -67,6 +67,20 @@ pub trait SqlScanReader: Send {
         visitor: &mut dyn RowVisitor,
     ) -> Result<(), ConnectorError>;
 
+    /// Like [`stream`](Self::stream) for several statements with few rows, which a database may send
+    /// together.
+    async fn stream_all(
+        &mut self,
+        statements: &[String],
+        columns: &[usize],
+        visitor: &mut dyn RowVisitor,
+    ) -> Result<(), ConnectorError> {
+        for sql in statements {
+            self.stream(sql, columns, visitor).await?;
+        }
+        Ok(())
+    }
+
     /// Returns the part of `table` that begins at `start`. By default, that is all of it.
     async fn segment(
         &mut self,

@@ -126,13 +126,13 @@ impl SqlTableScan {
 
         if !key.is_empty() {
             let select = self.select(&columns, &[]);
-            for order in [key.join(", "), key.join(" DESC, ") + " DESC"] {
-                let sql = format!("{select} ORDER BY {order} LIMIT {}", limit / 2);
-                self.stream(&sql, &columns, &mut |row: &ScannedRow| {
-                    rows.push(row.clone());
-                })
-                .await?;
-            }
+            let ends = [key.join(", "), key.join(" DESC, ") + " DESC"]
+                .map(|order| format!("{select} ORDER BY {order} LIMIT {}", limit / 2));
+            let mut visitor = |row: &ScannedRow| rows.push(row.clone());
+            let read = self
+                .reader
+                .stream_all(&ends, &self.reader_columns, &mut visitor);
+            within_limit(read).await?;
             return Ok(rows);
         }
 

@@ -101,11 +101,11 @@ impl CopyAttempt {
         }
     }
 
-    async fn occupied_tables(&self) -> Result<Vec<OccupiedTable>, CommandError> {
+    async fn occupied_tables(&self, count_max: usize) -> Result<Vec<OccupiedTable>, CommandError> {
         if !self.target_database_exists() {
             return Ok(Vec::new());
         }
-        target::occupied(&self.plan()?, &self.tables).await
+        target::occupied(&self.plan()?, &self.tables, count_max).await
     }
 
     /// Adopts an earlier attempt, if it had the same input and its rows are still in the target.
@@ -117,7 +117,10 @@ impl CopyAttempt {
         };
 
         self.request.target_name.clone_from(&earlier.target_name);
-        let occupied = self.occupied_tables().await?;
+        // A complete copy is only verified, but a file's count does not show whose rows they are.
+        let reclaims = !earlier.is_complete || self.request.loads_file();
+        let count_max = if reclaims { usize::MAX } else { 1 };
+        let occupied = self.occupied_tables(count_max).await?;
         if occupied.is_empty() {
             self.request
                 .target_name
@@ -127,8 +130,7 @@ impl CopyAttempt {
 
         self.record = earlier.clone();
         self.request.text_columns.clone_from(&earlier.text_columns);
-        // A complete copy is only verified, but a file's count does not show whose rows they are.
-        if !earlier.is_complete || self.request.loads_file() {
+        if reclaims {
             self.reclaim(&occupied).await?;
         }
         if !earlier.is_complete {
@@ -176,14 +178,14 @@ impl CopyAttempt {
             self.record.has_claims = true;
             self.state.write(&self.record)?;
         }
-        self.guard = Some(TargetGuard::new(ownership));
+        self.guard = Some(TargetGuard::new(ownership, self.record.follows));
         Ok(())
     }
 
     /// Starts from the beginning. Every check comes before the first change to the target.
     async fn begin(&mut self, earlier: Option<&CopyRecord>) -> Result<(), CommandError> {
         let plan = self.plan()?;
-        let occupied = self.occupied_tables().await?;
+        let occupied = self.occupied_tables(usize::MAX).await?;
         self.ensure_may_write(&occupied).map_err(|error| {
             if self.request.loads_file() && earlier.is_some_and(|earlier| !earlier.is_complete) {
                 error.with_hint(
@@ -240,7 +242,8 @@ impl CopyAttempt {
         }
 
         if request.to.is_database() {
-            self.guard = Some(TargetGuard::new(self.ownership(Entitlement::Nothing)?));
+            let ownership = self.ownership(Entitlement::Nothing)?;
+            self.guard = Some(TargetGuard::new(ownership, self.record.follows));
         }
         self.state.write(&self.record)
     }

@@ -45,13 +45,16 @@ pub(super) struct TargetGuard {
     /// Locked throughout a write, so that no witnesses are read in the middle of one.
     ownership: Mutex<TableOwnership>,
     refusal: OnceLock<CommandError>,
+    /// Whether the copy follows changes.
+    follows: bool,
 }
 
 impl TargetGuard {
-    pub(super) fn new(ownership: TableOwnership) -> Arc<Self> {
+    pub(super) fn new(ownership: TableOwnership, follows: bool) -> Arc<Self> {
         Arc::new(Self {
             ownership: Mutex::new(ownership),
             refusal: OnceLock::new(),
+            follows,
         })
     }
 
@@ -147,20 +150,24 @@ struct GuardedSinkFactory {
 type ConnectorFuture<'a, T> = BoxFuture<'a, Result<T, ConnectorError>>;
 
 impl GuardedSinkFactory {
-    async fn wrap(&self, inner: Box<dyn Sink>) -> Box<dyn Sink> {
+    async fn wrap(&self, inner: Box<dyn Sink>) -> Result<Box<dyn Sink>, ConnectorError> {
         self.guard.ownership.lock().await.has_sink_opened = true;
-        Box::new(GuardedSink {
+        let kind = self.inner.spec().kind;
+        let mut sink = GuardedSink {
             inner,
             guard: self.guard.clone(),
-            has_single_writer: self.inner.spec().kind == "sqlite",
+            has_single_writer: kind == "sqlite",
+            flushes_each_write: self.guard.follows && matches!(kind, "postgres" | "mysql"),
             notices: Vec::new(),
-        })
+        };
+        sink.finish_definitions_if_following().await?;
+        Ok(Box::new(sink))
     }
 }
 
 impl SinkFactory for GuardedSinkFactory {
     fn open(&self, cx: SinkContext) -> ConnectorFuture<'_, Box<dyn Sink>> {
-        Box::pin(async move { Ok(self.wrap(self.inner.open(cx).await?).await) })
+        Box::pin(async move { self.wrap(self.inner.open(cx).await?).await })
     }
 
     fn open_in<'a>(
@@ -168,7 +175,7 @@ impl SinkFactory for GuardedSinkFactory {
         cx: SinkContext,
         host: &'a SinkHost,
     ) -> ConnectorFuture<'a, Box<dyn Sink>> {
-        Box::pin(async move { Ok(self.wrap(self.inner.open_in(cx, host).await?).await) })
+        Box::pin(async move { self.wrap(self.inner.open_in(cx, host).await?).await })
     }
 
     fn guarded(&self, feedback: &FeedbackGuard, role: OutputRole) -> Option<Arc<dyn SinkFactory>> {
@@ -212,6 +219,9 @@ struct GuardedSink {
     guard: Arc<TargetGuard>,
     /// Whether a write locks the whole database, so that nobody can fill a table meanwhile.
     has_single_writer: bool,
+    /// Set if the sink adds indexes and sequences in the background until it is flushed, although a
+    /// cutover may follow. That takes a delivered event for a finished one.
+    flushes_each_write: bool,
     /// Those of the inner sink that the engine has yet to take.
     notices: Vec<TableNotice>,
 }
@@ -245,7 +255,17 @@ impl GuardedSink {
         let result = self.inner.write(&part).await;
         let is_written = result.as_ref().map(|_| true).map_err(ConnectorError::kind);
         self.end_write(&mut ownership, &writes, is_written).await;
-        Ok((count, result?))
+        let result = result?;
+
+        self.finish_definitions_if_following().await?;
+        Ok((count, result))
+    }
+
+    async fn finish_definitions_if_following(&mut self) -> Result<(), ConnectorError> {
+        if self.flushes_each_write {
+            self.inner.flush().await?;
+        }
+        Ok(())
     }
 
     fn count_combinable(&self, ownership: &TableOwnership, spans: &[SnapshotSpan<'_>]) -> usize {

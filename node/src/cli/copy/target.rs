@@ -25,10 +25,11 @@ pub(super) struct OccupiedTable {
     pub(super) source: Message,
 }
 
-/// Returns the targets of `tables` that have rows.
+/// Returns the targets of `tables` that have rows, up to `count_max` of them.
 pub(super) async fn occupied(
     plan: &WorkflowPlan,
     tables: &[Message],
+    count_max: usize,
 ) -> Result<Vec<OccupiedTable>, CommandError> {
     let targets = tables_of(plan).at_target()?;
     let may_exist = targets.may_exist(&plan.id, &plan.sinks[0].id, tables);
@@ -44,6 +45,9 @@ pub(super) async fn occupied(
                 name: target.name,
                 source: source.clone(),
             });
+        }
+        if occupied.len() == count_max {
+            break;
         }
     }
     Ok(occupied)
@@ -253,7 +257,7 @@ pub(super) async fn empty(
     }
 
     // A trigger or a row policy can keep rows without an error.
-    match &occupied(plan, &sources).await?[..] {
+    match &occupied(plan, &sources, usize::MAX).await?[..] {
         [] => Ok(()),
         remaining => Err(failure(remaining)),
     }

@@ -41,7 +41,7 @@ fn copy_small_tables(target_url: &str, target_port: u16) {
     println!("{copying} round trips to copy, {verifying} to verify");
     assert!(copying <= 12 * TABLES, "{copying} round trips to copy");
     assert!(verifying <= 6 * TABLES, "{verifying} round trips to verify");
-    assert!(proxy.connections() <= 20, "{}", proxy.connections());
+    assert!(proxy.connections() < TABLES / 2, "{}", proxy.connections());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -58,6 +58,7 @@ async fn small_tables_cost_few_round_trips_to_postgres() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: the server syncs each of 400 DDL statements"]
 async fn small_tables_cost_few_round_trips_to_mysql() {
     let server = MariaDbTestServer::shared();
     let target = server.database();

@@ -5,32 +5,40 @@ use rustix::process::Signal;
 
 use super::CopyDirectory;
 
-type Database = ScopedTestDatabase<'static, PostgresTestServer>;
+type Database<'a> = ScopedTestDatabase<'a, PostgresTestServer>;
 
 const INDEXES: &str = "SELECT count(*) FROM pg_indexes WHERE indexname LIKE '%\\_n'";
 
 const WAITING_BUILDS: &str = "FROM pg_stat_activity WHERE datname = current_database() AND wait_event IN ('PgSleep', 'advisory')";
 
-/// Returns a source with two tables, and a target that builds no index until `gate` has a row.
-fn gated_sides() -> (Database, Database) {
-    let source = PostgresTestServer::shared().database();
+fn add_tables(source: &Database<'_>) {
     for table in ["a", "b"] {
         source.sql(&format!(
             "CREATE TABLE {table} (id serial PRIMARY KEY, n int); CREATE UNIQUE INDEX {table}_n ON {table} (n); \
              INSERT INTO {table} (n) SELECT generate_series(1, 10000)"
         ));
     }
+}
 
+/// Returns a source with two tables, and a gated target.
+fn gated_sides() -> (Database<'static>, Database<'static>) {
+    let source = PostgresTestServer::shared().database();
+    add_tables(&source);
+    (source, gated_target())
+}
+
+/// Returns a target that builds no index until `gate` has a row.
+fn gated_target() -> Database<'static> {
     let target = PostgresTestServer::shared().database();
     target.sql(
         "CREATE TABLE gate (); CREATE FUNCTION wait() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN \
          WHILE NOT EXISTS (SELECT FROM public.gate) LOOP PERFORM pg_sleep(0.05); END LOOP; END $$; \
          CREATE EVENT TRIGGER wait ON ddl_command_start WHEN TAG IN ('CREATE INDEX') EXECUTE FUNCTION wait()",
     );
-    (source, target)
+    target
 }
 
-fn wait_for_all_rows_and_a_build(target: &Database) {
+fn wait_for_all_rows_and_a_build(target: &Database<'_>) {
     wait_for("the second table's rows", || {
         target.sql("SELECT to_regclass('b') IS NOT NULL") == "t"
             && target.sql("SELECT count(*) FROM b") == "10000"
@@ -41,7 +49,7 @@ fn wait_for_all_rows_and_a_build(target: &Database) {
     assert_eq!(target.sql(INDEXES), "0");
 }
 
-fn assert_complete(target: &Database) {
+fn assert_complete(target: &Database<'_>) {
     assert_eq!(target.sql(INDEXES), "2");
     let all = "SELECT count(*) FROM pg_indexes WHERE tablename IN ('a', 'b')";
     assert_eq!(target.sql(all), "4");
@@ -104,5 +112,43 @@ fn interrupted_build_is_no_success_and_is_not_duplicated() {
     target.sql("INSERT INTO gate DEFAULT VALUES");
 
     copy.end(0, "equal");
+    assert_complete(&target);
+}
+
+#[test]
+fn i12_cutover_waits_for_indexes_before_it_advances_sequences() {
+    let server = PostgresTestServer::start_with(&[("wal_level", "logical")]);
+    let source = server.database();
+    add_tables(&source);
+    let target = gated_target();
+    let directory = CopyDirectory::new();
+
+    let copy = directory.start(&format!("{} {} --follow", source.url(), target.url()));
+    wait_for_all_rows_and_a_build(&target);
+    source.sql("SELECT setval('b_id_seq', 50000)");
+    copy.signal(Signal::INT);
+    copy.wait_for_text("cutting over");
+    target.sql("INSERT INTO gate DEFAULT VALUES");
+
+    copy.end(0, "the target has caught up");
+    assert_complete(&target);
+    target.sql("INSERT INTO b DEFAULT VALUES");
+    assert_eq!(target.sql("SELECT max(id) FROM b"), "50001");
+}
+
+#[test]
+fn build_that_loses_its_connection_is_repeated_in_the_same_run() {
+    let (source, target) = gated_sides();
+    let directory = CopyDirectory::new();
+
+    let copy = directory.start(&format!("{} {}", source.url(), target.url()));
+    wait_for_all_rows_and_a_build(&target);
+    target.sql(&format!(
+        "SELECT pg_terminate_backend(pid) {WAITING_BUILDS}"
+    ));
+    copy.wait_for_text("built later");
+    target.sql("INSERT INTO gate DEFAULT VALUES");
+
+    copy.end(0, "20,000 delivered");
     assert_complete(&target);
 }

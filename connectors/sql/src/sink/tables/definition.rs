@@ -108,13 +108,15 @@ impl DefinitionPart {
 
 impl<S: SqlSinkConnection> TableManager<'_, S> {
     /// Applies a definition. Applying it again changes nothing. The table must be
-    /// [reloaded](Self::reload) before it is written to.
+    /// [reloaded](Self::reload) before it is written to. `is_new` says that the sink has just created
+    /// it, so that nobody else is writing to it.
     pub(crate) async fn copy_definition(
         &mut self,
         known: &mut KnownTable,
         source: &Message,
         source_columns: &[Column],
         definition: &TableDefinition,
+        is_new: bool,
     ) -> Result<(), ConnectorError> {
         let (mut indexes, defaults) = self.translate(&known.table, source_columns, definition);
         let existing = self.drop_obsolete_indexes(known, source, &indexes).await?;
@@ -122,30 +124,24 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
 
         // SQLite is never far away, and rebuilds a table for each default.
         if self.settings.dialect != SqlDialect::Sqlite {
-            // Separately, because a default takes a stronger lock than an index, and a transaction
-            // that upgrades its lock can deadlock with the table's other users.
-            let index_parts = self.name_indexes(known, &indexes);
-            if self.add_together(known, source, &index_parts).await?
-                && self.add_together(known, source, &defaults).await?
-            {
+            let index_parts = self.name_indexes(known, &indexes, &existing);
+            let parts: Vec<_> = index_parts.iter().chain(&defaults).collect();
+            let requests = self.divide_into_requests(&parts, index_parts.len(), is_new);
+            if self.add_in_requests(known, source, &requests).await? {
                 return Ok(());
             }
 
-            // Some may have been built after all, also by a session that has lost its client.
             self.reload(known).await?;
-            let existing = self.store.indexes(&known.table).await?;
-            indexes.retain(|index| !is_served(&existing, &known.table, index));
         }
 
         // MySQL requires an index on an auto-increment column, so these come first.
         for index in &indexes {
-            let alternatives = self
-                .index_names(known, index)
-                .map(|name| DefinitionPart::index(&known.table, index, name));
-            self.add_one_of(known, source, &alternatives).await?;
+            self.add_index(known, source, index).await?;
         }
-        for default in defaults {
-            self.add_one_of(known, source, &[default]).await?;
+        for default in &defaults {
+            if let Some(error) = self.add_part(known, source, default).await? {
+                self.warn_not_copied(source, default, &error);
+            }
         }
         Ok(())
     }
@@ -229,93 +225,154 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         ]
     }
 
-    /// Gives each index the first of its names that this connection has not used for another table.
-    fn name_indexes(&mut self, known: &KnownTable, indexes: &[WantedIndex]) -> Vec<DefinitionPart> {
+    /// Gives each index its own name, unless that is known to be taken.
+    fn name_indexes(
+        &mut self,
+        known: &KnownTable,
+        indexes: &[WantedIndex],
+        existing: &[IndexDefinition],
+    ) -> Vec<DefinitionPart> {
         let mut parts = Vec::with_capacity(indexes.len());
         for index in indexes {
             let [own, qualified] = self.index_names(known, index);
+            // The name is recorded in advance, and must not make a user's index look like a copy.
+            let is_in_table = existing.iter().any(|it| it.name.eq_ignore_ascii_case(&own));
             let in_schema = (known.table.name.schema.clone(), own.clone());
-            let is_taken = self.settings.dialect == SqlDialect::Postgres
+            let is_in_schema = self.settings.dialect == SqlDialect::Postgres
                 && self
                     .catalog
                     .index_tables
                     .entry(in_schema)
                     .or_insert_with(|| known.name.clone())
                     != &known.name;
-            let name = if is_taken { qualified } else { own };
+
+            let name = if is_in_table || is_in_schema {
+                qualified
+            } else {
+                own
+            };
             parts.push(DefinitionPart::index(&known.table, index, name));
         }
         parts
     }
 
-    /// Adds all parts with one request. Returns `false` if the database refuses any of them.
-    async fn add_together(
+    /// Divides parts, of which the first are indexes, into those that can be sent together.
+    ///
+    /// In PostgreSQL, a request is a transaction. An index keeps writers out until it ends. A default
+    /// needs a stronger lock, and an upgrade could deadlock with the table's other users.
+    fn divide_into_requests<'p>(
+        &self,
+        parts: &'p [&'p DefinitionPart],
+        index_count: usize,
+        is_new: bool,
+    ) -> Vec<&'p [&'p DefinitionPart]> {
+        if self.settings.dialect != SqlDialect::Postgres {
+            return vec![parts];
+        }
+
+        let (indexes, defaults) = parts.split_at(index_count);
+        let indexes_per_request = if is_new { usize::MAX } else { 1 };
+        indexes
+            .chunks(indexes_per_request)
+            .chain([defaults])
+            .collect()
+    }
+
+    /// Adds parts in one round trip per request. Returns `false` once the database refuses one.
+    async fn add_in_requests(
         &mut self,
         known: &mut KnownTable,
         source: &Message,
-        parts: &[DefinitionPart],
+        requests: &[&[&DefinitionPart]],
     ) -> Result<bool, ConnectorError> {
-        let mut statements = Vec::new();
-        let mut changes = Vec::new();
         let mut state = known.state.clone();
-        for part in parts {
-            let of_part = self.store.alter_table_sql(&known.table, &part.alteration);
-            let of_part = match of_part.await {
-                Err(error) if is_permanent(&error) => return Ok(false),
-                result => result?,
-            };
-            changes.extend((!of_part.is_empty()).then_some(&part.change));
-            statements.extend(of_part);
-            part.record(&known.table, &mut state);
+        let mut scripts = Vec::new();
+        for parts in requests {
+            let mut statements = Vec::new();
+            let mut changes = Vec::new();
+            for part in *parts {
+                let of_part = self.store.alter_table_sql(&known.table, &part.alteration);
+                let of_part = match of_part.await {
+                    Err(error) if is_permanent(&error) => return Ok(false),
+                    result => result?,
+                };
+                changes.extend((!of_part.is_empty()).then_some(&part.change));
+                statements.extend(of_part);
+                part.record(&known.table, &mut state);
+            }
+            scripts.extend((!statements.is_empty()).then_some((statements, changes)));
         }
 
         // Beforehand, because a name without an index or a sequence does no harm, unlike the reverse.
         let sequences = known.state.sequences.clone();
         self.save_state(known, state.clone()).await?;
-        if statements.is_empty() {
-            return Ok(true);
-        }
 
-        let ddl = self.store.execute_ddl(&known.name, &statements);
-        match self.deadline.suspend(ddl).await {
-            Ok(()) => {}
-            Err(error) if is_permanent(&error) => {
-                state.sequences = sequences;
-                return self.save_state(known, state).await.map(|()| false);
+        for (statements, changes) in scripts {
+            let ddl = self.store.execute_ddl(&known.name, &statements);
+            match self.deadline.suspend(ddl).await {
+                Ok(()) => {}
+                Err(error) if is_permanent(&error) => {
+                    state.sequences = sequences;
+                    return self.save_state(known, state).await.map(|()| false);
+                }
+                Err(error) => return Err(error),
             }
-            Err(error) => return Err(error),
-        }
-
-        for change in changes {
-            self.report_to_copy(known, source, change);
+            for change in changes {
+                self.report_to_copy(known, source, change);
+            }
         }
         Ok(true)
     }
 
-    /// Adds the first of the alternatives that the database accepts, or else warns.
-    async fn add_one_of(
+    /// Adds an index under the first name that the database accepts, or else warns.
+    async fn add_index(
         &mut self,
         known: &mut KnownTable,
         source: &Message,
-        alternatives: &[DefinitionPart],
+        index: &WantedIndex,
     ) -> Result<(), ConnectorError> {
-        let mut warning = None;
-        for part in alternatives {
-            let failure = self
-                .try_alteration(known, source, &part.alteration, &part.change)
-                .await?;
-            let Some(error) = failure else {
-                let mut state = known.state.clone();
-                part.record(&known.table, &mut state);
-                return self.save_state(known, state).await;
+        let mut failure = None;
+        for name in self.index_names(known, index) {
+            // It may have been built after all, also by a session that has lost its client.
+            let existing = self.store.indexes(&known.table).await?;
+            if is_served(&existing, &known.table, index) {
+                return Ok(());
+            }
+
+            let part = DefinitionPart::index(&known.table, index, name);
+            let Some(error) = self.add_part(known, source, &part).await? else {
+                return Ok(());
             };
-            warning = Some(format!("cannot copy {}: {}", part.subject, error.report()));
+            failure = Some((part, error));
         }
 
-        if let Some(warning) = warning {
-            self.notices.warn(source, &warning);
+        if let Some((part, error)) = failure {
+            self.warn_not_copied(source, &part, &error);
         }
         Ok(())
+    }
+
+    /// Adds one part, or returns the reason that is not possible.
+    async fn add_part(
+        &mut self,
+        known: &mut KnownTable,
+        source: &Message,
+        part: &DefinitionPart,
+    ) -> Result<Option<ConnectorError>, ConnectorError> {
+        let failure = self
+            .try_alteration(known, source, &part.alteration, &part.change)
+            .await?;
+        if failure.is_none() {
+            let mut state = known.state.clone();
+            part.record(&known.table, &mut state);
+            self.save_state(known, state).await?;
+        }
+        Ok(failure)
+    }
+
+    fn warn_not_copied(&mut self, source: &Message, part: &DefinitionPart, error: &ConnectorError) {
+        let warning = format!("cannot copy {}: {}", part.subject, error.report());
+        self.notices.warn(source, &warning);
     }
 
     /// Changes a table, or returns the reason that is not possible.

@@ -151,7 +151,13 @@ impl<'a> DefinitionApplier<'a> {
             let mut known = known?;
             let source = pending.source();
             tables
-                .copy_definition(&mut known, &source, &pending.columns, &pending.definition)
+                .copy_definition(
+                    &mut known,
+                    &source,
+                    &pending.columns,
+                    &pending.definition,
+                    true,
+                )
                 .await?;
             tables.catalog.forget(&known.name);
         }

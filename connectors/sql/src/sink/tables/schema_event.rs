@@ -198,8 +198,15 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         event: SchemaEvent<'_>,
     ) -> Result<(), TableResolveError> {
         if let Some(definition) = event.definition {
-            self.copy_definition(known, event.message, event.shape.columns(), definition)
-                .await?;
+            let is_new = self.completes_creation(event.message).is_some();
+            self.copy_definition(
+                known,
+                event.message,
+                event.shape.columns(),
+                definition,
+                is_new,
+            )
+            .await?;
             self.reload(known).await?;
         }
         if !event.changes.is_empty() {

@@ -1,6 +1,6 @@
 //! Builds the indexes of `hermod copy`'s new tables on a second connection, while the next table loads.
 //!
-//! The copy waits for them before it ends. A workflow has no such end, and its users take a delivered
+//! A flush waits for them. A workflow is never flushed while it runs, and its users take a delivered
 //! event for a finished index, so its sink builds them at once.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};

@@ -272,16 +272,16 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         self.state.notices.take()
     }
 
-    /// Waits for the indexes that are being built, and closes the connection.
-    pub async fn close(&mut self) {
+    /// Waits for the indexes that are being built. Rows are confirmed by their write.
+    pub async fn flush(&mut self) -> Result<(), ConnectorError> {
         if !self.definitions.is_empty() {
-            match self.finish_definitions().await {
-                Ok(session) => self.session = Some(session),
-                // They are still stored, and the copy tries again before it reports success.
-                Err(error) => tracing::debug!("cannot finish the indexes: {}", error.report()),
-            }
+            self.session = Some(self.finish_definitions().await?);
         }
+        Ok(())
+    }
 
+    /// Closes the connection.
+    pub async fn close(&mut self) {
         if let Some(session) = self.session.take() {
             session.store.close().await;
         }
