@@ -57,6 +57,7 @@ impl DelayingProxy {
             round_trip: watch::Sender::new(round_trip),
             depth: AtomicU64::new(0),
             connections: AtomicU64::new(0),
+            silenced: AtomicU64::new(0),
         });
         let shared = link.clone();
         let mut task = JoinSet::new();
@@ -83,6 +84,12 @@ impl DelayingProxy {
         self.link.round_trip.send_replace(round_trip);
     }
 
+    /// Makes the connections that are open now carry nothing any more, without closing them. New
+    /// ones work.
+    pub fn silence_open_connections(&self) {
+        self.link.silenced.store(self.connections(), SeqCst);
+    }
+
     /// Returns the length of the longest chain of round trips so far, over all connections.
     /// Requests that are pipelined or sent side by side count once.
     ///
@@ -105,6 +112,8 @@ struct Link {
     /// that, and an answer is as deep as the last request that its server has received.
     depth: AtomicU64,
     connections: AtomicU64,
+    /// The number of connections, counted from the first, that carry nothing.
+    silenced: AtomicU64,
 }
 
 impl Link {
@@ -118,7 +127,7 @@ impl Link {
 }
 
 async fn forward(mut client: TcpStream, server: u16, link: Arc<Link>) -> io::Result<()> {
-    link.connections.fetch_add(1, SeqCst);
+    let number = link.connections.fetch_add(1, SeqCst);
     let handshake = link.request_depth();
     sleep(link.round_trip()).await;
     link.depth.fetch_max(handshake, SeqCst);
@@ -135,6 +144,7 @@ async fn forward(mut client: TcpStream, server: u16, link: Arc<Link>) -> io::Res
             from_client,
             to_server,
             &link,
+            number,
             || link.request_depth(),
             &asked
         ),
@@ -142,6 +152,7 @@ async fn forward(mut client: TcpStream, server: u16, link: Arc<Link>) -> io::Res
             from_server,
             to_client,
             &link,
+            number,
             || asked.load(SeqCst),
             &link.depth
         ),
@@ -154,6 +165,7 @@ async fn copy_delayed(
     mut from: ReadHalf<'_>,
     mut to: WriteHalf<'_>,
     link: &Link,
+    connection: u64,
     sent_depth: impl Fn() -> u64,
     received_depth: &AtomicU64,
 ) -> io::Result<()> {
@@ -172,6 +184,9 @@ async fn copy_delayed(
     let write = async move {
         while let Some((due, depth, bytes)) = in_transit.recv().await {
             sleep_until(due).await;
+            if connection < link.silenced.load(SeqCst) {
+                return std::future::pending().await;
+            }
             received_depth.fetch_max(depth, SeqCst);
             to.write_all(&bytes).await?;
         }

@@ -234,6 +234,15 @@ impl SqlScanReader for PgScanReader {
         Ok(())
     }
 
+    async fn stream_all(
+        &mut self,
+        statements: &[String],
+        columns: &[usize],
+        visitor: &mut dyn RowVisitor,
+    ) -> Result<(), ConnectorError> {
+        self.stream(&statements.join("; "), columns, visitor).await
+    }
+
     /// Selects a range of pages, in each partition if there are any.
     async fn segment(
         &mut self,

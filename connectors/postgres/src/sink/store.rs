@@ -52,7 +52,7 @@ use crate::{
     error::{connector_error, ddl_error, timed_out, transaction_error},
     name::{check_length, quoted},
 };
-use ddl::run_ddl;
+use ddl::{run_ddl, until_answer_is_lost};
 use foreign_keys::CheckedForeignKeys;
 use open_copy::OpenCopy;
 use wal_writer::WalWriterWaker;
@@ -126,6 +126,7 @@ impl PgSinkBackend {
 /// A connection with its prepared statements.
 pub(crate) struct PgStoreConnection {
     pub(crate) client: PgClient,
+    settings: PgConnectSettings,
     /// The current user, quoted.
     user: String,
     timeout: Duration,
@@ -205,6 +206,7 @@ impl PgSinkBackend {
             offset_statements: offset_statements.map_err(connector_error)?,
             definitions: definitions?,
             client,
+            settings: self.settings.clone(),
             user: row.get("user"),
             timeout: self.timeout,
             offset_table,
@@ -473,14 +475,17 @@ impl SqlSinkConnection for PgStoreConnection {
         table: &SqlTableName,
         statements: &[String],
     ) -> Result<(), ConnectorError> {
-        run_ddl(
+        let ddl = run_ddl(
             &self.client,
             table,
             statements,
             self.is_yugabyte,
             self.timeout,
-        )
-        .await
+        );
+        tokio::select! {
+            result = ddl => result,
+            error = until_answer_is_lost(&self.settings, table, self.timeout), if !self.is_yugabyte => Err(error),
+        }
     }
 
     async fn acquire_offsets(

@@ -300,8 +300,8 @@ impl GuardedSink {
 
         match is_written {
             Ok(true) => self.guard.tolerate(ownership.end_write(writes).await),
-            // The server may still commit it.
-            Err(ErrorKind::Unavailable) => {}
+            // The server may still commit it. Whatever broke its connection may have broken ours.
+            Err(ErrorKind::Unavailable) => ownership.disconnect(),
             Ok(false) | Err(_) => ownership.abandon_write(),
         }
     }

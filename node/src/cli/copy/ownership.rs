@@ -281,6 +281,11 @@ impl TableOwnership {
         Ok(self.save().await?)
     }
 
+    /// Closes the idle connection, so that the next check opens a new one.
+    pub(super) fn disconnect(&mut self) {
+        self.store = None;
+    }
+
     /// Records that a write has failed for certain, although it may have committed some rows.
     pub(super) fn abandon_write(&mut self) {
         for table in self.tables.values_mut() {
@@ -351,7 +356,7 @@ impl TableOwnership {
     /// Checks every table that is not being written.
     pub(super) async fn check_all(&mut self) -> Result<(), OwnershipError> {
         // The target may have been restarted.
-        self.store = None;
+        self.disconnect();
         let sources = self.idle_tables(|_| true);
         self.check(&Vec::from_iter(&sources)).await
     }
@@ -362,7 +367,7 @@ impl TableOwnership {
             return Ok(());
         }
 
-        self.store = None;
+        self.disconnect();
         self.has_cascaded &= self.tables.values().any(|table| table.is_being_written);
 
         // Group by group, because the caller may not wait for all of them.

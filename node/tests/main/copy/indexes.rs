@@ -1,6 +1,8 @@
 //! The indexes and defaults of the tables that a copy creates.
 
-use hermod_testkit::{PostgresTestServer, ScopedTestDatabase, wait_for};
+use std::time::Duration;
+
+use hermod_testkit::{DelayingProxy, PostgresTestServer, ScopedTestDatabase, wait_for};
 use rustix::process::Signal;
 
 use super::CopyDirectory;
@@ -151,4 +153,27 @@ fn build_that_loses_its_connection_is_repeated_in_the_same_run() {
 
     copy.end(0, "20,000 delivered");
     assert_complete(&target);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i14_build_whose_answer_is_lost_does_not_stall_the_copy() {
+    let (source, target) = gated_sides();
+    let port = PostgresTestServer::shared().port();
+    let proxy = DelayingProxy::to(port, Duration::ZERO);
+    let far_url = target
+        .url()
+        .replace(&format!(":{port}/"), &format!(":{}/", proxy.port()));
+    let directory = CopyDirectory::new();
+
+    let sides = format!("{} {far_url}", source.url());
+    let copy = directory.start(&format!("{sides} --tables a --to-option timeout_ms=4000"));
+    wait_for("the index", || {
+        target.sql(&format!("SELECT count(*) {WAITING_BUILDS}")) == "1"
+    });
+    proxy.silence_open_connections();
+    target.sql("INSERT INTO gate DEFAULT VALUES");
+
+    copy.end(0, "10,000 delivered");
+    assert_eq!(target.sql(INDEXES), "1");
+    target.sql("INSERT INTO a DEFAULT VALUES");
 }
