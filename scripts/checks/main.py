@@ -17,6 +17,7 @@ CONDA_SERVERS = {
     "mysql-8.4": "mysql_8_4",
     "mysql-9": "mysql_9",
     "postgresql-18": "postgresql_18",
+    "redis-8": "redis_8",
 }
 # These build earlier releases, and belong to `make mixed-cluster`.
 MIXED_CLUSTER_TESTS = "cluster::versions::"

@@ -9,6 +9,7 @@ use std::{
 };
 
 use crate::{
+    conda,
     daemon::{ServerDaemon, ServerProgram},
     free_port,
 };
@@ -26,6 +27,7 @@ static PROGRAM: ServerProgram = ServerProgram {
 /// A running Redis server with its own directory and default settings.
 pub struct RedisTestServer {
     daemon: ServerDaemon,
+    binary: PathBuf,
     port: u16,
     settings: Vec<String>,
     /// Arguments that must come first: the configuration file of a sentinel.
@@ -67,8 +69,21 @@ impl RedisTestServer {
     /// # Panics
     /// If the server is not installed or fails to start.
     pub fn start_with(settings: &[(&str, &str)]) -> Self {
+        Self::start_binary(find_binary("redis-server"), settings)
+    }
+
+    /// Like [`start_with`](Self::start_with), for Redis 8. The test's name must contain `redis_8`.
+    ///
+    /// # Panics
+    /// If the server cannot be installed or fails to start.
+    pub fn start_version_8(settings: &[(&str, &str)]) -> Self {
+        Self::start_binary(conda::bin_dir("redis-8").join("redis-server"), settings)
+    }
+
+    fn start_binary(binary: PathBuf, settings: &[(&str, &str)]) -> Self {
         let settings = settings.iter();
         let mut redis = Self {
+            binary,
             daemon: ServerDaemon::new(&PROGRAM),
             port: free_port(),
             leading: Vec::new(),
@@ -88,6 +103,7 @@ impl RedisTestServer {
         let leading = vec![file.display().to_string(), "--sentinel".to_owned()];
         let mut sentinel = Self {
             daemon,
+            binary: find_binary("redis-server"),
             port: free_port(),
             settings: Vec::new(),
             leading,
@@ -157,14 +173,13 @@ impl RedisTestServer {
         arguments.extend_from_slice(&self.settings);
         arguments.splice(0..0, self.leading.iter().cloned());
         let (client, port) = (find_binary("redis-cli"), self.port);
-        self.daemon
-            .launch(&find_binary("redis-server"), &arguments, || {
-                let response = run_cli(&client, port, &["PING"]);
-                // A server that demands authentication is also ready.
-                let text = String::from_utf8_lossy(&response.stdout).into_owned()
-                    + &String::from_utf8_lossy(&response.stderr);
-                text.starts_with("PONG") || text.contains("NOAUTH")
-            });
+        self.daemon.launch(&self.binary, &arguments, || {
+            let response = run_cli(&client, port, &["PING"]);
+            // A server that demands authentication is also ready.
+            let text = String::from_utf8_lossy(&response.stdout).into_owned()
+                + &String::from_utf8_lossy(&response.stderr);
+            text.starts_with("PONG") || text.contains("NOAUTH")
+        });
     }
 }
 
