@@ -7,6 +7,8 @@ mod deployments;
 mod groups;
 mod keys;
 mod kills;
+mod replicas;
+mod resharding;
 mod sink;
 mod source;
 

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{batch, write};
 
-async fn open(config: &Value) -> Box<dyn Sink> {
+pub(super) async fn open(config: &Value) -> Box<dyn Sink> {
     let factory = hermod_connectors::sink("redis_keys")
         .unwrap()
         .configure(config)
@@ -21,7 +21,7 @@ async fn open(config: &Value) -> Box<dyn Sink> {
     factory.open(context).await.unwrap()
 }
 
-fn event(payload: &Value) -> Message {
+pub(super) fn event(payload: &Value) -> Message {
     Message::new("m", payload.to_string())
 }
 

@@ -2,7 +2,7 @@
 
 use hermod_sdk::{ConnectorError, ErrorKind};
 
-use super::protocol::RespValue;
+use super::{config::RedisAddress, protocol::RespValue};
 
 /// An error reply, split into its code (the first word) and the remaining text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +19,17 @@ impl RedisErrorReply {
             code: code.to_owned(),
             detail: detail.to_owned(),
         }
+    }
+
+    /// Returns the address in a `MOVED` or `ASK` reply from the node at `sender`.
+    pub(crate) fn redirection(&self, sender: &RedisAddress) -> Option<RedisAddress> {
+        if !matches!(&*self.code, "MOVED" | "ASK") {
+            return None;
+        }
+
+        let (_slot, endpoint) = self.detail.split_once(' ')?;
+        let (host, port) = endpoint.rsplit_once(':')?;
+        Some(sender.sibling(host, port.parse().ok()?))
     }
 
     /// Returns whether the reply rejects the credentials or their permissions.
@@ -55,7 +66,7 @@ impl RedisErrorReply {
             ),
             "MOVED" | "ASK" | "TRYAGAIN" => (
                 ErrorKind::Unavailable,
-                "the stream is moving to another cluster node, which Hermod follows automatically",
+                "the key is moving to another cluster node, which Hermod follows automatically",
             ),
             "CLUSTERDOWN" => (
                 ErrorKind::Unavailable,

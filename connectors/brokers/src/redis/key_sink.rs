@@ -5,27 +5,23 @@
 
 mod change;
 mod config;
-mod slots;
 
 use std::collections::HashMap;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures_util::future::try_join_all;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     DeliveryGuarantee, RecordOutcome, Sink, SinkCapabilities, SinkConnector, SinkContext,
     SinkDurability, SinkWriteResult, Text,
 };
 
-use self::{
-    change::{KeyChange, KeyMapper, KeyWrite},
-    slots::SlotOwners,
-};
+use self::change::{KeyChange, KeyMapper, KeyWrite};
 use super::{
-    client::RedisConnection,
+    nodes::RedisNodes,
     protocol::{RedisPipeline, RespValue, cmd},
-    replication::ReplicaQuorum,
+    replication::WriteEffect,
+    slot::hash_tag,
     topology,
 };
 
@@ -40,82 +36,95 @@ pub struct RedisKeySink {
     config: RedisKeySinkConfig,
     mapper: KeyMapper,
     /// Dropped after an error, which may mean that the topology has changed.
-    primaries: Option<RedisPrimaries>,
-}
-
-struct RedisPrimaries {
-    owners: SlotOwners,
-    nodes: Vec<(RedisConnection, ReplicaQuorum)>,
+    nodes: Option<RedisNodes>,
 }
 
 /// The changes of each key, in order.
 type ChangesByKey = HashMap<Text, Vec<KeyChange>>;
 
 impl RedisKeySink {
-    async fn connect(&self) -> Result<RedisPrimaries, ConnectorError> {
-        let (owners, connections) = SlotOwners::connect(&self.config.server).await?;
-
-        let mut nodes = Vec::new();
-        for connection in connections {
-            let mut replicas = ReplicaQuorum::new(self.config.wait_replicas);
-            replicas.observe(&connection).await?;
-            nodes.push((connection, replicas));
-        }
-        Ok(RedisPrimaries { owners, nodes })
+    async fn connect(&self) -> Result<RedisNodes, ConnectorError> {
+        let mut nodes = RedisNodes::connect(&self.config.server, self.config.wait_replicas).await?;
+        nodes.load_owners().await?;
+        Ok(nodes)
     }
 }
 
-/// Applies changes to the keys of one node.
-async fn write_node(
-    (connection, replicas): &mut (RedisConnection, ReplicaQuorum),
-    changes: ChangesByKey,
-) -> Result<(), ConnectorError> {
+/// Applies changes, and waits for the replicas.
+async fn write_keys(nodes: &mut RedisNodes, changes: ChangesByKey) -> Result<(), ConnectorError> {
     const OPERATION: &str = "writing keys";
 
-    if changes.is_empty() {
-        return Ok(());
-    }
-    let stored = read_incomplete(connection, &changes).await?;
-
-    let mut commands = RedisPipeline::default();
+    let stored = read_incomplete(nodes, &changes).await?;
+    let mut names = Vec::with_capacity(changes.len());
+    let mut writes = Vec::with_capacity(changes.len());
     for (key, changes) in changes {
-        KeyWrite::combine(stored.get(&key), changes).encode(&key, &mut commands);
-    }
-    for reply in connection.pipeline(commands, OPERATION).await? {
-        reply.map_err(|error| error.to_error(OPERATION))?;
+        writes.push(KeyWrite::combine(stored.get(&key), changes));
+        names.push(key);
     }
 
-    replicas.confirm(connection).await
+    let keys: Vec<&str> = names.iter().map(|key| &**key).collect();
+    let replies = nodes
+        .run_each(
+            &keys,
+            |index, commands| writes[index].encode(keys[index], commands),
+            OPERATION,
+        )
+        .await?;
+
+    // Only the last write of each node decides what its replicas are asked for.
+    for reply in replies.into_iter().rev() {
+        let value = reply.result.map_err(|error| error.to_error(OPERATION))?;
+        nodes.node(reply.route).unconfirmed.get_or_insert_with(|| {
+            if writes[reply.index].has_changed(&value) {
+                return WriteEffect::Changed;
+            }
+            WriteEffect::Unchanged {
+                probe: probe_next_to(keys[reply.index]),
+            }
+        });
+    }
+    nodes.confirm().await
+}
+
+/// Returns commands that create and delete a key. It has the prefix of `key`, which the user's
+/// permissions are likely to cover, and its cluster slot.
+fn probe_next_to(key: &str) -> RedisPipeline {
+    let name = format!("{key}:hermod-probe:{{{}}}", hash_tag(key));
+
+    // The key expires in case the connection is lost between the commands.
+    let mut commands = cmd("SET");
+    commands.arg(&name).arg("").arg("PX").number(1000_u64);
+    commands.cmd("DEL").arg(&name);
+    commands
 }
 
 /// Returns the values of the keys for which an update omits columns.
 async fn read_incomplete(
-    connection: &RedisConnection,
+    nodes: &mut RedisNodes,
     changes: &ChangesByKey,
 ) -> Result<HashMap<Text, Bytes>, ConnectorError> {
     const OPERATION: &str = "reading the values that updates omit";
 
-    let keys: Vec<&Text> = changes
+    let keys: Vec<&str> = changes
         .iter()
         .filter(|(_, changes)| changes.iter().any(KeyChange::is_incomplete))
-        .map(|(key, _)| key)
+        .map(|(key, _)| &**key)
         .collect();
-    let mut stored = HashMap::new();
-    if keys.is_empty() {
-        return Ok(stored);
-    }
+    let replies = nodes
+        .run_each(
+            &keys,
+            |index, commands| {
+                commands.cmd("GET").arg(keys[index]);
+            },
+            OPERATION,
+        )
+        .await?;
 
-    let mut commands = RedisPipeline::default();
-    for key in &keys {
-        commands.cmd("GET").arg(key.as_bytes());
-    }
-    for (key, reply) in keys
-        .into_iter()
-        .zip(connection.pipeline(commands, OPERATION).await?)
-    {
-        match reply {
+    let mut stored = HashMap::new();
+    for reply in replies {
+        match reply.result {
             Ok(RespValue::Text(value)) => {
-                stored.insert(key.clone(), value);
+                stored.insert(keys[reply.index].into(), value);
             }
             Err(error) if error.code != "WRONGTYPE" => return Err(error.to_error(OPERATION)),
             _ => {}
@@ -127,21 +136,18 @@ async fn read_incomplete(
 #[async_trait]
 impl Sink for RedisKeySink {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        let mut primaries = match self.primaries.take() {
-            Some(primaries) => primaries,
+        let mut nodes = match self.nodes.take() {
+            Some(nodes) => nodes,
             None => self.connect().await?,
         };
 
-        let mut by_node = vec![ChangesByKey::new(); primaries.nodes.len()];
+        let mut by_key = ChangesByKey::new();
         let mut outcomes = Vec::with_capacity(batch.records.len());
         for record in &batch.records {
             outcomes.push(match self.mapper.changes(&record.message) {
                 Ok(changes) => {
                     for (key, change) in changes {
-                        by_node[primaries.owners.of(&key)]
-                            .entry(key)
-                            .or_default()
-                            .push(change);
+                        by_key.entry(key).or_default().push(change);
                     }
                     RecordOutcome::Written
                 }
@@ -151,9 +157,8 @@ impl Sink for RedisKeySink {
             });
         }
 
-        let writes = primaries.nodes.iter_mut().zip(by_node);
-        try_join_all(writes.map(|(node, changes)| write_node(node, changes))).await?;
-        self.primaries = Some(primaries);
+        write_keys(&mut nodes, by_key).await?;
+        self.nodes = Some(nodes);
 
         if outcomes
             .iter()
@@ -170,7 +175,7 @@ impl Sink for RedisKeySink {
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.primaries = None;
+        self.nodes = None;
         Ok(())
     }
 }
@@ -196,9 +201,9 @@ impl SinkConnector for RedisKeySink {
         let mut sink = Self {
             mapper: KeyMapper::new(&config),
             config,
-            primaries: None,
+            nodes: None,
         };
-        sink.primaries = Some(sink.connect().await?);
+        sink.nodes = Some(sink.connect().await?);
         Ok(sink)
     }
 

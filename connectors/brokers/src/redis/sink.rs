@@ -6,9 +6,10 @@
 //! A message is therefore never recorded as written unless it was, and failed writes are safe to
 //! retry.
 
+mod append;
 mod config;
 mod entries;
-mod nodes;
+mod placement;
 mod scan;
 
 use async_trait::async_trait;
@@ -19,16 +20,17 @@ use hermod_sdk::{
 };
 
 use self::{
+    append::{StreamAppender, check_permissions},
     entries::{RedisEntryBatch, RedisEntryEncoder},
-    nodes::RedisNodes,
 };
 use super::{
-    client::RedisConnection,
+    client::{RedisConnection, RedisMode},
     config::RedisServer,
-    entry::unexpected_reply,
-    error::RedisErrorReply,
+    entry::field,
+    nodes::{RedisNodes, RedisRoute},
     preflight,
-    protocol::{RespValue, cmd},
+    protocol::cmd,
+    slot::hash_tag,
     topology,
 };
 
@@ -58,19 +60,13 @@ const ALWAYS_CHECK_BELOW: usize = 100;
 impl RedisStreamSink {
     async fn connect(&mut self) -> Result<RedisNodes, ConnectorError> {
         let mut nodes = RedisNodes::connect(&self.server, self.wait_replicas).await?;
-        self.encoder.value_bytes_max = nodes.value_bytes_max;
+        let seed = nodes.node(RedisRoute::default());
+        self.encoder.value_bytes_max = value_bytes_max(&seed.connection).await?;
         self.expect_duplicates = true;
-        let stream = self
-            .encoder
-            .route
-            .fixed()
-            .unwrap_or_else(|| "attempt".to_owned());
-        if self.encoder.route.is_fixed() || !nodes.is_cluster() {
-            nodes
-                .node(&self.server, &stream)
-                .await?
-                .probe(&self.encoder, &stream)
-                .await?;
+
+        if self.encoder.route.is_fixed() || seed.connection.mode() != RedisMode::Cluster {
+            let stream = self.encoder.route.fixed();
+            check_permissions(seed, &self.encoder, stream.as_deref().unwrap_or("attempt")).await?;
         }
         Ok(nodes)
     }
@@ -80,121 +76,49 @@ impl RedisStreamSink {
         nodes: &mut RedisNodes,
         batch: &Batch,
     ) -> Result<SinkWriteResult, ConnectorError> {
-        let encoder = self.encoder.clone();
-        let entries = RedisEntryBatch::encode(&encoder, batch);
+        let entries = RedisEntryBatch::encode(&self.encoder, batch);
         let mut outcomes = entries.outcomes();
-        let check_first = self.expect_duplicates || entries.len() < ALWAYS_CHECK_BELOW;
-        let groups = if nodes.is_cluster() {
-            entries.split_by_hash_tag()
-        } else {
-            vec![entries]
+        let mut appender = StreamAppender {
+            nodes,
+            encoder: &self.encoder,
+            checks_first: self.expect_duplicates || entries.len() < ALWAYS_CHECK_BELOW,
+            outcomes: &mut outcomes,
+            duplicates: &mut self.duplicates,
         };
-        for mut entries in groups.into_iter().filter(|entries| !entries.is_empty()) {
-            let node = nodes.node(&self.server, entries.stream(0)).await?;
-            node.probe(&encoder, entries.stream(0)).await?;
-            node.needs_confirmation = true;
-            if check_first {
-                self.remove_duplicates(&node.connection, &mut entries)
-                    .await?;
+
+        if appender.nodes.is_cluster() {
+            for group in entries.split_by(hash_tag) {
+                appender.append(group).await?;
             }
-            if entries.is_empty() {
-                continue;
-            }
-            let errors = self.add(&node.connection, &entries).await?;
-            for (entry_index, (index, error_reply)) in
-                entries.batch_indexes().zip(errors).enumerate()
-            {
-                let Some(error_reply) = error_reply else {
-                    continue;
-                };
-                let error = error_reply
-                    .to_error(&format!("appending to `{}`", entries.stream(entry_index)));
-                // With a templated stream name, a key of the wrong type affects only the messages
-                // routed to it. Any other error also applies to all later messages.
-                if error_reply.code != "WRONGTYPE" || encoder.route.is_fixed() {
-                    return Err(error);
-                }
-                outcomes[index] = RecordOutcome::Rejected {
-                    reason: error.report(),
-                };
-            }
+        } else if !entries.is_empty() {
+            appender.append(entries).await?;
         }
-        for node in nodes.all() {
-            if std::mem::take(&mut node.needs_confirmation) {
-                node.replicas.confirm(&node.connection).await?;
-            }
-        }
+        nodes.confirm().await?;
         self.expect_duplicates = !self.duplicates.is_empty();
-        let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
-        Ok(if outcomes.iter().all(is_written) {
-            SinkWriteResult::All
-        } else {
-            SinkWriteResult::Each(outcomes)
-        })
-    }
 
-    /// Removes the entries that have already been written.
-    async fn remove_duplicates(
-        &mut self,
-        connection: &RedisConnection,
-        entries: &mut RedisEntryBatch<'_>,
-    ) -> Result<(), ConnectorError> {
-        if let Some(command) = entries.duplicate_query() {
-            let repeated =
-                parse_indexes(&connection.query(command, "checking for duplicates").await?)?;
-            self.duplicates.extend(entries.ids_at(&repeated));
-            entries.remove_duplicates(&repeated);
+        if outcomes
+            .iter()
+            .all(|outcome| *outcome == RecordOutcome::Written)
+        {
+            return Ok(SinkWriteResult::All);
         }
-        Ok(())
-    }
-
-    /// Appends all entries and returns the error, if any, for each.
-    async fn add(
-        &mut self,
-        connection: &RedisConnection,
-        entries: &RedisEntryBatch<'_>,
-    ) -> Result<Vec<Option<RedisErrorReply>>, ConnectorError> {
-        let mut replies = connection
-            .pipeline(entries.transaction(), APPEND_OPERATION)
-            .await?;
-        let mut results = match replies.pop().ok_or_else(unexpected_reply)? {
-            Ok(RespValue::Array(results)) => results,
-            Ok(_) => return Err(unexpected_reply()),
-            // The transaction was aborted. The first command that failed to queue has the reason.
-            Err(refusal) => {
-                let first = replies.into_iter().find_map(Result::err);
-                return Err(first.unwrap_or(refusal).to_error(APPEND_OPERATION));
-            }
-        };
-        match results.get(entries.len()) {
-            Some(RespValue::Error(refusal)) => {
-                tracing::warn!(%refusal, "entries were added but not recorded for deduplication, so duplicates of them \
-                 will not be detected");
-            }
-            Some(reply @ RespValue::Array(_)) => self
-                .duplicates
-                .extend(entries.ids_at(&parse_indexes(reply)?)),
-            _ => {}
-        }
-        results.truncate(entries.len());
-        let refusal = |value| match value {
-            RespValue::Error(refusal) => Some(refusal),
-            _ => None,
-        };
-        Ok(results.into_iter().map(refusal).collect())
+        Ok(SinkWriteResult::Each(outcomes))
     }
 }
 
-const APPEND_OPERATION: &str = "appending to streams";
+/// Returns the server's maximum value size, or the default if it cannot be read.
+async fn value_bytes_max(connection: &RedisConnection) -> Result<usize, ConnectorError> {
+    const SETTING: &str = "proto-max-bulk-len";
+    const DEFAULT_BYTES_MAX: usize = 512 << 20;
 
-/// Parses a reply that is an array of indexes.
-fn parse_indexes(reply: &RespValue) -> Result<Vec<usize>, ConnectorError> {
-    let indexes = reply.as_array().ok_or_else(unexpected_reply)?;
-    let index = |value: &RespValue| match value {
-        RespValue::Int(index) => usize::try_from(*index).map_err(|_| unexpected_reply()),
-        _ => Err(unexpected_reply()),
-    };
-    indexes.iter().map(index).collect()
+    let mut command = cmd("CONFIG");
+    command.arg("GET").arg(SETTING);
+    let reply = connection.try_query(command, "reading a setting").await?;
+
+    let configured = reply
+        .ok()
+        .and_then(|reply| field(&reply, SETTING)?.parse().ok());
+    Ok(configured.unwrap_or(DEFAULT_BYTES_MAX))
 }
 
 #[async_trait]

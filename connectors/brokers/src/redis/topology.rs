@@ -3,7 +3,7 @@
 //! Nothing is cached. After any error, the caller connects again and so follows a failover or a
 //! slot migration.
 
-use std::time::Duration;
+use std::{ops::RangeInclusive, time::Duration};
 
 use futures_util::future::join_all;
 use hermod_sdk::{ConnectorError, ErrorKind};
@@ -12,13 +12,13 @@ use super::{
     client::{RedisConnection, RedisMode},
     config::{RedisAddress, RedisServer},
     entry::{field, text, unexpected_reply},
-    protocol::{RespValue, cmd},
+    protocol::{RedisPipeline, RespValue, cmd},
 };
 
 /// Timeout for one of several sentinels or seed nodes, so that a dead one delays little.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Nodes can disagree about a slot for a moment, and then redirect to each other.
-const REDIRECTS_MAX: usize = 5;
+pub(crate) const REDIRECTS_MAX: usize = 5;
 
 /// Connects to the primary or, in a cluster, to any node.
 pub(crate) async fn connect(server: &RedisServer) -> Result<RedisConnection, ConnectorError> {
@@ -76,24 +76,23 @@ pub(crate) async fn connect_for(
 
 /// Asks a cluster node for the address of the node that has `key`. Returns `None` if it has the key
 /// itself, or cannot tell; the next command then reports why.
-pub(crate) async fn redirect_for(
+async fn redirect_for(
     connection: &RedisConnection,
     key: &str,
 ) -> Result<Option<RedisAddress>, ConnectorError> {
-    // Any read of the stream is redirected. `XINFO` is one that sinks and sources may both run.
+    let reply = connection
+        .try_query(locating_command(key), "locating a stream")
+        .await?;
+    let moved = reply.err().filter(|reply| reply.code == "MOVED");
+    Ok(moved.and_then(|moved| moved.redirection(connection.address())))
+}
+
+/// Returns a read that a cluster redirects like any other, and that the stream sink and source may
+/// both run.
+pub(crate) fn locating_command(key: &str) -> RedisPipeline {
     let mut command = cmd("XINFO");
     command.arg("GROUPS").arg(key);
-    let reply = connection.try_query(command, "locating a stream").await?;
-    let Some(moved) = reply.err().filter(|reply| reply.code == "MOVED") else {
-        return Ok(None);
-    };
-    let target = moved
-        .detail
-        .split_once(' ')
-        .and_then(|(_, target)| target.rsplit_once(':'));
-    let (host, port) = target.ok_or_else(unexpected_reply)?;
-    let port = port.parse().map_err(|_| unexpected_reply())?;
-    Ok(Some(connection.address().sibling(host, port)))
+    command
 }
 
 /// Connects to every primary.
@@ -110,7 +109,7 @@ pub(crate) async fn connect_all(
 
 /// Consecutive slots of a cluster that one primary serves.
 pub(crate) struct SlotRange {
-    pub(crate) last_slot: i64,
+    pub(crate) slots: RangeInclusive<usize>,
     /// The index of the primary's connection.
     pub(crate) connection: usize,
 }
@@ -127,7 +126,15 @@ pub(crate) async fn connect_primaries(
     let mut ranges = Vec::new();
     let mut connections: Vec<RedisConnection> = Vec::new();
     for range in reply.as_array().unwrap_or_default() {
-        let Some([_, RespValue::Int(last_slot), primary, ..]) = range.as_array() else {
+        let Some(
+            [
+                RespValue::Int(first_slot),
+                RespValue::Int(last_slot),
+                primary,
+                ..,
+            ],
+        ) = range.as_array()
+        else {
             return Err(unexpected_reply());
         };
         let Some([host, RespValue::Int(port), ..]) = primary.as_array() else {
@@ -141,7 +148,7 @@ pub(crate) async fn connect_primaries(
             .iter()
             .position(|known| *known.address() == address);
         ranges.push(SlotRange {
-            last_slot: *last_slot,
+            slots: *first_slot as usize..=*last_slot as usize,
             connection: known.unwrap_or(connections.len()),
         });
         if known.is_none() {
@@ -149,16 +156,6 @@ pub(crate) async fn connect_primaries(
         }
     }
     Ok((ranges, connections))
-}
-
-/// Returns the part of a key that Redis Cluster hashes to choose a slot.
-///
-/// Source: <https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#hash-tags>
-pub(crate) fn hash_tag(key: &str) -> &str {
-    let inner = key
-        .split_once('{')
-        .and_then(|(_, rest)| rest.split_once('}'));
-    inner.map_or(key, |(tag, _)| if tag.is_empty() { key } else { tag })
 }
 
 /// One sentinel's view of a primary.

@@ -5,7 +5,7 @@ use hermod_connectors_kit::text::interpolation::{MessageTextTemplate, TemplateMe
 use hermod_sdk::{Message, Operation, OutputFormat, Text, parse_json};
 
 use super::config::RedisKeySinkConfig;
-use crate::redis::protocol::RedisPipeline;
+use crate::redis::protocol::{RedisPipeline, RespValue};
 
 /// What a message does to its key.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -198,6 +198,15 @@ impl KeyWrite {
             };
         }
         write
+    }
+
+    /// Returns whether the command's reply proves that it has changed the key.
+    pub(super) fn has_changed(&self, reply: &RespValue) -> bool {
+        match self {
+            // The server need not store a value whose time has passed.
+            Self::Set(_, expiry) => !matches!(expiry, KeyExpiry::AtMs(_)),
+            Self::Delete | Self::Expire(_) => *reply == RespValue::Int(1),
+        }
     }
 
     pub(super) fn encode(&self, key: &str, commands: &mut RedisPipeline) {

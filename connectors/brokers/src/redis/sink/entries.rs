@@ -11,8 +11,9 @@ use hermod_sdk::{
 use serde_json::Value;
 
 use super::config::{RedisFields, RedisSinkConfig, RedisStreamTemplate};
+use super::placement::StreamPlacement;
 use crate::redis::protocol::{RedisPipeline, cmd};
-use crate::redis::topology::hash_tag;
+use crate::redis::slot::hash_tag;
 
 /// Source: <https://redis.io/docs/latest/develop/programmability/eval-intro/>
 const DEDUP_SCRIPT: &str = include_str!("remember.lua");
@@ -25,7 +26,7 @@ pub(crate) struct RedisEntryEncoder {
     format: OutputFormat,
     maxlen: u64,
     /// How long message IDs are retained for deduplication.
-    ttl: Option<Duration>,
+    pub(super) ttl: Option<Duration>,
     namespace: String,
     /// Scopes the IDs to a workflow and sink. IDs are unique only within a workflow, and two sinks
     /// may write the same message.
@@ -99,7 +100,7 @@ impl RedisEntryEncoder {
 
     /// Returns the prefix of a stream's deduplication keys. Its hash tag puts them in the same
     /// cluster slot as the stream.
-    fn dedup_key_prefix(&self, stream: &str) -> String {
+    pub(super) fn dedup_key_prefix(&self, stream: &str) -> String {
         let (namespace, scope) = (&self.namespace, &self.scope);
         format!("{namespace}:{{{}}}:{scope}", hash_tag(stream))
     }
@@ -235,17 +236,20 @@ impl<'a> RedisEntryBatch<'a> {
     }
 
     /// Returns the command that finds entries already written, or `None` if deduplication is off.
-    pub(crate) fn duplicate_query(&self) -> Option<RedisPipeline> {
-        Some(self.dedup_command("find", self.encoder.ttl?))
+    pub(super) fn duplicate_query(&self, placement: &StreamPlacement) -> Option<RedisPipeline> {
+        let mut commands = placement.route.pipeline();
+        commands.append(self.dedup_command("find", self.encoder.ttl?, placement));
+        Some(commands)
     }
 
-    /// Splits the batch into groups that one transaction can write in a cluster.
-    pub(crate) fn split_by_hash_tag(self) -> Vec<Self> {
-        let (mut groups, mut by_tag) = (Vec::<Self>::new(), HashMap::new());
+    /// Splits the batch into groups of the streams for which `tag_of` returns the same.
+    pub(crate) fn split_by(self, tag_of: fn(&str) -> &str) -> Vec<Self> {
+        let mut groups = Vec::<Self>::new();
+        let mut by_tag = HashMap::new();
         // For each stream, its group and its index there.
         let mut placements = Vec::with_capacity(self.streams.len());
         for stream in &self.streams {
-            let group = *by_tag.entry(hash_tag(stream)).or_insert_with(|| {
+            let group = *by_tag.entry(tag_of(stream)).or_insert_with(|| {
                 groups.push(Self {
                     encoder: self.encoder,
                     batch: self.batch,
@@ -264,6 +268,7 @@ impl<'a> RedisEntryBatch<'a> {
                 .entries
                 .push(EncodedRedisEntry { stream, ..entry });
         }
+        groups.retain(|group| !group.is_empty());
         groups
     }
 
@@ -304,8 +309,10 @@ impl<'a> RedisEntryBatch<'a> {
     }
 
     /// Returns the transaction that appends all entries.
-    pub(crate) fn transaction(&self) -> RedisPipeline {
-        let mut commands = cmd("MULTI");
+    pub(super) fn transaction(&self, placement: &StreamPlacement) -> RedisPipeline {
+        let mut commands = placement.route.pipeline();
+        commands.cmd("MULTI");
+
         let mut remaining = vec![0; self.streams.len()];
         for entry in &self.entries {
             remaining[entry.stream] += 1;
@@ -322,22 +329,41 @@ impl<'a> RedisEntryBatch<'a> {
             }
         }
         if let Some(ttl) = self.encoder.ttl {
-            commands.append(self.dedup_command("keep", ttl));
+            commands.append(self.dedup_command("keep", ttl, placement));
         }
         commands.cmd("EXEC");
         commands
     }
 
     /// Returns the script call that looks up or records the message IDs.
-    fn dedup_command(&self, action: &str, ttl: Duration) -> RedisPipeline {
-        let mut command = cmd("EVAL");
-        command.arg(DEDUP_SCRIPT).number(2 * self.streams.len());
+    fn dedup_command(
+        &self,
+        action: &str,
+        ttl: Duration,
+        placement: &StreamPlacement,
+    ) -> RedisPipeline {
+        let mut keys = Vec::new();
         for stream in &self.streams {
-            command
-                .arg(stream)
-                .arg(self.encoder.dedup_key_prefix(stream));
+            keys.push(stream.clone());
+            match &placement.hashes {
+                // This key never exists, so a node that is migrating the slot refuses the script.
+                None => keys.push(self.encoder.dedup_key_prefix(stream)),
+                // An importing node refuses several keys unless all exist, and none can leave it.
+                Some(_) if placement.route.is_importing => {}
+                Some(hashes) => keys.extend_from_slice(hashes),
+            }
+        }
+
+        let mut command = cmd("EVAL");
+        command.arg(DEDUP_SCRIPT).number(keys.len());
+        for key in keys {
+            command.arg(key);
         }
         command.arg(action).number(ttl.as_millis().max(1));
+        for hash in placement.hashes.clone().unwrap_or_default() {
+            command.arg(hash);
+        }
+
         for stream in 0..self.streams.len() {
             let stream_entries = || self.entries.iter().filter(|entry| entry.stream == stream);
             command.number(stream_entries().count());

@@ -1,11 +1,14 @@
 -- Deduplicates stream entries by message ID.
 --
 -- KEYS: for each stream, its name and the prefix of its deduplication keys.
--- ARGV: the action, the ID retention in milliseconds, then for each stream an ID count, those IDs, and as many tags.
+-- ARGV: the action, the ID retention in milliseconds, two hash names, then for each stream an ID count, those IDs, and as many tags.
 --   `find`: read-only.
 --   `keep`: runs right after the entries for these IDs were added, in the same transaction. Records the IDs and deletes
 --           the entries whose IDs were already recorded.
 -- Returns the 1-based indexes, across all streams, of the IDs that were already recorded.
+--
+-- The hash names are empty unless the slot is being migrated. Then they are the current and the previous hash of the only
+-- stream, and any further KEYS just make the server check that it still has them.
 --
 -- IDs are stored in one hash per retention period, so an ID can be in the current hash or the previous one. Its value is the
 -- stream's total entry count, the time of recording and the tag. If the stream's count is now lower, the stream was recreated
@@ -53,15 +56,18 @@ local function recall(name, first, last, got, tags)
   end
 end
 
-local repeated, place, at = {}, 0, 3
-for i = 1, #KEYS, 2 do
+local repeated, place, at = {}, 0, 5
+local is_migrating = ARGV[3] ~= ''
+for i = 1, is_migrating and 1 or #KEYS, 2 do
+  local current = is_migrating and ARGV[3] or KEYS[i + 1] .. ':' .. period
+  local previous = is_migrating and ARGV[4] or KEYS[i + 1] .. ':' .. (period - 1)
   local stream, count = KEYS[i], tonumber(ARGV[at])
   local first, last = at + 1, at + count
   local got, is_added = look(stream)
   local known, marks, names = {}, {}, {}
   if is_added or not keeps then
     local before = got and keeps and got - count or got
-    local current, previous, tags = KEYS[i + 1] .. ':' .. period, KEYS[i + 1] .. ':' .. (period - 1), {}
+    local tags = {}
     recall(current, first, last, before, tags)
     recall(previous, first, last, before, tags)
     for id = first, last do
@@ -88,18 +94,18 @@ for i = 1, #KEYS, 2 do
       local entries = redis.call('XREVRANGE', stream, '+', '-', 'COUNT', count)
       for id in pairs(known) do redis.call('XDEL', stream, entries[last - id + 1][1]) end
     end
-    local name, mark = KEYS[i + 1] .. ':' .. period, (got or 0) .. ':' .. now
+    local mark = (got or 0) .. ':' .. now
     -- All IDs in a hash expire together with the newest one.
     for id, tag in pairs(names) do
       marks[#marks + 1] = id
       marks[#marks + 1] = mark .. ':' .. tag
       if #marks >= 2 * SOME then
-        redis.call('HSET', name, unpack(marks))
+        redis.call('HSET', current, unpack(marks))
         marks = {}
       end
     end
-    if #marks > 0 then redis.call('HSET', name, unpack(marks)) end
-    if next(names) then redis.call('PEXPIRE', name, ttl) end
+    if #marks > 0 then redis.call('HSET', current, unpack(marks)) end
+    if next(names) then redis.call('PEXPIRE', current, ttl) end
   end
   place, at = place + count, last + count + 1
 end

@@ -21,7 +21,7 @@ use crate::redis::{
     client::{RedisConnection, RedisMode},
     entry::RedisEntryId,
     protocol::cmd,
-    replication::ReplicaQuorum,
+    replication::{ReplicaQuorum, WriteEffect},
     stream_info::{RedisStreamInfo, parse_stream_info},
     topology,
 };
@@ -247,7 +247,11 @@ async fn ensure_group(
             Err(error_reply.to_error("creating the consumer group"))
         }
         // A failover must not take the group away again.
-        _ => ReplicaQuorum::new(None).confirm(connection).await,
+        _ => {
+            ReplicaQuorum::new(None)
+                .confirm(connection, WriteEffect::Changed)
+                .await
+        }
     }
 }
 
