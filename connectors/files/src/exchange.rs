@@ -9,7 +9,7 @@ use std::path::Path;
 
 use hermod_sdk::{ConnectorError, ErrorKind};
 
-pub use crate::file::matches_pattern;
+pub use crate::file::{ensure_whole_file, matches_pattern};
 #[cfg(feature = "objects")]
 pub use crate::objects::BucketFiles;
 pub use table_export::TableExport;

@@ -13,4 +13,4 @@ pub use source::{
     FileCheckpoints, FilePosition, LocalFilesConfig, LocalFilesSource, OversizedRecordPolicy,
     ReadMode, TablePreview,
 };
-pub use source::{files_to_check, matches_pattern};
+pub use source::{ensure_whole_file, files_to_check, matches_pattern};

@@ -28,3 +28,9 @@ pub(crate) fn flag(
         )
     })
 }
+
+/// Returns whether [`flag`] has found too few fields in a row.
+pub(crate) fn is_short(message: &Message) -> bool {
+    let count = |key| message.metadata.get(key)?.parse::<usize>().ok();
+    count("csv_fields_found") < count("csv_fields_expected")
+}

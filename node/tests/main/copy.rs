@@ -12,6 +12,7 @@ mod keys;
 mod migration;
 mod ownership;
 mod poolers;
+mod replacing;
 mod servers;
 mod sqlite;
 

@@ -18,12 +18,14 @@
 //! - [`scheduler`]: scheduling across files; [`batch`]: the limits of one read; [`reader`]: ties
 //!   everything together.
 //! - [`typed`]: the records as rows of a table with inferred types; [`preview`]: a dry run of that.
+//! - [`completeness`]: whether a file is a whole file of its format.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 mod batch;
 mod checkpoints;
+mod completeness;
 mod compressed;
 mod detect;
 mod discovery;
@@ -46,6 +48,7 @@ mod watermarks;
 mod window;
 
 pub use checkpoints::FileCheckpoints;
+pub use completeness::ensure_whole_file;
 pub use local_files::{LocalFilesConfig, LocalFilesSource};
 pub use pattern::{files_to_check, matches_pattern};
 pub use position::FilePosition;

@@ -13,7 +13,7 @@ use super::{
     document::{self, source_of},
     endpoint::{CopyEndpoint, CopySide, FileLayout, partial_path},
     error::{ConnectorResult, FOREIGN_ROWS_HINT, refused},
-    export::FileExport,
+    export::{FileExport, publish},
     extensions,
     guard::TargetGuard,
     migration::{self, Migration},
@@ -29,7 +29,7 @@ use super::{
 use crate::{
     config::NodeConfig,
     console::progress::note,
-    data_dir::{file_failure, sync_parent},
+    data_dir::file_failure,
     error::{CommandError, ProcessExit},
     single_workflow::RunSummary,
 };
@@ -255,17 +255,11 @@ impl CopyAttempt {
         }
         self.fit_file(&plan).await?;
 
-        let request = &self.request;
-        let deletes_rows = request.arguments.replace && !occupied.is_empty();
-        match request.from {
-            CopyEndpoint::Sqlite(_) if deletes_rows => readable::read_sqlite(&plan).await?,
-            CopyEndpoint::Server(_) if deletes_rows => {
-                readable::read_first_rows(&document::plan(request, &self.record.workflow, false)?)
-                    .await?;
-            }
-            _ => {}
+        if self.request.arguments.replace {
+            self.prove_source(&plan, !occupied.is_empty()).await?;
         }
 
+        let request = &self.request;
         release_source(request, earlier).await?;
         self.state.clear()?;
         note(format!(
@@ -286,6 +280,37 @@ impl CopyAttempt {
             self.guard = Some(TargetGuard::new(ownership, self.record.follows));
         }
         self.state.write(&self.record)
+    }
+
+    /// Fails unless the source is fit to replace what the target has. A database is not tried for
+    /// a target file, which stays until all rows have been read.
+    async fn prove_source(
+        &self,
+        plan: &WorkflowPlan,
+        deletes_rows: bool,
+    ) -> Result<(), CommandError> {
+        let request = &self.request;
+        match &request.from {
+            CopyEndpoint::File(path, _) if deletes_rows || self.replaces_files() => {
+                readable::read_files(request, path).await
+            }
+            CopyEndpoint::Sqlite(_) if deletes_rows => readable::read_sqlite(plan).await,
+            CopyEndpoint::Server(_) if deletes_rows => {
+                let one_time_copy = document::plan(request, &self.record.workflow, false)?;
+                readable::read_first_rows(&one_time_copy).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn replaces_files(&self) -> bool {
+        match &self.request.to {
+            CopyEndpoint::File(path, _) => has_content(path),
+            _ => self
+                .export
+                .as_ref()
+                .is_some_and(|export| export.replaces_files),
+        }
     }
 
     /// Deals with what the target has, as `--replace` or `--append` asks.
@@ -428,20 +453,26 @@ impl CopyAttempt {
             transfer::unless_interrupted(guard.check_all()).await?;
             transfer::finish_tables(guard).await?;
         }
-        // A file must not be replaced by one that lacks its table, or some of its rows.
-        if self.export.is_some() && request.arguments.replace && summary.dead_letters > 0 {
+
+        let mut exit = transfer.exit.clone().and_then(|exit| {
+            report::ensure_nothing_missing(summary, &self.config.data_dir).map(|()| exit)
+        });
+
+        // An existing file gives way only to a complete one.
+        let needs_all_rows =
+            request.arguments.replace && (self.export.is_some() || self.replaces_files());
+        if needs_all_rows && exit.is_err() {
             note(format!(
-                "{} was not replaced, because rows were rejected",
+                "{} was not replaced, because the copy is incomplete",
                 request.to
             ));
+            remove_partial_file(request)?;
         } else if summary.is_complete
             && (request.to.is_database() || summary.omissions().next().is_none())
         {
             self.finish_target(&plan).await?;
         }
-        let mut exit = transfer.exit.clone().and_then(|exit| {
-            report::ensure_nothing_missing(summary, &self.config.data_dir).map(|()| exit)
-        });
+
         if exit == Ok(ProcessExit::Success)
             && self.may_have_bypassed_keys().await
             && let Err(error) = transfer::check_foreign_keys(&check).await
@@ -539,12 +570,7 @@ impl CopyAttempt {
             .create(true)
             .append(true)
             .open(&partial)
-            .and_then(|file| {
-                path.metadata()
-                    .map_or(Ok(()), |old| file.set_permissions(old.permissions()))
-            })
-            .and_then(|()| fs::rename(&partial, path))
-            .and_then(|()| sync_parent(path))
+            .and_then(|_| publish(&partial, path))
             .map_err(|error| file_failure(path, &error))
     }
 }
@@ -576,10 +602,15 @@ pub(super) async fn clean_up(
 
 /// Deletes a copy's directory and its unfinished target file.
 fn discard(request: &CopyRequest, directory: &Path) -> Result<(), CommandError> {
-    if let CopyEndpoint::File(path, _) = &request.to {
-        state::remove(&partial_path(path))?;
-    }
+    remove_partial_file(request)?;
     state::remove(directory)
+}
+
+fn remove_partial_file(request: &CopyRequest) -> Result<(), CommandError> {
+    match &request.to {
+        CopyEndpoint::File(path, _) => state::remove(&partial_path(path)),
+        _ => Ok(()),
+    }
 }
 
 /// Drops the replication slot of an attempt, if it has one.

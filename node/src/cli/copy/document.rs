@@ -2,14 +2,19 @@
 
 use std::{path::Path, sync::Arc};
 
-use hermod_connectors::internal::{COPY_SINK_ID, OFFSET_TABLE};
+use hermod_connectors::{
+    LocalFilesConfig,
+    internal::{COPY_SINK_ID, OFFSET_TABLE},
+};
 use hermod_engine::{WorkflowPlan, internal::DEFAULTS_VERSION};
-use hermod_sdk::{ConnectorError, ErrorKind, SourceContext, SourceFactory, SourceOpener};
+use hermod_sdk::{
+    ConnectorError, ErrorKind, SourceContext, SourceFactory, SourceOpener, schema_of, validate,
+};
 use serde_json::{Value, json};
 
 use super::{
     endpoint::{CopyEndpoint, CopySide, FileLayout, partial_path},
-    error::{details, refused},
+    error::{details, failed, refused},
     input::split_pattern,
     request::CopyRequest,
     url::{DatabaseUrl, ServerKind},
@@ -89,6 +94,17 @@ pub(super) fn source_of(plan: &WorkflowPlan) -> (Arc<dyn SourceFactory>, SourceC
         generation: 0,
     };
     (source.clone(), cx)
+}
+
+/// Returns the settings of a source that reads files.
+pub(super) fn file_source_config(request: &CopyRequest) -> Result<LocalFilesConfig, CommandError> {
+    let mut source = workflow(request, "copy", request.arguments.follow)?["source"].take();
+    let schema = schema_of::<LocalFilesConfig>();
+    if let Some(options) = source.as_object_mut() {
+        // The others, such as `type`, are the engine's.
+        options.retain(|key, _| schema["properties"].get(key).is_some());
+    }
+    validate(&schema, &source).map_err(failed)
 }
 
 /// Configures a source that is not part of the workflow.

@@ -38,6 +38,8 @@ pub(super) struct FileExport {
     /// Where the files are until all are complete.
     staging: PathBuf,
     sink: TableExport,
+    /// Whether the target had one of the files when the export began.
+    pub(super) replaces_files: bool,
     /// The number of rows that the finished files were found to have.
     counted_rows: AtomicU64,
 }
@@ -57,7 +59,8 @@ impl FileExport {
         let unnamed = [Message::new("", hermod_sdk::Payload::absent())];
         let tables = if tables.is_empty() { &unnamed } else { tables };
 
-        let export = Self {
+        let mut export = Self {
+            replaces_files: false,
             target: Arc::clone(target),
             files: target.file_names(tables)?,
             sink: TableExport::new(staging.clone(), target.format.clone(), is_one_table)
@@ -65,7 +68,7 @@ impl FileExport {
             staging,
             counted_rows: AtomicU64::default(),
         };
-        export.ensure_may_write(request).await?;
+        export.replaces_files = export.ensure_may_write(request).await?;
 
         state::remove(&export.staging)?;
         fs::create_dir_all(&export.staging)
@@ -82,7 +85,8 @@ impl FileExport {
         self.counted_rows.load(Relaxed)
     }
 
-    async fn ensure_may_write(&self, request: &CopyRequest) -> Result<(), CommandError> {
+    /// Returns whether a file would be replaced, and fails if that was not requested.
+    async fn ensure_may_write(&self, request: &CopyRequest) -> Result<bool, CommandError> {
         // A bucket is listed in any case, so that wrong credentials show before the rows are read.
         let mut names = self.files.iter().map(|(_, name)| name);
         let existing = match &self.target.folder {
@@ -101,7 +105,7 @@ impl FileExport {
                 ),
                 "add `--replace` to overwrite it",
             )),
-            _ => Ok(()),
+            _ => Ok(existing.is_some()),
         }
     }
 
@@ -172,7 +176,7 @@ impl FileExport {
 ///
 /// # Durability
 /// The target is either the old file or the whole new one, and is on disk when this returns.
-fn publish(file: &Path, target: &Path) -> std::io::Result<()> {
+pub(super) fn publish(file: &Path, target: &Path) -> std::io::Result<()> {
     if let Some(folder) = target.parent() {
         fs::create_dir_all(folder)?;
     }

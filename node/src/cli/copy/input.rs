@@ -165,17 +165,19 @@ fn save_stdin(directory: &Path, options: &[String]) -> io::Result<PathBuf> {
         .strip_prefix("\u{feff}".as_bytes())
         .unwrap_or(start)
         .trim_ascii_start();
-    let is_json = match options
+    let starts_as_json = [&b"{"[..], b"[", b"PAR1\x15", b"Obj\x01"]
+        .iter()
+        .any(|magic| text.starts_with(magic));
+    let extension = match options
         .iter()
         .find_map(|option| option.strip_prefix("format="))
     {
-        Some(format) => !format.eq_ignore_ascii_case("csv"),
-        None => [&b"{"[..], b"[", b"PAR1\x15", b"Obj\x01"]
-            .iter()
-            .any(|magic| text.starts_with(magic)),
+        Some(format) if !format.eq_ignore_ascii_case("csv") => "ndjson",
+        None if starts_as_json => "json",
+        _ => "csv",
     };
 
-    let path = unnamed.with_extension(if is_json { "json" } else { "csv" });
+    let path = unnamed.with_extension(extension);
     fs::rename(&unnamed, &path)?;
     Ok(path)
 }

@@ -1,7 +1,8 @@
-//! Proves that a source database can be read, before `--replace` deletes anything.
+//! Proves that a source can be read, before `--replace` deletes anything.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
+use hermod_connectors::internal::exchange::ensure_whole_file;
 use hermod_engine::WorkflowPlan;
 use hermod_sdk::{
     ConnectorError, ErrorKind, Position, ReadLimit, ReadOutcome, Source, SourceContext,
@@ -10,8 +11,10 @@ use hermod_sdk::{
 use tokio::time::{Instant, timeout};
 
 use super::{
-    document::source_of,
+    document::{file_source_config, source_of},
     error::failed,
+    input::matching_files,
+    request::CopyRequest,
     target::{self, OccupiedTable},
 };
 use crate::error::CommandError;
@@ -24,6 +27,21 @@ const READ_LIMIT: ReadLimit = ReadLimit {
 /// How long a source that has opened may stay silent before it is taken to have no rows.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Reads each file of a path or a pattern, and fails unless it is a whole file of its format.
+pub(super) async fn read_files(request: &CopyRequest, path: &Path) -> Result<(), CommandError> {
+    let config = file_source_config(request)?;
+    let files = matching_files(path);
+
+    tokio::task::spawn_blocking(move || {
+        files
+            .iter()
+            .try_for_each(|file| ensure_whole_file(file, &config))
+    })
+    .await
+    .map_err(failed)?
+    .map_err(|error| unreadable(&error))
+}
 
 /// Reads all tables of a SQLite file to their end, since any page may be damaged.
 pub(super) async fn read_sqlite(plan: &WorkflowPlan) -> Result<(), CommandError> {

@@ -319,6 +319,21 @@ impl OpenSourceFile {
         }))
     }
 
+    /// Returns the text of a record, with the separators around it.
+    pub(super) fn text_of(&self, peeked: &PeekedRecord) -> &[u8] {
+        &self.text.unread()[..peeked.length]
+    }
+
+    /// Returns whether the file ends inside a quoted field or a JSON value of the next record.
+    pub(super) fn is_record_unclosed(&self) -> bool {
+        self.last_record == Some(LastRecord::Unclosed)
+    }
+
+    /// Returns the parser, once the format has been detected.
+    pub(super) fn parser(&self) -> Option<&RecordParser> {
+        self.parser.as_ref()
+    }
+
     /// Advances past a record and returns its message.
     pub(super) fn consume(&mut self, peeked: PeekedRecord) -> Option<Message> {
         self.advance(peeked.length);
