@@ -13,7 +13,7 @@ use tokio_postgres::SimpleQueryMessage;
 
 use crate::{
     PostgresOptions,
-    client::{PgClientHandle, connect, connect_read_only},
+    client::{PgClientHandle, connect, connect_read_only, pooler::ensure_dedicated_sessions},
     config::address::PgConnectSettings,
     error::connector_error,
 };
@@ -43,6 +43,9 @@ pub async fn open(
 /// Returns the environment variables with which a libpq program logs in as [`open`] does.
 ///
 /// I10: they include the password, which other users could read in an argument.
+///
+/// # Errors
+/// Fails if such a program cannot use the address, or would harm its other clients.
 pub async fn libpq_environment(
     options: &PostgresOptions,
 ) -> Result<Vec<(&'static str, String)>, ConnectorError> {
@@ -52,6 +55,7 @@ pub async fn libpq_environment(
         let message = "PostgreSQL's programs cannot connect through `proxy`";
         return Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message));
     };
+    Box::pin(ensure_dedicated_sessions(&settings)).await?;
     let login = settings.login_options(first).await?;
 
     let mut hosts = Vec::new();

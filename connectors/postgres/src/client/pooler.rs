@@ -6,6 +6,7 @@
 //! pooler, the driver therefore talks to a [`relay`], whose [`rewriter`] makes each transaction
 //! self-contained. Code that uses the client is the same for both kinds of connection.
 
+mod pool_mode;
 mod relay;
 mod rewriter;
 mod secured;
@@ -28,6 +29,7 @@ use crate::{
     config::address::{PgConnectSettings, PgHost},
     error::connector_error,
 };
+pub(crate) use pool_mode::ensure_dedicated_sessions;
 use rewriter::SessionRewriter;
 use secured::AlreadySecured;
 

@@ -10,7 +10,7 @@ use hermod_migration::{
     DatabaseEngine, DatabaseSchema, MigrationError, SchemaSession, StatementError, TableName,
     TextRows, read_schema,
 };
-use hermod_sdk::Message;
+use hermod_sdk::{ErrorKind, Message};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
@@ -56,7 +56,13 @@ pub(super) async fn source_login(
     };
     postgres_session::libpq_environment(&settings(url, &request.arguments.from_option)?)
         .await
-        .map_err(|error| refused(error.report(), "connect to the source directly"))
+        .map_err(|error| match error.kind() {
+            ErrorKind::Unavailable => failed(error.report()),
+            _ => refused(
+                error.report(),
+                "use the direct address of the source's server as FROM",
+            ),
+        })
 }
 
 fn settings<T: DeserializeOwned>(url: &DatabaseUrl, options: &[String]) -> Result<T, CommandError> {
