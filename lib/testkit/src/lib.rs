@@ -14,6 +14,7 @@
 //! `testkit` feature of `hermod-sdk`, which re-exports the released fixtures at their released
 //! paths.
 
+mod allocation;
 mod canary;
 mod clickhouse;
 mod compat;
@@ -47,6 +48,7 @@ mod tcp_proxy;
 mod template;
 mod wait;
 
+pub use allocation::{AllocationMeter, CountingAllocator};
 pub use canary::SourceCanary;
 pub use clickhouse::ClickHouseTestServer;
 #[doc(hidden)]
