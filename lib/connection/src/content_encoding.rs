@@ -10,6 +10,9 @@ use http::{HeaderMap, header::CONTENT_ENCODING};
 /// Maximum number of stacked encodings (I9). In practice one is enough.
 const CODINGS_MAX: usize = 4;
 
+/// How much the outer ones of stacked encodings may expand in [`visit_decompressed`] (I9).
+const OUTER_GROWTH_BYTES_MAX: usize = 64 << 10;
+
 /// Maximum zstd window size, as a power of two. Source: RFC 9659.
 const WINDOW_LOG_MAX: u32 = 23;
 
@@ -19,11 +22,45 @@ const WINDOW_LOG_MAX: u32 = 23;
 /// Returns a [`PushRejection`] if an encoding is unsupported, the body does not match it, or the
 /// decompressed body exceeds `limit`.
 pub fn decompress(headers: &HeaderMap, body: Bytes, limit: usize) -> Result<Bytes, PushRejection> {
+    decode_all(&codings(headers)?, body, limit)
+}
+
+/// Passes what [`decompress`] would return to `visit`, part by part, without holding all of it.
+///
+/// # Errors
+/// As for [`decompress`]. Some parts may have been visited by then.
+pub fn visit_decompressed(
+    headers: &HeaderMap,
+    body: Bytes,
+    limit: usize,
+    mut visit: impl FnMut(&[u8]),
+) -> Result<(), PushRejection> {
+    let codings = codings(headers)?;
+    let Some((innermost, outer)) = codings.split_first() else {
+        visit(&body);
+        return Ok(());
+    };
+
+    // Compressing a second time gains little, so the outer layers hardly expand.
+    let outer_limit = limit.min(body.len() + OUTER_GROWTH_BYTES_MAX);
+    let body = decode_all(outer, body, outer_limit)?;
+    visit_decoded(innermost, &body, limit, &mut visit)
+}
+
+/// Encodings are listed in the order applied, so this decodes in reverse.
+fn decode_all(codings: &[&[u8]], body: Bytes, limit: usize) -> Result<Bytes, PushRejection> {
+    codings
+        .iter()
+        .try_rfold(body, |body, coding| decode(coding, body, limit))
+}
+
+fn codings(headers: &HeaderMap) -> Result<Vec<&[u8]>, PushRejection> {
     let values = headers.get_all(CONTENT_ENCODING).iter();
     let values = values.flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
     let codings: Vec<&[u8]> = values
         .map(<[u8]>::trim_ascii)
         .filter(|coding| !is_identity(coding))
+        .take(CODINGS_MAX + 1)
         .collect();
     if codings.len() > CODINGS_MAX {
         let message = format!("body has more than {CODINGS_MAX} content encodings");
@@ -32,9 +69,7 @@ pub fn decompress(headers: &HeaderMap, body: Bytes, limit: usize) -> Result<Byte
             message,
         ));
     }
-    // Encodings are listed in the order applied, so decode in reverse.
-    let mut codings = codings.into_iter().rev();
-    codings.try_fold(body, |body, coding| decode(coding, body, limit))
+    Ok(codings)
 }
 
 /// Returns whether an encoding is a no-op. Some senders put the charset in this header.
@@ -55,26 +90,45 @@ pub fn decode(coding: &[u8], body: Bytes, limit: usize) -> Result<Bytes, PushRej
     if body.is_empty() {
         return Ok(body);
     }
-    let (name, decompressed) = match coding.to_ascii_lowercase().as_slice() {
-        b"gzip" | b"x-gzip" => ("gzip", read_limited(MultiGzDecoder::new(&*body), limit)),
+
+    let mut decompressed = Vec::new();
+    visit_decoded(coding, &body, limit, &mut |part| {
+        decompressed.extend_from_slice(part);
+    })?;
+    Ok(decompressed.into())
+}
+
+type PartVisitor<'a> = &'a mut dyn FnMut(&[u8]);
+
+fn visit_decoded(
+    coding: &[u8],
+    body: &[u8],
+    limit: usize,
+    visit: PartVisitor<'_>,
+) -> Result<(), PushRejection> {
+    let (name, length) = match coding.to_ascii_lowercase().as_slice() {
+        b"gzip" | b"x-gzip" => (
+            "gzip",
+            read_limited(MultiGzDecoder::new(body), limit, visit),
+        ),
         // `deflate` means the zlib format, but some senders omit the zlib header.
-        b"deflate" if has_zlib_header(&body) => {
-            let mut decoder = ZlibDecoder::new(&*body);
-            let read = read_limited(&mut decoder, limit);
+        b"deflate" if has_zlib_header(body) => {
+            let mut decoder = ZlibDecoder::new(body);
+            let read = read_limited(&mut decoder, limit, visit);
             (
                 "deflate",
-                reject_rest(read, decoder.total_in(), &body, limit),
+                reject_rest(read, decoder.total_in(), body, limit),
             )
         }
         b"deflate" => {
-            let mut decoder = DeflateDecoder::new(&*body);
-            let read = read_limited(&mut decoder, limit);
+            let mut decoder = DeflateDecoder::new(body);
+            let read = read_limited(&mut decoder, limit, visit);
             (
                 "deflate",
-                reject_rest(read, decoder.total_in(), &body, limit),
+                reject_rest(read, decoder.total_in(), body, limit),
             )
         }
-        b"zstd" => ("zstd", read_zstd(&body, limit)),
+        b"zstd" => ("zstd", read_zstd(body, limit, visit)),
         _ => {
             let message = "`Content-Encoding` is not one of `gzip`, `deflate`, `zstd`, `identity`";
             return Err(PushRejection::new(
@@ -83,12 +137,12 @@ pub fn decode(coding: &[u8], body: Bytes, limit: usize) -> Result<Bytes, PushRej
             ));
         }
     };
-    match decompressed {
-        Ok(decompressed) if decompressed.len() > limit => {
+    match length {
+        Ok(length) if length > limit => {
             let message = format!("body exceeds {limit} bytes after decompression");
             Err(PushRejection::new(PushRejectionKind::TooLarge, message))
         }
-        Ok(decompressed) => Ok(decompressed.into()),
+        Ok(_) => Ok(()),
         Err(_) => {
             let message =
                 format!("body is not valid `{name}`, which its `Content-Encoding` declares");
@@ -98,34 +152,40 @@ pub fn decode(coding: &[u8], body: Bytes, limit: usize) -> Result<Bytes, PushRej
 }
 
 /// Reads to the end, or to one byte past the limit, since a small body can decompress to any size
-/// (I9).
-fn read_limited(decoder: impl Read, limit: usize) -> io::Result<Vec<u8>> {
-    let mut decompressed = Vec::new();
-    decoder
-        .take(limit as u64 + 1)
-        .read_to_end(&mut decompressed)?;
-    Ok(decompressed)
+/// (I9). Returns the number of bytes read.
+fn read_limited(decoder: impl Read, limit: usize, visit: PartVisitor<'_>) -> io::Result<usize> {
+    let mut decoder = decoder.take(limit as u64 + 1);
+    let mut buffer = [0; 16 << 10];
+    let mut total = 0;
+    loop {
+        let length = decoder.read(&mut buffer)?;
+        total += length;
+        if length == 0 || total > limit {
+            return Ok(total);
+        }
+        visit(&buffer[..length]);
+    }
 }
 
 /// Fails if data follows a deflate stream, because the decoder would ignore it.
 fn reject_rest(
-    read: io::Result<Vec<u8>>,
+    read: io::Result<usize>,
     consumed: u64,
     body: &[u8],
     limit: usize,
-) -> io::Result<Vec<u8>> {
-    let decompressed = read?;
+) -> io::Result<usize> {
+    let length = read?;
     let rest = body.get(consumed as usize..).unwrap_or_default();
-    if decompressed.len() <= limit && rest.len() > DEFLATE_TRAILER_BYTES_MAX {
+    if length <= limit && rest.len() > DEFLATE_TRAILER_BYTES_MAX {
         return Err(io::ErrorKind::InvalidData.into());
     }
-    Ok(decompressed)
+    Ok(length)
 }
 
-fn read_zstd(body: &[u8], limit: usize) -> io::Result<Vec<u8>> {
+fn read_zstd(body: &[u8], limit: usize, visit: PartVisitor<'_>) -> io::Result<usize> {
     let mut decoder = zstd::Decoder::with_buffer(body)?;
     decoder.window_log_max(WINDOW_LOG_MAX)?;
-    read_limited(decoder, limit)
+    read_limited(decoder, limit, visit)
 }
 
 /// Some senders of raw deflate append the checksum of zlib or gzip.
@@ -196,6 +256,22 @@ mod tests {
             );
         }
         assert_eq!(decompress_with(&["gzip"], Vec::new(), 9).unwrap(), "");
+    }
+
+    #[test]
+    fn i9_visiting_holds_no_large_outer_layer() {
+        let headers = HeaderMap::from_iter([(CONTENT_ENCODING, "gzip, gzip".parse().unwrap())]);
+        let visit = |inner: &[u8]| {
+            let mut visited = Vec::new();
+            visit_decompressed(&headers, gzip(inner).into(), 1 << 20, |part| {
+                visited.extend_from_slice(part)
+            })
+            .map(|()| visited)
+        };
+
+        assert_eq!(visit(&gzip(TEXT)).unwrap(), TEXT);
+        let rejection = visit(&gzip(TEXT).repeat(10_000)).unwrap_err();
+        assert_eq!(rejection.kind, PushRejectionKind::TooLarge);
     }
 
     #[test]
