@@ -5,6 +5,9 @@ pub(crate) mod api_key;
 mod body;
 mod graphql;
 mod grpc;
+mod key;
+mod raw_json;
+mod verified;
 mod webhook;
 
 use hermod_sdk::{ConfigProblems, PushRejection, PushRejectionKind, Text};
@@ -80,3 +83,6 @@ fn message_id(headers: &HeaderMap, name: &str) -> Result<Text, PushRejection> {
         _ => Err(malformed("is longer than 255 bytes")),
     }
 }
+
+#[cfg(test)]
+mod memory_tests;

@@ -1,12 +1,16 @@
 //! The API key of a push source. It is compared in constant time and never stored.
 
+use bytes::Bytes;
 use hermod_connectors_kit::connection::rotating::RotatingSecret;
 use hermod_sdk::{
-    ConfigProblems, ConnectorError, ErrorKind, PushRejection, PushRejectionKind, Secret,
+    ConfigProblems, ConnectorError, ErrorKind, PushRejection, PushRejectionKind, PushRequest,
+    Secret,
 };
 use hmac::{Hmac, KeyInit, Mac};
 use http::{HeaderMap, header::AUTHORIZATION};
 use sha2::Sha256;
+
+use super::verified::RequestVerifier;
 
 /// Header that carries the key, as in the Go version of Hermod. `Authorization: Bearer KEY` is also
 /// accepted.
@@ -85,6 +89,14 @@ impl ApiKey {
                 .verify(|expected| mac.clone().verify_slice(expected))
                 .is_ok()
         })
+    }
+}
+
+/// A source without a key accepts every request.
+impl RequestVerifier for Option<ApiKey> {
+    fn verify(&self, request: &PushRequest<'_>, _: &Bytes) -> Result<(), PushRejection> {
+        self.as_ref()
+            .map_or(Ok(()), |key| key.check(request.headers))
     }
 }
 

@@ -9,33 +9,35 @@ use hermod_sdk::{NESTING_MAX, PushRejection, PushRejectionKind, is_json_type, ne
 use http::{HeaderMap, header::CONTENT_TYPE};
 use serde_json::value::RawValue;
 
+use super::verified::VerifiedBody;
+
 /// The content type that clients send by default, notably `curl -d`.
 const FORM: &str = "application/x-www-form-urlencoded";
 
-/// A decoded and validated request body.
+/// An authenticated, decoded and validated request body.
 pub(crate) struct PushBody<'a> {
     /// The decompressed body. JSON is converted to UTF-8 without a byte-order mark; other content
     /// is unchanged.
-    pub(crate) bytes: Bytes,
+    bytes: Bytes,
     /// The content type, if the client sent one.
-    pub(crate) content_type: Option<Cow<'a, str>>,
+    content_type: Option<Cow<'a, str>>,
 }
 
 impl<'a> PushBody<'a> {
-    /// Decodes a body. Signatures cover the raw bytes, so they must be verified first.
+    /// Decodes a body.
     ///
     /// # Errors
     /// Returns a [`PushRejection`] if the body cannot be decompressed within `limit`, is invalid in
     /// its charset, or is JSON that is nested too deeply.
-    pub(crate) fn decode(
+    pub(super) fn decode(
         headers: &'a HeaderMap,
-        body: Bytes,
+        body: VerifiedBody,
         limit: usize,
     ) -> Result<Self, PushRejection> {
         let content_type_header = headers.get(CONTENT_TYPE);
         let content_type_header = content_type_header.and_then(|value| value.to_str().ok());
         let mut body = Self {
-            bytes: content_encoding::decompress(headers, body, limit)?,
+            bytes: content_encoding::decompress(headers, body.into_bytes(), limit)?,
             content_type: content_type_header.map(Cow::Borrowed),
         };
         let content_type_header = content_type_header.unwrap_or_default();
@@ -56,6 +58,20 @@ impl<'a> PushBody<'a> {
         } else {
             Ok(body)
         }
+    }
+
+    pub(super) fn bytes(&self) -> &Bytes {
+        &self.bytes
+    }
+
+    pub(super) fn content_type(&self) -> Option<&str> {
+        self.content_type.as_deref()
+    }
+
+    /// Replaces the body with its conversion to JSON.
+    pub(super) fn replace_with_json(&mut self, document: String) {
+        self.bytes = document.into();
+        self.content_type = Some("application/json".into());
     }
 
     fn normalize_json(mut self, content_type_header: &'a str) -> Result<Self, PushRejection> {
@@ -158,7 +174,7 @@ mod tests {
         if let Some(content_type_header) = content_type_header {
             headers.insert(CONTENT_TYPE, content_type_header.parse().unwrap());
         }
-        let decoded = PushBody::decode(&headers, Bytes::copy_from_slice(body), 1 << 20)?;
+        let decoded = PushBody::decode(&headers, VerifiedBody::assume(body), 1 << 20)?;
         Ok((decoded.bytes, decoded.content_type.map(Cow::into_owned)))
     }
 

@@ -1,7 +1,6 @@
 //! The `graphql` source: ingests the body of each `POST /api/graphql/PATH` as one message.
 
 use bytes::Bytes;
-use hermod_connectors_kit::text::key::ordering_key;
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
     ConnectorStability, DeliveryGuarantee, Message, MessageMetadata, Payload, PushConnector,
@@ -13,7 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::push::{self, PushBody, api_key::ApiKey};
+use crate::push::{self, PushBody, api_key::ApiKey, key::field_key, verified::VerifiedBody};
 
 /// Configuration of the `graphql` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -95,7 +94,7 @@ impl GraphqlSource {
             let value = headers.get(name)?;
             return Some(Bytes::copy_from_slice(value.as_bytes()));
         }
-        ordering_key(payload, self.config.key_field.as_ref()?)
+        field_key(payload, self.config.key_field.as_ref()?)
     }
 }
 
@@ -116,18 +115,10 @@ impl PushSource for GraphqlSource {
         if request.method != Method::POST {
             return Err(malformed("only `POST` is supported"));
         }
-        if body.len() > self.config.body_bytes_max {
-            let limit = self.config.body_bytes_max;
-            let message = format!("body exceeds the limit of {limit} bytes");
-            return Err(PushRejection::new(PushRejectionKind::TooLarge, message));
-        }
-        // Authenticate before parsing anything.
-        if let Some(key) = &self.api_key {
-            key.check(request.headers)?;
-        }
+        let body = VerifiedBody::verify(&self.api_key, request, body, self.body_bytes_max())?;
         let id = push::message_id(request.headers, &self.config.id_header)?;
         let body = PushBody::decode(request.headers, body, self.config.body_bytes_max)?;
-        if body.bytes.trim_ascii().is_empty() {
+        if body.bytes().trim_ascii().is_empty() {
             return Err(malformed("the body is empty"));
         }
 
@@ -147,18 +138,18 @@ impl PushSource for GraphqlSource {
 /// Returns the payload and its content type. Only a bare query is changed: it is wrapped in JSON, so
 /// that it has a `query` field too.
 fn to_payload<'a>(body: &'a PushBody<'_>) -> (Payload, Option<&'a str>) {
-    let content_type = body.content_type.as_deref();
+    let content_type = body.content_type();
     let is_bare_query = content_type
         .and_then(|content_type| content_type.split(';').next())
         .is_some_and(|name| name.trim().eq_ignore_ascii_case("application/graphql"));
 
-    match std::str::from_utf8(&body.bytes) {
+    match std::str::from_utf8(body.bytes()) {
         Ok(query) if is_bare_query => {
             // Serialize now, because the log stores bytes.
             let payload = Payload::from(json!({ "query": query }).to_string());
             (payload, Some("application/json"))
         }
-        _ => (Payload::from(body.bytes.clone()), content_type),
+        _ => (Payload::from(body.bytes().clone()), content_type),
     }
 }
 

@@ -3,20 +3,18 @@
 mod request;
 
 use bytes::Bytes;
-use hermod_connectors_kit::text::key::ordering_key;
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
     ConnectorStability, DeliveryGuarantee, Message, Operation, Payload, PushConnector,
     PushProtocol, PushRejection, PushRejectionKind, PushRequest, PushSource, Secret,
     SinkDurability, Text,
 };
-use prost::Message as _;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use self::request::GrpcPublishRequest;
-use crate::push::{self, api_key::ApiKey};
+use crate::push::{self, api_key::ApiKey, key::field_key, verified::VerifiedBody};
 
 /// Prefix of the metadata keys that are reserved for the engine.
 const RESERVED_PREFIX: &str = "_hermod_";
@@ -132,7 +130,7 @@ impl GrpcSource {
                 let text = request.metadata.get(name);
                 text.map(|text| Bytes::copy_from_slice(text.as_bytes()))
             }
-            (None, Some(field)) => ordering_key(&mut payload, field),
+            (None, Some(field)) => field_key(&mut payload, field),
             (None, None) => None,
         };
         let table = match request.table {
@@ -146,9 +144,11 @@ impl GrpcSource {
         message.schema = Text::from(request.schema);
         message.before = Some(request.before).filter(|before| !before.is_empty());
         message.key = key;
-        for (name, value) in request.metadata {
-            message.metadata.set(name, value);
-        }
+        message.metadata = request
+            .metadata
+            .into_iter()
+            .map(|(name, value)| (name.into(), value.into()))
+            .collect();
         Ok(message)
     }
 }
@@ -167,16 +167,8 @@ impl PushSource for GrpcSource {
         request: &PushRequest<'_>,
         body: Bytes,
     ) -> Result<Vec<Message>, PushRejection> {
-        if body.len() > self.config.body_bytes_max {
-            let limit = self.config.body_bytes_max;
-            let message = format!("request exceeds the limit of {limit} bytes");
-            return Err(PushRejection::new(PushRejectionKind::TooLarge, message));
-        }
-        if let Some(key) = &self.api_key {
-            key.check(request.headers)?;
-        }
-        let decoded = GrpcPublishRequest::decode(body)
-            .map_err(|_| malformed("request is not a valid `PublishRequest`"))?;
+        let body = VerifiedBody::verify(&self.api_key, request, body, self.body_bytes_max())?;
+        let decoded = GrpcPublishRequest::parse(body)?;
         let mut message = self.build_message(decoded)?;
         if message.id.is_empty() {
             message.id = push::message_id(request.headers, ID_METADATA)?;

@@ -2,7 +2,9 @@
 //! as one message per event if it knows the sender.
 
 mod auth;
+mod batch;
 mod config;
+mod content;
 mod events;
 mod form;
 mod handshake;
@@ -16,18 +18,21 @@ mod twilio;
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use hermod_connectors_kit::{connection::rotating::RotatingSecret, text::key::ordering_key};
+use hermod_connectors_kit::connection::rotating::RotatingSecret;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
-    Message, MessageMetadata, Payload, PushConnector, PushProtocol, PushRejection,
-    PushRejectionKind, PushReply, PushRequest, PushSource, SinkDurability, Text,
+    Message, MessageMetadata, PushConnector, PushProtocol, PushRejection, PushRejectionKind,
+    PushReply, PushRequest, PushSource, SinkDurability, Text,
 };
-use http::{HeaderMap, Method};
+use http::Method;
 
-use crate::push::{self, PushBody};
+use crate::push::{
+    self, PushBody,
+    key::field_key,
+    verified::{RequestVerifier, VerifiedBody},
+};
 use auth::{TokenMatcher, WebhookAuthenticator, token_in_parameter};
 use events::ProviderRequest;
-use handshake::WebhookHandshake;
 
 pub use config::{WebhookAuthentication, WebhookConfig, WebhookOptions};
 pub use provider::WebhookProvider;
@@ -48,8 +53,8 @@ fn unauthenticated(message: impl Into<String>) -> PushRejection {
     PushRejection::new(PushRejectionKind::Unauthenticated, message)
 }
 
-impl WebhookEndpoint {
-    fn authenticate(&self, request: &PushRequest<'_>, body: &Bytes) -> Result<(), PushRejection> {
+impl RequestVerifier for WebhookEndpoint {
+    fn verify(&self, request: &PushRequest<'_>, body: &Bytes) -> Result<(), PushRejection> {
         let Some(secret) = &self.authenticator else {
             return Ok(());
         };
@@ -57,19 +62,20 @@ impl WebhookEndpoint {
             secret.verify(|authenticator| authenticator.verify(&self.options, request, body));
         result.map_err(|error| unauthenticated(error.to_string()))
     }
+}
+
+impl WebhookEndpoint {
+    fn verified(
+        &self,
+        request: &PushRequest<'_>,
+        body: Bytes,
+    ) -> Result<VerifiedBody, PushRejection> {
+        VerifiedBody::verify(self, request, body, self.body_bytes_max())
+    }
 
     fn is_secret(&self, value: &[u8]) -> bool {
         let secret = self.authenticator.as_ref();
         secret.is_some_and(|secret| secret.current().token.matches(value))
-    }
-
-    fn key(&self, headers: &HeaderMap, payload: &mut Payload) -> Option<Bytes> {
-        let config = &self.options.endpoint;
-        if let Some(name) = &config.key_header {
-            let value = headers.get(name)?;
-            return Some(Bytes::copy_from_slice(value.as_bytes()));
-        }
-        ordering_key(payload, config.key_field.as_ref()?)
     }
 
     /// Returns the query string without the parameter that carries the secret (I10).
@@ -101,20 +107,19 @@ impl WebhookEndpoint {
         &self,
         request: &PushRequest<'a>,
         query: &str,
-        body: Bytes,
+        body: VerifiedBody,
     ) -> Result<PushBody<'a>, PushRejection> {
         let mut body = PushBody::decode(request.headers, body, self.body_bytes_max())?;
         let document = if request.method == Method::GET {
             form::fields_to_json(query.as_bytes())
         } else if self.options.provider.is_some() {
-            form::to_json(body.content_type.as_deref(), &body.bytes)
+            form::to_json(&body)
         } else {
             None
         };
 
         if let Some(document) = document {
-            body.bytes = document.into();
-            body.content_type = Some("application/json".into());
+            body.replace_with_json(document);
         }
         Ok(body)
     }
@@ -146,21 +151,17 @@ impl PushSource for WebhookEndpoint {
                 "only `POST` is supported",
             ));
         }
-        let limit = self.body_bytes_max();
-        if body.len() > limit {
-            let message = format!("body exceeds the limit of {limit} bytes");
-            return Err(PushRejection::new(PushRejectionKind::TooLarge, message));
-        }
-        self.authenticate(request, &body)?;
+
+        let body = self.verified(request, body)?;
         let id = push::message_id(request.headers, &self.options.endpoint.id_header)?;
         let query = self.public_query(request.query);
         let body = self.decode_body(request, &query, body)?;
 
-        let mut message = Message::new(id, body.bytes).with_table(self.table.clone());
-        if let Some(content_type) = &body.content_type {
+        let mut message = Message::new(id, body.bytes().clone()).with_table(self.table.clone());
+        if let Some(content_type) = body.content_type() {
             message
                 .metadata
-                .set(MessageMetadata::CONTENT_TYPE, &**content_type);
+                .set(MessageMetadata::CONTENT_TYPE, content_type);
         }
         if !query.is_empty() {
             message.metadata.set("query", &*query);
@@ -171,6 +172,11 @@ impl PushSource for WebhookEndpoint {
             |value| self.reveals_secret(value),
             &mut message,
         );
+        let config = &self.options.endpoint;
+        if let Some(name) = &config.key_header {
+            let value = request.headers.get(name);
+            message.key = value.map(|value| Bytes::copy_from_slice(value.as_bytes()));
+        }
 
         let mut messages = match self.options.provider {
             None => vec![message],
@@ -180,12 +186,15 @@ impl PushSource for WebhookEndpoint {
                 has_own_id: !message.id.is_empty()
                     && self.options.endpoint.id_header != push::default_id_header(),
                 headers: request.headers,
-                query: &query,
+                query: &identity::stable_query(provider, &query),
+                body: &body,
             }
             .into_events(message)?,
         };
-        for message in &mut messages {
-            message.key = self.key(request.headers, &mut message.payload);
+        if let Some(path) = &config.key_field {
+            for message in &mut messages {
+                message.key = field_key(&mut message.payload, path);
+            }
         }
         Ok(messages)
     }
@@ -195,25 +204,7 @@ impl PushSource for WebhookEndpoint {
         request: &PushRequest<'_>,
         body: &Bytes,
     ) -> Result<Option<PushReply>, PushRejection> {
-        Ok(match WebhookHandshake::recognize(request, body) {
-            None => None,
-            Some(WebhookHandshake::Open(reply)) => Some(reply),
-            Some(WebhookHandshake::Authenticated(reply)) => {
-                self.authenticate(request, body)?;
-                Some(reply)
-            }
-            Some(WebhookHandshake::WithToken(token, reply)) => {
-                if let Some(expected) = &self.verify_token {
-                    let matched = expected.verify(|expected| {
-                        expected.matches(token.as_bytes()).then_some(()).ok_or(())
-                    });
-                    matched.map_err(|()| {
-                        unauthenticated("`hub.verify_token` does not match `verify_token`")
-                    })?;
-                }
-                Some(reply)
-            }
-        })
+        handshake::answer(self, request, body)
     }
 
     fn acknowledgment(&self) -> Option<PushReply> {
@@ -251,7 +242,9 @@ impl PushConnector for WebhookEndpoint {
             .for_each(|name| name.make_ascii_lowercase());
         let config = &options.endpoint;
         let name = format!("secret of the webhook `{}`", config.clean_path());
-        let open = |secret| RotatingSecret::open(secret, &name, WebhookAuthenticator::new);
+        let open = |secret| {
+            RotatingSecret::open(secret, &name, |text| Ok(WebhookAuthenticator::new(text)))
+        };
         let open_token =
             |secret| RotatingSecret::open(secret, &name, |text| Ok(TokenMatcher::new(text)));
         let verify_token = options.verify_token.as_ref().or(config.secret.as_ref());

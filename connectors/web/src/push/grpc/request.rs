@@ -6,6 +6,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use hermod_sdk::{PushRejection, PushRejectionKind};
+use prost::Message as _;
+
+use super::malformed;
+use crate::push::verified::VerifiedBody;
+
+/// Maximum number of entries in `metadata`. Each takes far more memory than its encoding (I9).
+const METADATA_ENTRIES_MAX: usize = 10_000;
 
 /// A pushed message. Byte fields are zero-copy slices of the request. The path is omitted, because
 /// it is only needed for routing.
@@ -28,6 +36,27 @@ pub(super) struct GrpcPublishRequest {
     // Sorted, so that identical requests produce identical messages.
     #[prost(btree_map = "string, string", tag = "9")]
     pub(super) metadata: BTreeMap<String, String>,
+}
+
+/// Counts the entries of `metadata` without allocating.
+#[derive(Clone, PartialEq, prost::Message)]
+struct MetadataCount {
+    #[prost(message, repeated, tag = "9")]
+    entries: Vec<()>,
+}
+
+impl GrpcPublishRequest {
+    pub(super) fn parse(body: VerifiedBody) -> Result<Self, PushRejection> {
+        let body = body.into_bytes();
+        let invalid = |_| malformed("request is not a valid `PublishRequest`");
+
+        let count = MetadataCount::decode(&*body).map_err(invalid)?;
+        if count.entries.len() > METADATA_ENTRIES_MAX {
+            let message = format!("`metadata` exceeds the limit of {METADATA_ENTRIES_MAX} entries");
+            return Err(PushRejection::new(PushRejectionKind::TooLarge, message));
+        }
+        Self::decode(body).map_err(invalid)
+    }
 }
 
 #[cfg(test)]
@@ -73,8 +102,6 @@ mod tests {
 
     #[test]
     fn decodes_every_field_by_tag() {
-        use prost::Message as _;
-
         let mut wire = Vec::new();
         for (name, number, kind) in FIELDS {
             let value = match kind {

@@ -1,5 +1,6 @@
 use hermod_sdk::{SourceEntry, validate};
 use http::{HeaderMap, Method};
+use prost::Message as _;
 
 use super::*;
 

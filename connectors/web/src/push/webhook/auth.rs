@@ -4,9 +4,9 @@ use std::time::SystemTime;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
-use hermod_connectors_kit::connection::content_encoding::decompress;
-use hermod_sdk::{ConnectorError, PushRequest};
-use http::header::AUTHORIZATION;
+use hermod_connectors_kit::connection::content_encoding::visit_decompressed;
+use hermod_sdk::PushRequest;
+use http::header::{AUTHORIZATION, CONTENT_ENCODING};
 use percent_encoding::percent_decode_str;
 use ring::hmac;
 
@@ -57,18 +57,18 @@ impl TokenMatcher {
 
 /// Verifies requests with one secret.
 pub(super) struct WebhookAuthenticator {
-    signatures: WebhookSignatureVerifier,
+    pub(super) signatures: WebhookSignatureVerifier,
     twilio: TwilioVerifier,
     pub(super) token: TokenMatcher,
 }
 
 impl WebhookAuthenticator {
-    pub(super) fn new(secret: &str) -> Result<Self, ConnectorError> {
-        Ok(Self {
-            signatures: WebhookSignatureVerifier::new(secret)?,
+    pub(super) fn new(secret: &str) -> Self {
+        Self {
+            signatures: WebhookSignatureVerifier::new(secret),
             twilio: TwilioVerifier::new(secret),
             token: TokenMatcher::new(secret),
-        })
+        }
     }
 
     /// Accepts a request that passes its provider's scheme or, without a provider, any scheme that
@@ -88,6 +88,10 @@ impl WebhookAuthenticator {
             Some(WebhookScheme::Signature(headers)) => {
                 signature(Some(headers)).map_err(|error| error.expecting(headers[0]))
             }
+            Some(WebhookScheme::SignatureOrToken(headers)) => self
+                .verify_token(request)
+                .or_else(|first| signature(Some(headers)).map_err(|error| error.max(first)))
+                .map_err(|error| error.expecting(headers[0])),
             Some(WebhookScheme::Twilio) => {
                 twilio().map_err(|error| error.expecting("x-twilio-signature"))
             }
@@ -110,20 +114,23 @@ impl WebhookAuthenticator {
         body: &Bytes,
         limit: usize,
     ) -> Result<(), WebhookSignatureError> {
-        let verify = |body: &[u8]| {
-            self.signatures
-                .verify_in(only, request.headers, body, SystemTime::now())
-        };
-        match verify(body) {
-            // A proxy may have compressed the body after the sender signed it.
-            Err(WebhookSignatureError::Mismatch) => {
-                match decompress(request.headers, body.clone(), limit) {
-                    Ok(decompressed) if decompressed != body => verify(&decompressed),
-                    _ => Err(WebhookSignatureError::Mismatch),
-                }
-            }
-            other => other,
+        let mut check = self.signatures.begin(only, request.headers);
+        check.update(body);
+        let result = check.finish(SystemTime::now());
+        if result != Err(WebhookSignatureError::Mismatch)
+            || !request.headers.contains_key(CONTENT_ENCODING)
+        {
+            return result;
         }
+
+        // A proxy may have compressed the body after the sender signed it. I9: the decompressed
+        // bytes are not kept, since a tiny request can expand to the whole limit.
+        let mut check = self.signatures.begin(only, request.headers);
+        visit_decompressed(request.headers, body.clone(), limit, |part| {
+            check.update(part);
+        })
+        .map_err(|_| WebhookSignatureError::Mismatch)?;
+        check.finish(SystemTime::now())
     }
 
     fn verify_token(&self, request: &PushRequest<'_>) -> Result<(), WebhookSignatureError> {

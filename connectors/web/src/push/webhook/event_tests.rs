@@ -6,6 +6,7 @@ use super::{
     tests::{headers, open},
     *,
 };
+use crate::push::raw_json::RawJson;
 
 type HeaderPairs<'a> = &'a [(&'static str, &'a str)];
 
@@ -32,6 +33,11 @@ fn is_same(first: &Message, second: &Message) -> bool {
 
 fn document(message: &Message) -> Value {
     serde_json::from_slice(&message.payload.bytes()).unwrap()
+}
+
+fn whatsapp(value: &Value) -> Value {
+    let entry = json!({"id": "1", "changes": [{"field": "messages", "value": value}]});
+    json!({"object": "whatsapp_business_account", "entry": [entry]})
 }
 
 #[test]
@@ -62,6 +68,7 @@ fn i3_events_that_share_an_id_which_is_not_unique_stay_distinct() {
         ("telegram", "update_id", "message"),
         ("event_grid", "id", "topic"),
         ("event_grid", "id", "subject"),
+        ("event_grid", "id", "data"),
         ("cloudevents", "id", "source"),
         ("cloudevents", "id", "data"),
         ("stripe", "id", "type"),
@@ -129,16 +136,12 @@ fn own_id_header_wins_over_the_vendors_id() {
 
 #[test]
 fn whatsapp_batch_becomes_its_messages_and_statuses() {
-    let request = |value: Value| {
-        let entry = json!({"id": "1", "changes": [{"field": "messages", "value": value}]});
-        json!({"object": "whatsapp_business_account", "entry": [entry]})
-    };
-    let batch = request(json!({
+    let batch = whatsapp(&json!({
         "contacts": [{"wa_id": "10"}, {"wa_id": "20"}],
         "messages": [{"id": "a", "from": "10"}, {"id": "b", "from": "20"}],
         "statuses": [{"id": "c", "status": "sent"}, {"id": "c", "status": "read"}],
     }));
-    let second = request(json!({
+    let second = whatsapp(&json!({
         "contacts": [{"wa_id": "20"}],
         "messages": [{"id": "b", "from": "20"}],
     }));
@@ -169,7 +172,7 @@ fn i3_equal_changes_in_one_meta_request_are_two_events() {
 #[test]
 fn i9_meta_envelope_cannot_be_multiplied_without_bound() {
     let request = json!({"padding": "x".repeat(1 << 20), "entry": vec![json!({}); 100]});
-    assert!(meta::split(request).is_err());
+    assert!(meta::split(RawJson::new(request.to_string().as_bytes())).is_err());
 }
 
 #[test]
@@ -205,4 +208,102 @@ fn twilio_can_call_with_get() {
     let expected = json!({"CallSid": "CA1", "CallStatus": "ringing"});
     assert_eq!(document(&message), expected);
     assert!(get("CallSid=CA2").is_err());
+}
+
+#[test]
+fn i3_unknown_field_at_any_level_tells_meta_events_apart() {
+    let item = json!({"id": "a", "timestamp": "5", "recipient_id": "10"});
+    let messenger = |list: &str| json!({"entry": [{list: [item]}]});
+    let change = |list: &str| whatsapp(&json!({list: [item]}));
+    for (request, pointer) in [
+        (change("statuses"), "/entry/0/changes/0/value/statuses/0"),
+        (change("calls"), "/entry/0/changes/0/value/calls/0"),
+        (change("messages"), "/entry/0/changes/0/value"),
+        (change("statuses"), "/entry/0/changes/0"),
+        (messenger("messaging"), "/entry/0"),
+        (messenger("standby"), ""),
+    ] {
+        for unwraps in [true, false] {
+            let config = json!({"path": "a", "provider": "meta", "unwrap_batches": unwraps});
+            let event = |unknown: u32, sent_at: u32| {
+                let mut request = request.clone();
+                request.pointer_mut(pointer).unwrap()["unknown"] = unknown.into();
+                request["entry"][0]["time"] = sent_at.into();
+                accept(&config, &[], &request).remove(0)
+            };
+            assert!(is_same(&event(1, 1), &event(1, 2)), "{pointer}");
+            assert!(!is_same(&event(1, 1), &event(2, 1)), "{pointer}");
+        }
+    }
+}
+
+#[test]
+fn whatsapp_user_without_a_phone_number_keeps_their_own_contact() {
+    for (list, field) in [
+        ("messages", "from_user_id"),
+        ("statuses", "recipient_user_id"),
+        ("statuses", "recipient_participant_user_id"),
+    ] {
+        let contact = |user| json!({"user_id": user, "wa_id": ""});
+        let item = |user| json!({"id": user, field: user, "from": ""});
+        let batch = whatsapp(&json!({
+            "contacts": [contact("DE.1"), contact("DE.2")],
+            list: [item("DE.1"), item("DE.2")],
+        }));
+        let alone = whatsapp(&json!({list: [item("DE.2")], "contacts": [contact("DE.2")]}));
+
+        let second = events("meta", &[], &batch).remove(1);
+        assert_eq!(document(&second), alone, "{field}");
+        assert!(is_same(&second, &events("meta", &[], &alone)[0]), "{field}");
+    }
+}
+
+#[test]
+fn i3_contact_tells_apart_group_receipts_that_name_no_member() {
+    let status = json!({"id": "a", "recipient_id": "g", "recipient_type": "group"});
+    let receipt = |user| {
+        let value = json!({"contacts": [{"user_id": user}], "statuses": [status]});
+        events("meta", &[], &whatsapp(&value)).remove(0)
+    };
+    assert!(!is_same(&receipt("DE.1"), &receipt("DE.2")));
+}
+
+/// Nodes and sinks have stored these IDs.
+#[test]
+fn whatsapp_message_keeps_its_released_id() {
+    let request = whatsapp(&json!({"messages": [{"id": "a", "type": "text"}]}));
+    assert_eq!(
+        events("meta", &[], &request)[0].id,
+        "qWJ3O8ZMSfUmnIG9io8Q5Zaf6dvNL43dVvgY7sI8pz0"
+    );
+}
+
+#[test]
+fn i3_shopify_events_of_one_action_may_differ_only_in_a_header() {
+    for header in ["x-shopify-sub-topic", "x-shopify-name", "shopify-handle"] {
+        let event = |value| {
+            let pairs = [("x-shopify-event-id", "e"), (header, value)];
+            events("shopify", &pairs, &json!({})).remove(0)
+        };
+        assert!(!is_same(&event("a"), &event("b")), "{header}");
+    }
+}
+
+#[test]
+fn twilio_event_is_the_same_in_another_batch_but_not_for_another_tenant() {
+    let source = open(&json!({"path": "a", "provider": "twilio", "unwrap_batches": true}));
+    let event = |query| {
+        let request = PushRequest {
+            method: &Method::POST,
+            path: "a",
+            query,
+            headers: &headers(&[]),
+        };
+        let body = r#"[{"specversion": "1.0", "id": "EZ1", "source": "/s"}]"#;
+        source.accept(&request, body.into()).unwrap().remove(0)
+    };
+
+    let first = event("tenant=1&bodySHA256=aa");
+    assert!(is_same(&first, &event("tenant=1&bodySHA256=bb")));
+    assert!(!is_same(&first, &event("tenant=2&bodySHA256=aa")));
 }

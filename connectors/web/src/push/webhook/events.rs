@@ -4,37 +4,20 @@ use std::collections::HashMap;
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use bytes::Bytes;
-use hermod_sdk::{Message, MessageMetadata, PushRejection, PushRejectionKind};
+use hermod_sdk::{Message, MessageMetadata};
 use http::HeaderMap;
-use serde_json::{Value, value::RawValue};
 
 use super::{
+    batch::{self, BatchError},
     headers,
     identity::{EventIdentity, ProviderEvent, usable_id},
     meta,
     provider::WebhookProvider,
 };
-
-/// Maximum number of events in one request, which is also Event Grid's.
-pub(super) const BATCH_EVENTS_MAX: usize = 5_000;
+use crate::push::{PushBody, raw_json::RawJson};
 
 const CLOUD_EVENTS_BATCH: &str = "application/cloudevents-batch+json";
 const CLOUD_EVENT: &str = "application/cloudevents+json";
-
-/// Why a batch is refused.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum BatchError {
-    #[error("batch exceeds the limit of {BATCH_EVENTS_MAX} events")]
-    TooManyEvents,
-    #[error("the events of the batch exceed the limit of {0} bytes")]
-    TooManyBytes(usize),
-}
-
-impl From<BatchError> for PushRejection {
-    fn from(error: BatchError) -> Self {
-        Self::new(PushRejectionKind::TooLarge, error.to_string())
-    }
-}
 
 /// An authenticated request from a provider.
 pub(super) struct ProviderRequest<'a> {
@@ -44,25 +27,26 @@ pub(super) struct ProviderRequest<'a> {
     pub(super) has_own_id: bool,
     pub(super) headers: &'a HeaderMap,
     pub(super) query: &'a str,
+    pub(super) body: &'a PushBody<'a>,
 }
 
 impl ProviderRequest<'_> {
     /// Converts the message for the whole request. A sender may retry an event in another batch, so
     /// no event can lend its ID or name to the others.
     pub(super) fn into_events(self, mut request: Message) -> Result<Vec<Message>, BatchError> {
-        let body = request.payload.bytes();
+        let body = self.body.bytes();
         if self.provider == WebhookProvider::Meta {
-            return self.meta_events(request, &body);
+            return self.meta_events(request, body);
         }
-        let Some(events) = self.array_of_events(&body) else {
-            self.describe(&mut request, &body);
+        let Some(array) = self.array_of_events(body) else {
+            self.describe(&mut request, body);
             return Ok(vec![request]);
         };
-        if events.len() > BATCH_EVENTS_MAX {
-            return Err(BatchError::TooManyEvents);
-        }
+
+        let events = batch::items(array)?;
+        check_copies(&request, events.len())?;
         if !self.unwraps_batches && events.len() <= 1 {
-            let event = events.first().map_or("", |event| event.get());
+            let event = events.first().map_or("", |event| event.text());
             self.describe(&mut request, event.as_bytes());
             return Ok(vec![request]);
         }
@@ -78,12 +62,12 @@ impl ProviderRequest<'_> {
         let mut messages = Vec::with_capacity(events.len());
         for (index, event) in events.into_iter().enumerate() {
             let payload = if self.unwraps_batches {
-                event.get().to_owned()
+                event.text().to_owned()
             } else {
-                format!("[{event}]")
+                format!("[{}]", event.text())
             };
             let mut message = part_of(&request, index, payload);
-            self.describe(&mut message, event.get().as_bytes());
+            self.describe(&mut message, event.text().as_bytes());
             self.key_by_request_id(&mut message);
             messages.push(message);
         }
@@ -91,7 +75,7 @@ impl ProviderRequest<'_> {
     }
 
     /// Returns the events of a request whose body is an array of them.
-    fn array_of_events<'b>(&self, body: &'b [u8]) -> Option<Vec<&'b RawValue>> {
+    fn array_of_events<'b>(&self, body: &'b [u8]) -> Option<RawJson<'b>> {
         let sends_arrays = match self.provider {
             // In binary mode, an array is the data of one event.
             WebhookProvider::EventGrid | WebhookProvider::Cloudevents => {
@@ -101,7 +85,9 @@ impl ProviderRequest<'_> {
             WebhookProvider::Twilio => self.unwraps_batches,
             _ => false,
         };
-        sends_arrays.then(|| serde_json::from_slice(body).ok())?
+        sends_arrays
+            .then(|| RawJson::new(body))
+            .filter(|body| body.is_array())
     }
 
     /// Sets the event name, the message ID and the event keys.
@@ -109,11 +95,11 @@ impl ProviderRequest<'_> {
         let document = match self.provider {
             // Their headers say everything, and their bodies can be large.
             WebhookProvider::Github | WebhookProvider::Gitlab | WebhookProvider::Shopify => {
-                Value::Null
+                RawJson::NULL
             }
-            _ => serde_json::from_slice(event).unwrap_or_default(),
+            _ => RawJson::new(event),
         };
-        let event = self.event(&document, event);
+        let event = self.event(document, event);
         if let Some(name) = event.name(self.provider) {
             message.metadata.set(headers::EVENT, name);
         }
@@ -143,15 +129,15 @@ impl ProviderRequest<'_> {
     fn key_by_request_id(&self, message: &mut Message) {
         if message.event_keys().is_empty() && !message.id.is_empty() {
             let payload = message.payload.bytes();
-            let event = self.event(&Value::Null, &payload);
+            let event = self.event(RawJson::NULL, &payload);
             let identity = event.identified_with_content(message.id.to_string());
             self.identify(message, identity);
         }
     }
 
     fn meta_events(&self, mut request: Message, body: &[u8]) -> Result<Vec<Message>, BatchError> {
-        let document: Value = serde_json::from_slice(body).unwrap_or_default();
-        if let Some(name) = self.event(&document, body).name(self.provider) {
+        let document = RawJson::new(body);
+        if let Some(name) = self.event(document, body).name(self.provider) {
             request.metadata.set(headers::EVENT, name);
         }
 
@@ -162,18 +148,21 @@ impl ProviderRequest<'_> {
             let identities: Option<Vec<_>> = identities.into_iter().collect();
             if let Some(identities) = identities.filter(|all| !all.is_empty() && !self.has_own_id) {
                 let keys: Vec<&[u8]> = identities.iter().map(|event| &*event.keys[0]).collect();
-                request.set_event_keys(vec![self.event(&Value::Null, body).key(&keys)]);
+                request.set_event_keys(vec![self.event(RawJson::NULL, body).key(&keys)]);
             }
             return Ok(vec![request]);
         }
 
         let documents = split?;
+        check_copies(&request, documents.len())?;
+        let is_alone = documents.len() == 1;
         let identities = self.meta_identities(&documents);
         let mut messages = Vec::with_capacity(documents.len());
-        for (index, identity) in identities.into_iter().enumerate() {
-            let mut message = match &*documents {
-                [_] => request.clone(),
-                _ => part_of(&request, index, documents[index].to_string()),
+        for (index, (document, identity)) in documents.into_iter().zip(identities).enumerate() {
+            let mut message = if is_alone {
+                request.clone()
+            } else {
+                part_of(&request, index, document)
             };
             match identity {
                 Some(identity) => self.identify(&mut message, identity),
@@ -185,12 +174,13 @@ impl ProviderRequest<'_> {
     }
 
     /// Identifies the events of one request. Equal events without an ID are numbered.
-    fn meta_identities(&self, documents: &[Value]) -> Vec<Option<EventIdentity>> {
+    fn meta_identities(&self, documents: &[String]) -> Vec<Option<EventIdentity>> {
         let mut occurrences: HashMap<Bytes, u32> = HashMap::new();
         let identities = documents.iter().map(|document| {
-            let event = self.event(document, &[]);
-            let mut key = event.key(&[meta::identity(document)?.as_bytes()]);
-            if meta::is_anonymous(document) {
+            let identity = meta::identity(RawJson::new(document.as_bytes()))?;
+            let event = self.event(RawJson::NULL, &[]);
+            let mut key = event.key(&[&identity.bytes]);
+            if identity.is_anonymous {
                 let occurrence = occurrences.entry(key.clone()).or_default();
                 *occurrence += 1;
                 key = event.key(&[&key, &occurrence.to_le_bytes()]);
@@ -203,7 +193,7 @@ impl ProviderRequest<'_> {
         identities.collect()
     }
 
-    fn event<'b>(&'b self, document: &'b Value, payload: &'b [u8]) -> ProviderEvent<'b> {
+    fn event<'b>(&'b self, document: RawJson<'b>, payload: &'b [u8]) -> ProviderEvent<'b> {
         ProviderEvent {
             headers: self.headers,
             query: self.query,
@@ -211,6 +201,11 @@ impl ProviderRequest<'_> {
             payload,
         }
     }
+}
+
+/// Checks that each of a request's events can have a copy of its query and headers.
+fn check_copies(request: &Message, events: usize) -> Result<(), BatchError> {
+    batch::check(events, events * (request.size() - request.payload.size()))
 }
 
 /// Returns the message for the event at `index` of a request.

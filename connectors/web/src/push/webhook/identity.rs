@@ -2,16 +2,28 @@
 //!
 //! Two requests with the same event key are the same event, and only the first is stored. So a key
 //! holds the vendor's ID and everything within which that ID is unique, but nothing that a retry may
-//! change. Where the vendor promises no unique ID, it also holds the content.
+//! change. Where the vendor promises no unique ID, it holds all of the event but the fields that are
+//! known to vary between retries, so that an unknown field costs a duplicate and never a loss.
+
+use std::borrow::Cow;
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use http::HeaderMap;
 use ring::digest;
-use serde_json::Value;
 
-use super::{headers, provider::WebhookProvider};
-use crate::push;
+use super::{content, headers, provider::WebhookProvider, twilio};
+use crate::push::{self, raw_json::RawJson};
+
+/// The headers, without their prefix, in which Shopify says what an event's body may not.
+const SHOPIFY_DETAILS: [&str; 6] = [
+    "sub-topic",
+    "name",
+    "handle",
+    "action",
+    "resource-id",
+    "triggered-at",
+];
 
 /// One event of a request.
 pub(super) struct ProviderEvent<'a> {
@@ -19,7 +31,7 @@ pub(super) struct ProviderEvent<'a> {
     /// The query without the secret. Users put the tenant in it, and a retry goes to the same URL.
     pub(super) query: &'a str,
     /// The event as JSON, or null.
-    pub(super) document: &'a Value,
+    pub(super) document: RawJson<'a>,
     pub(super) payload: &'a [u8],
 }
 
@@ -36,7 +48,7 @@ impl ProviderEvent<'_> {
         match provider {
             WebhookProvider::Github => self.header("x-github-event"),
             WebhookProvider::Gitlab => self.header("x-gitlab-event"),
-            WebhookProvider::Shopify => self.header("x-shopify-topic"),
+            WebhookProvider::Shopify => self.shopify_header("topic"),
             WebhookProvider::Stripe | WebhookProvider::StandardWebhooks => self.field("/type"),
             WebhookProvider::Slack => first_field(&["/event/type", "/type", "/command"]),
             WebhookProvider::Twilio if self.is_cloud_event() => self.field("/type"),
@@ -63,8 +75,10 @@ impl ProviderEvent<'_> {
             )),
             // `X-Gitlab-Event-UUID` will not do: an event shares it with those that it triggers.
             WebhookProvider::Gitlab => {
-                let id = self.header("idempotency-key")?.trim_matches('"').to_owned();
-                Some(self.identified(id, &[name]))
+                let id = self
+                    .header("idempotency-key")
+                    .or_else(|| self.header("webhook-id"))?;
+                Some(self.identified(id.trim_matches('"').to_owned(), &[name]))
             }
             WebhookProvider::Stripe => {
                 Some(self.identified(self.field("/id")?, &[name, self.field("/account")]))
@@ -90,8 +104,10 @@ impl ProviderEvent<'_> {
             WebhookProvider::Meta => None,
             // The publisher chooses the ID, and Event Grid does not check that it is unique.
             WebhookProvider::EventGrid if self.attribute("source").is_none() => {
-                let origin = ["/topic", "/subject", "/eventType", "/eventTime"];
-                Some(self.identified(self.field("/id")?, &origin.map(|at| self.field(at))))
+                Some(EventIdentity {
+                    message_id: usable_id(self.field("/id")?),
+                    keys: vec![self.key(&[&content::digest(self.document, &[])])],
+                })
             }
             WebhookProvider::EventGrid | WebhookProvider::Cloudevents => {
                 self.cloud_event_identity()
@@ -120,22 +136,29 @@ impl ProviderEvent<'_> {
     }
 
     /// A repeat has the same delivery ID or the same event ID. The event ID stands for a merchant's
-    /// action, which may concern several topics and resources.
+    /// action, which may concern several topics, resources and subscriptions, so it counts only with
+    /// everything else that describes the event.
     ///
     /// Source: shopify.dev, "Ignore duplicate webhooks".
     fn shopify_identity(&self) -> Option<EventIdentity> {
-        let origin = ["x-shopify-shop-domain", "x-shopify-topic"].map(|name| self.header(name));
-        let [shop, topic] = origin.clone().map(Option::unwrap_or_default);
-        let event_key = self.header("x-shopify-event-id").map(|id| {
-            self.key(&[
+        let origin = ["shop-domain", "topic"].map(|name| self.shopify_header(name));
+        let event_key = self.shopify_header("event-id").map(|id| {
+            let [shop, topic] = origin.clone().map(Option::unwrap_or_default);
+            let details: Vec<String> = SHOPIFY_DETAILS
+                .iter()
+                .filter_map(|name| Some(format!("{name}={}", self.shopify_header(name)?)))
+                .collect();
+            let mut parts = vec![
                 id.as_bytes(),
                 shop.as_bytes(),
                 topic.as_bytes(),
                 self.payload,
-            ])
+            ];
+            parts.extend(details.iter().map(String::as_bytes));
+            self.key(&parts)
         });
 
-        let mut identity = match self.header("x-shopify-webhook-id") {
+        let mut identity = match self.shopify_header("webhook-id") {
             Some(id) => self.identified(id, &origin),
             None => EventIdentity {
                 message_id: BASE64_URL_SAFE_NO_PAD.encode(event_key.as_ref()?),
@@ -189,18 +212,32 @@ impl ProviderEvent<'_> {
         Some(headers::decode_attribute(value.as_bytes())).filter(|text| !text.is_empty())
     }
 
+    /// Shopify's webhooks have the prefix `X-`, and its Events do not.
+    fn shopify_header(&self, name: &str) -> Option<String> {
+        self.header(&format!("x-shopify-{name}"))
+            .or_else(|| self.header(&format!("shopify-{name}")))
+    }
+
     fn header(&self, name: &str) -> Option<String> {
         let text = self.headers.get(name)?.to_str().ok()?.trim();
         (!text.is_empty()).then(|| text.to_owned())
     }
 
     pub(super) fn field(&self, pointer: &str) -> Option<String> {
-        match self.document.pointer(pointer)? {
-            Value::String(text) if !text.is_empty() => Some(text.clone()),
-            Value::Number(number) => Some(number.to_string()),
-            _ => None,
-        }
+        self.document.at(pointer)?.to_scalar()
     }
+}
+
+/// Returns the part of a query that is the same whichever batch an event comes in.
+pub(super) fn stable_query(provider: WebhookProvider, query: &str) -> Cow<'_, str> {
+    if provider != WebhookProvider::Twilio {
+        return query.into();
+    }
+    let pairs: Vec<_> = query
+        .split('&')
+        .filter(|pair| pair.split('=').next() != Some(twilio::BODY_HASH_PARAMETER))
+        .collect();
+    pairs.join("&").into()
 }
 
 /// Returns an ID as it is, or its hash if it cannot be a message ID.

@@ -6,160 +6,87 @@
 //!
 //! Source: developers.facebook.com, "Webhooks: Getting Started", event notifications.
 
-use serde_json::{Map, Value, json};
+mod contacts;
+mod split;
 
-use super::events::{BATCH_EVENTS_MAX, BatchError};
+use serde_json::json;
+
+use super::content;
+use crate::push::raw_json::RawJson;
+
+pub(super) use split::split;
 
 const ENTRY: &str = "/entry/0";
+const ENTRY_TIME: &str = "/entry/0/time";
 const WHATSAPP_CHANGE: &str = "/entry/0/changes/0/value";
+const WHATSAPP_CONTACTS: &str = "/entry/0/changes/0/value/contacts";
 
-/// The lists of events, outermost first, each with the object that holds them.
-const LISTS: [(&str, &[&str]); 3] = [
-    ("", &["entry"]),
-    (ENTRY, &["changes", "messaging", "standby"]),
-    (
-        WHATSAPP_CHANGE,
-        &["messages", "statuses", "message_echoes", "calls"],
-    ),
-];
+/// The lists of events in a WhatsApp change.
+const WHATSAPP_LISTS: [&str; 4] = ["messages", "statuses", "message_echoes", "calls"];
 
-/// Maximum size of the events of one request together. Each repeats the envelope (I9).
-const EVENTS_BYTES_MAX: usize = 16 << 20;
+/// What identifies an event from Meta.
+pub(super) struct MetaIdentity {
+    pub(super) bytes: Vec<u8>,
+    /// Whether the event has no ID, so that an equal one in the same request is another event.
+    pub(super) is_anonymous: bool,
+}
 
-/// Splits a request into documents with one event each.
-pub(super) fn split(document: Value) -> Result<Vec<Value>, BatchError> {
-    let mut documents = vec![document];
-    for (pointer, lists) in LISTS {
-        let mut events = EventList::default();
-        for document in documents {
-            split_lists(document, pointer, lists, &mut events)?;
-        }
-        documents = events.documents;
+/// Identifies the one event in a document. Returns `None` if it has neither an ID nor a time, so
+/// that a retry looks like a later, equal event.
+pub(super) fn identity(document: RawJson<'_>) -> Option<MetaIdentity> {
+    let entry = document.at(ENTRY)?;
+    let change = entry.at("/changes/0/value").unwrap_or(RawJson::NULL);
+    if let Some(text) = whatsapp_message_identity(document, change) {
+        return Some(MetaIdentity {
+            bytes: text.into_bytes(),
+            is_anonymous: false,
+        });
     }
-    Ok(documents)
-}
 
-/// Returns the text that identifies the one event in a document.
-pub(super) fn identity(document: &Value) -> Option<String> {
-    let entry = document.pointer(ENTRY)?;
-    let change = &entry["changes"][0];
-    let message = &change["value"]["messages"][0];
-    let status = &change["value"]["statuses"][0];
-    let messenger = entry.get("messaging").or_else(|| entry.get("standby"));
-    let messenger = messenger.map_or(&Value::Null, |events| &events[0]);
-
-    let event = if message["id"].is_string() {
-        json!(["message", change["field"], message["id"], message["type"]])
-    } else if status["id"].is_string() {
-        // All statuses of a message carry its ID.
-        let fields = [
-            "id",
-            "status",
-            "timestamp",
-            "recipient_id",
-            "recipient_participant_id",
-        ];
-        json!(["status", change["field"], fields.map(|name| &status[name])])
-    } else if messenger.get("timestamp").is_some() {
-        // An entry's `time` is that of the request. Edits and reactions repeat a message's `mid`.
-        json!(["messaging", messenger])
-    } else {
-        // Other changes have no ID, so only their time tells equal ones apart.
-        entry.get("time")?;
-        json!(["entry", entry])
-    };
-    Some(json!([document["object"], entry["id"], event]).to_string())
-}
-
-/// Returns whether an event has no ID, so that an equal one in the same request is another event.
-pub(super) fn is_anonymous(document: &Value) -> bool {
-    let ids = [
-        "/entry/0/changes/0/value/messages/0/id",
-        "/entry/0/changes/0/value/statuses/0/id",
-        "/entry/0/messaging/0/message/mid",
-    ];
-    !ids.iter().any(|id| document.pointer(id).is_some())
-}
-
-#[derive(Default)]
-struct EventList {
-    documents: Vec<Value>,
-    bytes: usize,
-}
-
-impl EventList {
-    fn push(&mut self, document: Value) -> Result<(), BatchError> {
-        self.bytes += document.to_string().len();
-        self.documents.push(document);
-        if self.documents.len() > BATCH_EVENTS_MAX {
-            return Err(BatchError::TooManyEvents);
-        }
-        if self.documents.len() > 1 && self.bytes > EVENTS_BYTES_MAX {
-            return Err(BatchError::TooManyBytes(EVENTS_BYTES_MAX));
-        }
-        Ok(())
-    }
-}
-
-/// Adds one copy of `document` for each item in the `lists` of the object at `pointer`.
-fn split_lists(
-    mut document: Value,
-    pointer: &str,
-    lists: &[&str],
-    events: &mut EventList,
-) -> Result<(), BatchError> {
-    let Some(holder) = object_at(&mut document, pointer) else {
-        return events.push(document);
-    };
-    let arrays = lists
+    // I3: other IDs are shared. All statuses of a message carry its ID, and so do Messenger's
+    // edits and reactions. So every field counts, unless it is known to vary between retries.
+    let event = WHATSAPP_LISTS
         .iter()
-        .filter_map(|name| holder.get(*name)?.as_array());
-    if arrays.map(Vec::len).sum::<usize>() <= 1 {
-        return events.push(document);
-    }
+        .find_map(|list| change.get(list)?.get("0"))
+        .or_else(|| entry.at("/messaging/0"))
+        .or_else(|| entry.at("/standby/0"))
+        .unwrap_or(RawJson::NULL);
+    let is_anonymous = event.get("id").is_none() && event.at("/message/mid").is_none();
 
-    let mut items = Vec::new();
-    for name in lists {
-        let list = take_array(holder, name).into_iter();
-        items.extend(list.map(|item| (*name, item)));
+    let mut ignored = Vec::new();
+    if event.get("timestamp").is_some() {
+        // The entry's time is then that of the request.
+        ignored.push(ENTRY_TIME);
+    } else if is_anonymous && entry.get("time").is_none() {
+        return None;
     }
-    let contacts = if pointer == WHATSAPP_CHANGE {
-        take_array(holder, "contacts")
-    } else {
-        Vec::new()
-    };
-
-    for (name, item) in items {
-        let mut event = document.clone();
-        if let Some(holder) = object_at(&mut event, pointer) {
-            if !contacts.is_empty() {
-                holder.insert("contacts".to_owned(), contacts_of(&item, &contacts));
-            }
-            holder.insert(name.to_owned(), Value::Array(vec![item]));
-        }
-        events.push(event)?;
+    if contacts::users_of(event).next().is_some() {
+        // The contacts depend on the other events in the request.
+        ignored.push(WHATSAPP_CONTACTS);
     }
-    Ok(())
+    Some(MetaIdentity {
+        bytes: content::digest(document, &ignored).to_vec(),
+        is_anonymous,
+    })
 }
 
-/// Returns the contact that an item concerns, or all of them if none matches.
-fn contacts_of(item: &Value, contacts: &[Value]) -> Value {
-    let number = item.get("from").or_else(|| item.get("recipient_id"));
-    let own = contacts
-        .iter()
-        .find(|contact| number.is_some() && contact.get("wa_id") == number);
-    own.map_or(contacts, std::slice::from_ref).into()
-}
+/// Identifies a change that holds nothing but an incoming message, whose ID is unique.
+fn whatsapp_message_identity(document: RawJson<'_>, change: RawJson<'_>) -> Option<String> {
+    let id = change.at("/messages/0/id")?.to_scalar()?;
 
-fn object_at<'a>(document: &'a mut Value, pointer: &str) -> Option<&'a mut Map<String, Value>> {
-    document.pointer_mut(pointer)?.as_object_mut()
-}
+    let mut has_other_fields = false;
+    change.visit_fields(|name, _| {
+        has_other_fields |= !matches!(
+            &*name,
+            "messaging_product" | "metadata" | "contacts" | "messages"
+        );
+    })?;
+    if has_other_fields {
+        return None;
+    }
 
-fn take_array(object: &mut Map<String, Value>, name: &str) -> Vec<Value> {
-    let Some(Value::Array(items)) = object.get_mut(name) else {
-        return Vec::new();
-    };
-    let items = std::mem::take(items);
-    object.shift_remove(name);
-    items
+    let field = |pointer| document.at(pointer)?.to_scalar();
+    let kind = change.at("/messages/0/type").and_then(RawJson::to_scalar);
+    let message = json!(["message", field("/entry/0/changes/0/field"), id, kind]);
+    Some(json!([field("/object"), field("/entry/0/id"), message]).to_string())
 }

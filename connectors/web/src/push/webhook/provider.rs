@@ -37,6 +37,8 @@ pub enum WebhookProvider {
 pub(super) enum WebhookScheme {
     /// An HMAC-SHA256 signature in one of these headers.
     Signature(&'static [&'static str]),
+    /// Such a signature, or the secret itself.
+    SignatureOrToken(&'static [&'static str]),
     Twilio,
     /// The secret itself.
     Token,
@@ -44,15 +46,17 @@ pub(super) enum WebhookScheme {
 
 impl WebhookProvider {
     pub(super) fn scheme(self) -> WebhookScheme {
-        use WebhookScheme::{Signature, Token, Twilio};
+        use WebhookScheme::{Signature, SignatureOrToken, Token, Twilio};
         match self {
             Self::Github | Self::Meta => Signature(&["x-hub-signature-256"]),
             Self::Stripe => Signature(&["stripe-signature"]),
-            Self::Shopify => Signature(&["x-shopify-hmac-sha256"]),
+            Self::Shopify => Signature(&["x-shopify-hmac-sha256", "shopify-hmac-sha256"]),
             Self::Slack => Signature(&["x-slack-signature"]),
             Self::StandardWebhooks => Signature(&["webhook-signature", "svix-signature"]),
             Self::Twilio => Twilio,
-            Self::Gitlab | Self::Telegram | Self::EventGrid | Self::Cloudevents => Token,
+            // A webhook has a signing token, a secret token, or both.
+            Self::Gitlab => SignatureOrToken(&["webhook-signature"]),
+            Self::Telegram | Self::EventGrid | Self::Cloudevents => Token,
         }
     }
 

@@ -1,5 +1,6 @@
 //! Requests as real senders make them.
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 
 use super::{
@@ -308,4 +309,123 @@ fn i3_each_event_of_a_batch_has_its_own_id_and_name() {
         assert_eq!(messages[0].payload.bytes(), format!("[{first}]"));
         assert_eq!(accept(&[("ce-id", "1")]).len(), 1);
     }
+}
+
+fn sign_base64(text: &str) -> String {
+    BASE64_STANDARD.encode(signature::parse_digest(&sign(text.as_bytes())).unwrap())
+}
+
+#[test]
+fn gitlab_authenticates_with_a_signing_token_or_a_secret_token() {
+    let secret = "whsec_aHVudGVyMg==";
+    let source = open(&json!({"path": "a", "provider": "gitlab", "secret": secret}));
+    let now = now();
+    let signature = format!("v1,{}", sign_base64(&format!("m.{now}.[]")));
+    let pairs = [
+        ("webhook-id", "m"),
+        ("webhook-timestamp", &now),
+        ("webhook-signature", &signature),
+        ("x-gitlab-token", "another"),
+    ];
+
+    assert_eq!(post(&source, &pairs, "[]").unwrap().id, "m");
+    assert!(post(&source, &pairs, "[1]").is_err());
+    assert!(post(&source, &[("x-gitlab-token", secret)], "[]").is_ok());
+}
+
+#[test]
+fn shopify_events_have_headers_without_a_prefix() {
+    let source = open(&json!({"path": "a", "provider": "shopify", "secret": "hunter2"}));
+    let pairs = [
+        ("shopify-hmac-sha256", &*sign_base64("{}")),
+        ("shopify-webhook-id", "w"),
+        ("shopify-topic", "Product"),
+        ("shopify-action", "update"),
+    ];
+
+    let message = post(&source, &pairs, "{}").unwrap();
+    assert_eq!(message.id, "w");
+    assert_eq!(metadata(&message)["event"], "Product");
+    assert_eq!(metadata(&message)["header_shopify_action"], "update");
+    assert!(post(&source, &pairs, "[]").is_err());
+}
+
+/// The signature was computed with twilio-python 9.14.1.
+#[test]
+fn twilio_names_the_algorithm_of_a_shared_key() {
+    let url = "https://example.com/in";
+    let source =
+        open(&json!({"path": "a", "provider": "twilio", "secret": "12345", "public_url": url}));
+    let send = |algorithm: &str, repeats: usize| {
+        let settings = format!("key=k, algorithm={algorithm}");
+        let pairs = [
+            (
+                "x-twilio-signature",
+                "1e69Kc7cIeXnIewX0lcfhDkKGxKw4xYeMTbJSXUVm+c=",
+            ),
+            ("x-twilio-webhooks-signature-settings", &settings),
+        ];
+        let form = format!("b=%C3%A9+%2B&a!&a+b=100%&b=%31{}", "&b=1".repeat(repeats));
+        post(&source, &pairs, &form)
+    };
+
+    assert!(send("HMAC_SHA256", form::FIELDS_MAX - 4).is_ok());
+    assert!(send("HMAC_SHA1", 0).is_err());
+    assert!(send("none", 0).unwrap_err().message.contains("algorithm"));
+    let rejection = send("HMAC_SHA256", form::FIELDS_MAX - 3).unwrap_err();
+    assert!(rejection.message.contains("2000 fields"), "{rejection}");
+}
+
+#[test]
+fn i9_form_with_too_many_fields_is_stored_as_it_is() {
+    let source = open(&json!({"path": "a", "provider": "slack"}));
+    let pairs = [("content-type", "application/x-www-form-urlencoded")];
+    for (fields, is_converted) in [(form::FIELDS_MAX, true), (form::FIELDS_MAX + 1, false)] {
+        let form = "a=1&".repeat(fields);
+        let message = post(&source, &pairs, &form).unwrap();
+        assert_eq!(message.payload.bytes() != form, is_converted);
+    }
+}
+
+#[test]
+fn slack_checks_the_certificate_without_a_signature() {
+    let is_answered = |provider: &str, body: &str| {
+        let source = open(&json!({"path": "a", "provider": provider, "secret": "hunter2"}));
+        send(&source, (Method::POST, ""), &[], body)
+            .map(Result::unwrap_err)
+            .is_ok()
+    };
+
+    assert!(is_answered("slack", "token=t&ssl_check=1"));
+    assert!(!is_answered("github", "token=t&ssl_check=1"));
+    assert!(!is_answered("slack", "command=deploy"));
+    assert!(!is_answered(
+        "slack",
+        &format!("ssl_check=1&{}", "x".repeat(1 << 10))
+    ));
+}
+
+/// The response was computed with the Python library `standardwebhooks` 1.4.2.
+#[test]
+fn standard_webhooks_challenge_is_answered_and_not_stored() {
+    let challenge = |config: Value| {
+        send(
+            &open(&config),
+            (Method::POST, ""),
+            &[("webhook-challenge", "abc")],
+            "{}",
+        )
+        .map(Result::unwrap_err)
+    };
+
+    for config in [
+        json!({"path": "a", "secret": "whsec_aHVudGVyMg=="}),
+        json!({"path": "a", "secret": "aHVudGVyMg", "provider": "standard_webhooks"}),
+    ] {
+        assert_eq!(
+            challenge(config).unwrap().headers["webhook-challenge-response"],
+            "v1,onhnUnZfZQo9YQ8THTeiksI/9OVZqaULCnSUWmWgcPU="
+        );
+    }
+    assert!(challenge(json!({"path": "a", "secret": "hunter2"})).is_err());
 }

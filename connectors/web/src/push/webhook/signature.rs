@@ -5,18 +5,23 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use hermod_sdk::{ConnectorError, ErrorKind};
+use base64::{
+    Engine as _,
+    engine::general_purpose::{STANDARD, STANDARD_NO_PAD},
+};
 use hmac::{Hmac, KeyInit, Mac};
 use http::HeaderMap;
 use sha2::Sha256;
 
+use super::form::FIELDS_MAX;
+
 /// Headers that carry a hex or base64 signature of the body alone: those of GitHub, the Go version
-/// of Hermod, Shopify, `WooCommerce` and Typeform.
-pub(super) const BODY_SIGNATURE_HEADERS: [&str; 5] = [
+/// of Hermod, Shopify's webhooks and Events, `WooCommerce` and Typeform.
+pub(super) const BODY_SIGNATURE_HEADERS: [&str; 6] = [
     "x-hub-signature-256",
     "x-webhook-signature",
     "x-shopify-hmac-sha256",
+    "shopify-hmac-sha256",
     "x-wc-webhook-signature",
     "typeform-signature",
 ];
@@ -47,9 +52,13 @@ pub(super) enum WebhookSignatureError {
     #[error("token does not match the secret")]
     WrongToken,
     #[error(
-        "signature does not match the request; check the auth token, and set `public_url` to the URL that Twilio calls"
+        "signature does not match the request; check the auth token or shared key, and set `public_url` to the URL that Twilio calls"
     )]
     TwilioMismatch,
+    #[error("the signature algorithm is neither `HMAC_SHA1` nor `HMAC_SHA256`")]
+    UnknownAlgorithm,
+    #[error("cannot verify the signature of a form with more than {FIELDS_MAX} fields")]
+    TooManyFields,
     #[error("signature does not match the body")]
     Mismatch,
     #[error("the signed timestamp is more than 5 minutes from this node's time; check both clocks")]
@@ -71,64 +80,130 @@ impl WebhookSignatureError {
 /// secret itself is not stored.
 pub(super) struct WebhookSignatureVerifier {
     mac: Hmac<Sha256>,
-    /// Keyed as Standard Webhooks specifies, if the secret has that format.
+    /// Keyed as Standard Webhooks specifies, if the secret is base64.
     standard: Option<Hmac<Sha256>>,
-}
-
-/// A signature found in a request.
-struct RequestSignature {
-    header: &'static str,
-    /// The signed text that precedes the body.
-    prefix: String,
-    /// The timestamp, if the scheme signs one.
-    timestamp: Option<String>,
-    digest: Option<[u8; 32]>,
-    is_standard: bool,
+    /// Whether the secret has the prefix of those that senders generate at random.
+    pub(super) has_generated_secret: bool,
 }
 
 impl WebhookSignatureVerifier {
-    pub(super) fn new(secret: &str) -> Result<Self, ConnectorError> {
-        let keyed = |key: &[u8]| {
-            Hmac::new_from_slice(key).map_err(|error| {
-                ConnectorError::new(ErrorKind::Internal, "cannot initialize HMAC with the key")
-                    .with_source(error)
-            })
-        };
-        let standard = secret.strip_prefix(STANDARD_SECRET_PREFIX);
-        let standard = standard.and_then(|text| STANDARD.decode(text).ok());
-        Ok(Self {
-            mac: keyed(secret.as_bytes())?,
-            standard: standard.as_deref().map(keyed).transpose()?,
-        })
+    pub(super) fn new(secret: &str) -> Self {
+        // The libraries of Standard Webhooks require neither the prefix nor the padding.
+        let unprefixed = secret.strip_prefix(STANDARD_SECRET_PREFIX);
+        let standard_key = STANDARD_NO_PAD
+            .decode(unprefixed.unwrap_or(secret).trim_end_matches('='))
+            .ok()
+            .filter(|key| !key.is_empty());
+        Self {
+            mac: keyed(secret.as_bytes()),
+            standard: standard_key.as_deref().map(keyed),
+            has_generated_secret: unprefixed.is_some(),
+        }
     }
 
-    /// Checks that one of the request's signatures matches the body and the secret. `only` restricts
-    /// the headers that count.
-    pub(super) fn verify_in(
+    /// Starts to check a request's signatures. `only` restricts the headers that count.
+    pub(super) fn begin<'a>(
         &self,
         only: Option<&[&str]>,
-        headers: &HeaderMap,
-        body: &[u8],
-        now: SystemTime,
-    ) -> Result<(), WebhookSignatureError> {
-        let mut error = WebhookSignatureError::Missing;
-        let signatures = extract_signatures(headers).into_iter();
-        for signature in
-            signatures.filter(|signature| only.is_none_or(|only| only.contains(&signature.header)))
-        {
-            let mac = match &self.standard {
-                Some(standard) if signature.is_standard => standard,
-                _ => &self.mac,
+        headers: &'a HeaderMap,
+    ) -> SignatureCheck<'a> {
+        let counts = |name: &str| only.is_none_or(|only| only.contains(&name));
+        let header = |name: &str| {
+            headers
+                .get(name)
+                .and_then(|value| value.to_str().ok())
+                .unwrap_or_default()
+        };
+        let mut check = SignatureCheck::default();
+
+        let of_body = BODY_SIGNATURE_HEADERS
+            .into_iter()
+            .filter(|name| counts(name))
+            .flat_map(|name| headers.get_all(name))
+            .map(|value| value.to_str().unwrap_or_default());
+        check.add(&self.mac, &[], None, of_body);
+
+        if counts(STRIPE) {
+            let values = |prefix| {
+                header(STRIPE)
+                    .split(',')
+                    .filter_map(move |part| part.trim().strip_prefix(prefix))
             };
-            let mac = mac
-                .clone()
-                .chain_update(&signature.prefix)
-                .chain_update(body);
+            let timestamp = values("t=").next().unwrap_or_default();
+            check.add(&self.mac, &[timestamp, "."], Some(timestamp), values("v1="));
+        }
+
+        if counts(SLACK[1]) {
+            let timestamp = header(SLACK[0]);
+            let signatures = versioned(header(SLACK[1]), "v0=");
+            check.add(
+                &self.mac,
+                &["v0:", timestamp, ":"],
+                Some(timestamp),
+                signatures,
+            );
+        }
+
+        for [id, timestamp, name] in STANDARD_WEBHOOKS {
+            if !counts(name) {
+                continue;
+            }
+            let timestamp = header(timestamp);
+            let prefix = [header(id), ".", timestamp, "."];
+            // A secret that a sender uses verbatim may look like base64 by chance.
+            for mac in self.standard.iter().chain([&self.mac]) {
+                check.add(
+                    mac,
+                    &prefix,
+                    Some(timestamp),
+                    versioned(header(name), "v1,"),
+                );
+            }
+        }
+        check
+    }
+
+    /// Returns the response to a `webhook-challenge`. It is signed with a derived key, so it cannot
+    /// serve as the signature of a request.
+    pub(super) fn answer_challenge(&self, challenge: &[u8]) -> String {
+        let mac = self.standard.as_ref().unwrap_or(&self.mac).clone();
+        let key = mac.chain_update("wev-v1").finalize().into_bytes();
+        let signature = keyed(&key).chain_update(challenge).finalize().into_bytes();
+        format!("v1,{}", STANDARD.encode(signature))
+    }
+}
+
+/// The verification of one request, to which its body is fed.
+#[derive(Default)]
+pub(super) struct SignatureCheck<'a> {
+    schemes: Vec<SchemeCheck<'a>>,
+}
+
+/// The signatures of one scheme. They share one HMAC, however many a request has (I9).
+struct SchemeCheck<'a> {
+    mac: Hmac<Sha256>,
+    /// The timestamp, if the scheme signs one.
+    timestamp: Option<&'a str>,
+    digests: Vec<[u8; 32]>,
+}
+
+impl<'a> SignatureCheck<'a> {
+    pub(super) fn update(&mut self, body_part: &[u8]) {
+        for scheme in &mut self.schemes {
+            scheme.mac.update(body_part);
+        }
+    }
+
+    /// Succeeds if one of the signatures matches the body and is recent.
+    pub(super) fn finish(self, now: SystemTime) -> Result<(), WebhookSignatureError> {
+        let mut error = WebhookSignatureError::Missing;
+        for scheme in self.schemes {
             // Constant-time comparison.
-            let is_valid = signature
-                .digest
-                .is_some_and(|digest| mac.verify_slice(&digest).is_ok());
-            let failure = match &signature.timestamp {
+            let is_valid = scheme
+                .digests
+                .iter()
+                .any(|digest| scheme.mac.clone().verify_slice(digest).is_ok());
+            let failure = match scheme.timestamp {
                 _ if !is_valid => WebhookSignatureError::Mismatch,
                 Some(timestamp) if !is_recent(timestamp, now) => WebhookSignatureError::Stale,
                 _ => return Ok(()),
@@ -137,81 +212,36 @@ impl WebhookSignatureVerifier {
         }
         Err(error)
     }
-}
 
-/// Extracts all signatures from a request's headers.
-fn extract_signatures(headers: &HeaderMap) -> Vec<RequestSignature> {
-    let header = |name: &str| headers.get(name)?.to_str().ok();
-    let values = |name: &'static str| {
-        headers
-            .get_all(name)
-            .into_iter()
-            .map(move |value| (name, value))
-    };
-    let body_only = BODY_SIGNATURE_HEADERS
-        .into_iter()
-        .flat_map(values)
-        .map(|(header, value)| RequestSignature {
-            header,
-            prefix: String::new(),
-            timestamp: None,
-            digest: value.to_str().ok().and_then(parse_digest),
-            is_standard: false,
-        });
-    let mut signatures: Vec<_> = body_only.collect();
-    if let Some(value) = header(STRIPE) {
-        let parts = value
-            .split(',')
-            .filter_map(|part| part.trim().split_once('='));
-        let timestamp = parts.clone().find(|(name, _)| *name == "t");
-        let timestamp = timestamp.map_or("", |(_, timestamp)| timestamp);
-        let encoded = parts.filter(|(name, _)| *name == "v1");
-        signatures.extend(encoded.map(|(_, encoded)| {
-            RequestSignature::timestamped(STRIPE, timestamp, format!("{timestamp}."), encoded)
-        }));
-    }
-    if let Some(encoded) = header(SLACK[1]) {
-        let timestamp = header(SLACK[0]).unwrap_or_default();
-        let encoded = encoded.trim().strip_prefix("v0=").unwrap_or_default();
-        signatures.push(RequestSignature::timestamped(
-            SLACK[1],
-            timestamp,
-            format!("v0:{timestamp}:"),
-            encoded,
-        ));
-    }
-    for [id, timestamp, name] in STANDARD_WEBHOOKS {
-        let (id, timestamp) = (
-            header(id).unwrap_or_default(),
-            header(timestamp).unwrap_or_default(),
-        );
-        // There are several during secret rotation.
-        for encoded in header(name).unwrap_or_default().split_ascii_whitespace() {
-            let encoded = encoded.strip_prefix("v1,").unwrap_or_default();
-            signatures.push(RequestSignature {
-                is_standard: true,
-                ..RequestSignature::timestamped(
-                    name,
-                    timestamp,
-                    format!("{id}.{timestamp}."),
-                    encoded,
-                )
+    /// Adds a scheme that signs `prefix` and then the body, if the request has signatures in it.
+    fn add(
+        &mut self,
+        mac: &Hmac<Sha256>,
+        prefix: &[&str],
+        timestamp: Option<&'a str>,
+        signatures: impl Iterator<Item = &'a str>,
+    ) {
+        let mut signatures = signatures.peekable();
+        if signatures.peek().is_some() {
+            self.schemes.push(SchemeCheck {
+                mac: prefix.iter().fold(mac.clone(), Mac::chain_update),
+                timestamp,
+                digests: signatures.filter_map(parse_digest).collect(),
             });
         }
     }
-    signatures
 }
 
-impl RequestSignature {
-    fn timestamped(header: &'static str, time: &str, prefix: String, encoded: &str) -> Self {
-        Self {
-            header,
-            prefix,
-            timestamp: Some(time.to_owned()),
-            digest: parse_digest(encoded),
-            is_standard: false,
-        }
-    }
+fn keyed(key: &[u8]) -> Hmac<Sha256> {
+    Hmac::new_from_slice(key).expect("HMAC takes a key of any length")
+}
+
+/// Returns the signatures in a header, of which there are several while a secret is rotated. Those
+/// of another version are empty, and match nothing.
+fn versioned<'a>(header: &'a str, version: &'a str) -> impl Iterator<Item = &'a str> {
+    header
+        .split_ascii_whitespace()
+        .map(move |signature| signature.strip_prefix(version).unwrap_or_default())
 }
 
 /// Returns whether a Unix timestamp, in seconds, is within the tolerance of `now`.
@@ -267,9 +297,10 @@ mod tests {
             (name, value.parse().unwrap())
         });
         let now = UNIX_EPOCH + Duration::from_secs(now);
-        WebhookSignatureVerifier::new(secret)
-            .unwrap()
-            .verify_in(None, &pairs.collect(), BODY, now)
+        let headers = pairs.collect();
+        let mut check = WebhookSignatureVerifier::new(secret).begin(None, &headers);
+        check.update(BODY);
+        check.finish(now)
     }
 
     #[test]
@@ -329,6 +360,25 @@ mod tests {
         let digest = hex(&sign(secret.as_bytes(), "1000."));
         let stripe = [("stripe-signature", format!("t=1000,v1={digest}"))];
         assert_eq!(verify(&secret, &stripe, 1000), Ok(()));
+    }
+
+    #[test]
+    fn standard_webhooks_secret_needs_neither_prefix_nor_padding() {
+        let is_accepted = |secret: &str, key: &str| {
+            let digest = STANDARD.encode(sign(key.as_bytes(), "m.1000."));
+            let pairs = [
+                ("webhook-id", "m".to_owned()),
+                ("webhook-timestamp", "1000".to_owned()),
+                ("webhook-signature", format!("v1,{digest}")),
+            ];
+            verify(secret, &pairs, 1000).is_ok()
+        };
+        for secret in ["whsec_a2V5cw==", "whsec_a2V5cw", "a2V5cw==", "a2V5cw"] {
+            assert!(is_accepted(secret, "keys"), "{secret}");
+            assert!(is_accepted(secret, secret), "{secret}");
+            assert!(!is_accepted(secret, "other"), "{secret}");
+        }
+        assert!(!is_accepted("whsec_", ""));
     }
 
     #[test]

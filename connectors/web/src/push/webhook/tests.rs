@@ -1,5 +1,6 @@
 use hermod_sdk::{ErrorKind, SourceEntry, validate};
 use hmac::{Hmac, KeyInit, Mac};
+use http::HeaderMap;
 use serde_json::{Value, json};
 use sha2::Sha256;
 
