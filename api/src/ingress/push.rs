@@ -22,6 +22,10 @@ use crate::{
     ErrorCode, Node, PushIngress, http::problem::HttpProblem, ingress::state::IngressState,
 };
 
+/// Maximum size of the copies of a trace context in one request's messages, beyond which they get
+/// none (I9). The largest batch fits with 512 bytes of state.
+const TRACE_BYTES_MAX: usize = 4 << 20;
+
 /// Handles one push request over HTTP.
 pub(crate) async fn handle<N: Node>(
     state: &IngressState<N>,
@@ -75,13 +79,7 @@ async fn process<N: Node>(
             answer.and_then(|answer| answer.ok_or_else(|| response::method_not_allowed(protocol)));
         return answer.map_err(|problem| body::close_if_unread(&body, problem));
     }
-    let body = body::read(
-        &head.headers,
-        body,
-        source.body_bytes_max(),
-        state.options.body_timeout,
-    )
-    .await?;
+    let body = body::read(state, &head.headers, body, source.body_bytes_max()).await?;
     if let Some(response) = handshake::answer(protocol, source, &request, &body)? {
         return Ok(response);
     }
@@ -129,6 +127,10 @@ fn propagate_trace_context(request: &PushRequest<'_>, messages: &mut [Message]) 
         return;
     };
     let state = header(TraceContext::STATE);
+    if (context.len() + state.map_or(0, str::len)) * messages.len() > TRACE_BYTES_MAX {
+        return;
+    }
+
     for message in messages {
         message.set_header(TraceContext::HEADER, context.to_owned());
         if let Some(state) = state {
@@ -158,4 +160,34 @@ async fn ingest<I: PushIngress, T>(
         .await
         .map_err(response::submit_failed)?;
     Ok(reply)
+}
+
+#[cfg(test)]
+mod tests {
+    use hyper::{HeaderMap, Method};
+
+    use super::*;
+
+    #[test]
+    fn i9_batch_does_not_multiply_a_large_trace_context() {
+        let parent = format!("00-{}-{}-01", "1".repeat(32), "2".repeat(16));
+        for (state_bytes, copied_headers) in [(512, 2), (1024, 0)] {
+            let mut headers = HeaderMap::new();
+            headers.insert(TraceContext::HEADER, parent.parse().unwrap());
+            headers.insert(
+                TraceContext::STATE,
+                "x".repeat(state_bytes).parse().unwrap(),
+            );
+            let request = PushRequest {
+                method: &Method::POST,
+                path: "a",
+                query: "",
+                headers: &headers,
+            };
+
+            let mut messages = vec![Message::new("", Bytes::new()); 5_000];
+            propagate_trace_context(&request, &mut messages);
+            assert_eq!(messages[0].headers().len(), copied_headers);
+        }
+    }
 }

@@ -41,6 +41,10 @@ use crate::{
 /// Maximum number of bytes drained from a body that the route does not use.
 const MAX_DRAINED_BYTES: usize = 64 << 10;
 
+/// Maximum size of a body that is parsed for a caller who has not logged in (I9). The longest login
+/// fits even if every character is escaped.
+const MAX_ANONYMOUS_BODY_BYTES: usize = 16 << 10;
+
 /// Time limit for receiving a body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -192,7 +196,10 @@ async fn process(
     let mut must_close = false;
     let mut file = None;
     let body = if route.request.is_some() && (body_expected || !route.is_body_optional) {
-        let limit = context.options.body_bytes_max;
+        let limit = match &caller {
+            Some(_) => context.options.body_bytes_max,
+            None => context.options.body_bytes_max.min(MAX_ANONYMOUS_BODY_BYTES),
+        };
         read_body(context, route, &head.headers, body, limit).await?
     } else if route.takes_file {
         // The handler may refuse the file without reading it.
@@ -220,11 +227,8 @@ async fn process(
         let handler = route
             .short_form_handler_for(&api_request.body)
             .unwrap_or(route.handler);
-        handler(
-            scoped_context(context, route, &api_request).await?,
-            api_request,
-        )
-        .await
+        let scoped = scoped_context(context, route, &api_request).await?;
+        handler(scoped, api_request).await
     };
     let response = response.await;
     let mut response = response.map_err(|problem| {
@@ -259,8 +263,16 @@ async fn authorized_caller(
 /// Drains an unused body, which would otherwise force the connection to close and fail the client's
 /// next request. Returns `false` if the body is too large or too slow.
 async fn drain_body(body: Body) -> bool {
-    let collect = Limited::new(body, MAX_DRAINED_BYTES).collect();
-    matches!(tokio::time::timeout(BODY_TIMEOUT, collect).await, Ok(Ok(_)))
+    let mut body = Limited::new(body, MAX_DRAINED_BYTES);
+    let drain = async {
+        while let Some(frame) = body.frame().await {
+            if frame.is_err() {
+                return false;
+            }
+        }
+        true
+    };
+    tokio::time::timeout(BODY_TIMEOUT, drain).await == Ok(true)
 }
 
 /// Checks the caller's role. Anything that the route table does not allow is denied.

@@ -9,6 +9,7 @@ mod failed_logins;
 mod harness;
 mod headers;
 mod labels;
+mod memory;
 mod oidc;
 mod operations;
 mod platform;

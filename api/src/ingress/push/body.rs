@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::{
     HeaderMap, StatusCode,
@@ -10,10 +10,14 @@ use hyper::{
     header::CONTENT_LENGTH,
 };
 
-use crate::{ErrorCode, http::problem::HttpProblem};
-
-/// Largest frame that is copied out of the connection's read buffer.
-const MAX_COPIED_BYTES: usize = 32 << 10;
+use crate::{
+    ErrorCode,
+    http::problem::HttpProblem,
+    ingress::{
+        receive_budget::{ReceiveBudget, ReceiveReservation},
+        state::IngressState,
+    },
+};
 
 /// Returns the request's `Content-Length`.
 pub(super) fn content_length(headers: &HeaderMap) -> Option<u64> {
@@ -21,55 +25,57 @@ pub(super) fn content_length(headers: &HeaderMap) -> Option<u64> {
     text.parse().ok()
 }
 
-/// Reads a whole body within `timeout`. Fails early if `Content-Length` exceeds `limit`.
-pub(super) async fn read(
+/// Reads a whole body within the body timeout. Fails early if `Content-Length` exceeds `limit`.
+pub(super) async fn read<N>(
+    state: &IngressState<N>,
     headers: &HeaderMap,
     body: Incoming,
     limit: usize,
-    timeout: Duration,
 ) -> Result<Bytes, HttpProblem> {
     if content_length(headers).is_some_and(|length| length > limit as u64) {
         return Err(too_large(limit));
     }
-    match tokio::time::timeout(timeout, collect(body, limit)).await {
+
+    let timeout = state.options.body_timeout;
+    match tokio::time::timeout(timeout, collect(body, limit, &state.receive_budget)).await {
         Ok(body) => body,
         Err(_) => Err(timed_out(timeout)),
     }
 }
 
-/// Reads a whole body, enforcing `limit` on the bytes actually received.
-async fn collect(mut body: Incoming, limit: usize) -> Result<Bytes, HttpProblem> {
-    let mut first_frame = Bytes::new();
-    let mut buffer = BytesMut::new();
+/// Reads a whole body, enforcing `limit` on the bytes actually received. Even a single frame is
+/// copied, because a slice would pin the connection's whole read buffer.
+async fn collect(
+    mut body: Incoming,
+    limit: usize,
+    budget: &ReceiveBudget,
+) -> Result<Bytes, HttpProblem> {
+    let expected = body
+        .size_hint()
+        .exact()
+        .map_or(limit, |length| length as usize);
+    let mut reservation = ReceiveReservation::default();
+    let mut buffer = Vec::new();
     while let Some(frame) = body.frame().await {
         let Ok(data) = frame.map_err(|_| truncated())?.into_data() else {
             continue; // trailers
         };
+
         // I9: never buffer more than the limit, whether or not the body is chunked.
-        if first_frame.len() + buffer.len() + data.len() > limit {
+        let length = buffer.len() + data.len();
+        if length > limit {
             return Err(too_large(limit));
         }
-        if first_frame.is_empty() && buffer.is_empty() {
-            // Fast path: the body is a single frame. Copy it if it is small, because a slice would
-            // pin the connection's whole read buffer and force hyper to allocate a new one.
-            first_frame = if data.len() <= MAX_COPIED_BYTES {
-                Bytes::copy_from_slice(&data)
-            } else {
-                data
-            };
-            continue;
-        }
-        if buffer.is_empty() {
-            buffer.reserve(first_frame.len() + data.len());
-            buffer.extend_from_slice(&std::mem::take(&mut first_frame));
+
+        // The buffer grows with what arrives, because declaring a length costs a sender nothing.
+        if length > buffer.capacity() {
+            let capacity = (2 * buffer.capacity()).min(expected).max(length);
+            budget.grow(&mut reservation, capacity)?;
+            buffer.reserve_exact(capacity - buffer.len());
         }
         buffer.extend_from_slice(&data);
     }
-    Ok(if buffer.is_empty() {
-        first_frame
-    } else {
-        buffer.freeze()
-    })
+    Ok(buffer.into())
 }
 
 /// Closes the connection if the body is unread, since it cannot be reused for another request.

@@ -89,8 +89,7 @@ pub(super) async fn forward_http<N: Node>(
         usize::try_from(expected_bytes).map_or(MAX_BODY_BYTES, |n| n.min(MAX_BODY_BYTES));
     let reservation = state.forward_budget.reserve(expected_bytes);
     let mut reservation = reservation.map_err(|problem| body::close_if_unread(&body, problem))?;
-    let timeout = state.options.body_timeout;
-    let body = body::read(&head.headers, body, MAX_BODY_BYTES, timeout).await?;
+    let body = body::read(state, &head.headers, body, MAX_BODY_BYTES).await?;
     // Release the unused reservation before the potentially slow call to the other node.
     forward_budget::shrink(&mut reservation, body.len());
     let request = PushRequest {

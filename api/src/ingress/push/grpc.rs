@@ -10,8 +10,10 @@ mod timeout;
 use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use futures_util::StreamExt as _;
 use hermod_proto::source::grpc::v1::{DESCRIPTOR_SET, PublishResponse};
 use hermod_sdk::{Message, PushProtocol, PushRequest};
+use http_body_util::{BodyStream, StreamBody};
 use hyper::{HeaderMap, Method, Response, StatusCode, body::Incoming, header::CONTENT_TYPE};
 use prost::Message as _;
 use tokio::{sync::Semaphore, time::Instant};
@@ -26,12 +28,15 @@ use tonic_health::server::HealthReporter;
 use self::{activity::InFlightCallGuard, codec::RawRequestCodec, timeout::DeadlineBody};
 use super::{
     forward::{self, hold},
-    ingest_or_wait,
+    ingest_or_wait, response,
 };
 use crate::{
     BindError, ErrorCode, ForwardedRequest, Node,
     http::{problem::HttpProblem, url_path},
-    ingress::state::IngressState,
+    ingress::{
+        receive_budget::{ReceiveBudget, ReceiveReservation},
+        state::IngressState,
+    },
 };
 
 pub(crate) use self::listener::GrpcIngressListener;
@@ -48,11 +53,15 @@ const DEFAULT_PATH: &str = "grpc/default";
 /// The response status once the workflow's acknowledgment level has been reached.
 const ACCEPTED: &str = "accepted";
 
+/// Maximum size of what is decoded without authentication: a request for health or reflection, or
+/// the path of a message (I9). Each is just a name.
+const NAME_BYTES_MAX: usize = 4 << 10;
+
 /// The routing part of a `PublishRequest`. The source decodes the rest.
 #[derive(Clone, PartialEq, prost::Message)]
 struct PublishTarget {
-    #[prost(string, tag = "1")]
-    path: String,
+    #[prost(bytes = "bytes", tag = "1")]
+    path: Bytes,
 }
 
 type GrpcResponseFuture = BoxFuture<Response<Body>, std::convert::Infallible>;
@@ -71,6 +80,7 @@ impl<N: Node> GrpcIngressService<N> {
     /// Creates the service and its health reporter.
     fn new(state: Arc<IngressState<N>>) -> Result<(Arc<Self>, HealthReporter), BindError> {
         let (reporter, health) = tonic_health::server::health_reporter();
+        let health = health.max_decoding_message_size(NAME_BYTES_MAX);
         let descriptors = || {
             tonic_reflection::server::Builder::configure()
                 .register_encoded_file_descriptor_set(DESCRIPTOR_SET)
@@ -79,9 +89,15 @@ impl<N: Node> GrpcIngressService<N> {
         let descriptor_error = |error: tonic_reflection::server::Error| BindError::Descriptors {
             reason: error.to_string(),
         };
-        let reflection = descriptors().build_v1().map_err(descriptor_error)?;
+        let reflection = descriptors()
+            .build_v1()
+            .map_err(descriptor_error)?
+            .max_decoding_message_size(NAME_BYTES_MAX);
         // Most clients still use v1alpha.
-        let reflection_v1alpha = descriptors().build_v1alpha().map_err(descriptor_error)?;
+        let reflection_v1alpha = descriptors()
+            .build_v1alpha()
+            .map_err(descriptor_error)?
+            .max_decoding_message_size(NAME_BYTES_MAX);
         let builtins: [(&str, BuiltinGrpcHandler); 3] = [
             (
                 "/grpc.health.v1.Health/",
@@ -153,7 +169,10 @@ impl<N: Node> GrpcIngressService<N> {
             + client_timeout.map_or(body_timeout, |client_timeout| {
                 client_timeout.min(body_timeout)
             });
-        let request = request.map(|body| DeadlineBody::new(body, body_deadline));
+        let request = request.map(|body| {
+            let budget = self.state.receive_budget.clone();
+            within_budget(DeadlineBody::new(body, body_deadline), budget)
+        });
         let publish = PublishCall {
             service: self.clone(),
             deadline: client_timeout.map(|client_timeout| arrived_at + client_timeout),
@@ -171,11 +190,16 @@ impl<N: Node> GrpcIngressService<N> {
         body: Bytes,
         deadline: Option<Instant>,
     ) -> Result<PublishResponse, HttpProblem> {
-        let target = PublishTarget::decode(body.clone()).map_err(|_| {
+        let invalid = || {
             let detail = "the message is not a valid `PublishRequest`";
             HttpProblem::new(ErrorCode::Malformed, StatusCode::BAD_REQUEST, detail)
-        })?;
-        let path = &*normalize_path(&target.path);
+        };
+        let target = PublishTarget::decode(body.clone()).map_err(|_| invalid())?;
+        if target.path.len() > NAME_BYTES_MAX {
+            return Err(response::source_not_found(PushProtocol::Grpc));
+        }
+        let path = &*normalize_path(str::from_utf8(&target.path).map_err(|_| invalid())?);
+
         let node = &*self.state.node;
         let mut ingress = node.intake(PushProtocol::Grpc, path);
         if ingress.is_none() {
@@ -204,6 +228,23 @@ impl<N: Node> GrpcIngressService<N> {
             result => Ok(accepted(result?.unwrap_or_default())),
         }
     }
+}
+
+/// Counts a body against the budget while it arrives.
+fn within_budget(
+    body: DeadlineBody,
+    budget: ReceiveBudget,
+) -> impl http_body::Body<Data = Bytes, Error = Status> {
+    let mut reservation = ReceiveReservation::default();
+    let mut received = 0;
+    StreamBody::new(BodyStream::new(body).map(move |frame| {
+        let frame = frame?;
+        received += frame.data_ref().map_or(0, Bytes::len);
+        budget
+            .grow(&mut reservation, received)
+            .map_err(|problem| status::from_problem(&problem))?;
+        Ok(frame)
+    }))
 }
 
 /// Converts a call to the form in which it is forwarded or held, with the client's timeout.
