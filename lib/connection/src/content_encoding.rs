@@ -264,7 +264,7 @@ mod tests {
         let visit = |inner: &[u8]| {
             let mut visited = Vec::new();
             visit_decompressed(&headers, gzip(inner).into(), 1 << 20, |part| {
-                visited.extend_from_slice(part)
+                visited.extend_from_slice(part);
             })
             .map(|()| visited)
         };
