@@ -37,10 +37,48 @@ impl SqlToken {
     }
 }
 
+/// How a statement quotes its names and strings.
+#[derive(Clone, Copy)]
+pub(crate) struct SqlDialect {
+    engine: DatabaseEngine,
+    pub(crate) has_backslash_escapes: bool,
+    has_double_quoted_names: bool,
+    has_bracketed_names: bool,
+}
+
+impl SqlDialect {
+    /// Returns the dialect of a `sql_mode` as the server prints it, with `ANSI` and the like expanded.
+    pub(crate) fn of_mysql_mode(mode: &str) -> Self {
+        let flags: Vec<_> = mode.split(',').collect();
+        Self {
+            engine: DatabaseEngine::Mysql,
+            has_backslash_escapes: !flags.contains(&"NO_BACKSLASH_ESCAPES"),
+            has_double_quoted_names: flags.contains(&"ANSI_QUOTES"),
+            has_bracketed_names: flags.contains(&"MSSQL"),
+        }
+    }
+}
+
+impl From<DatabaseEngine> for SqlDialect {
+    /// Returns the dialect of the engine's catalog.
+    fn from(engine: DatabaseEngine) -> Self {
+        Self {
+            engine,
+            has_backslash_escapes: engine == DatabaseEngine::Mysql,
+            has_double_quoted_names: true,
+            has_bracketed_names: engine == DatabaseEngine::Sqlite,
+        }
+    }
+}
+
+pub(crate) fn is_word(c: char) -> bool {
+    c.is_alphanumeric() || c == '_' || c == '$' || !c.is_ascii()
+}
+
 /// Returns the tokens of a statement, without comments.
-pub(crate) fn tokenize(sql: &str, engine: DatabaseEngine) -> Vec<SqlToken> {
-    let is_mysql = engine == DatabaseEngine::Mysql;
-    let is_word = |c: char| c.is_alphanumeric() || c == '_' || c == '$' || !c.is_ascii();
+pub(crate) fn tokenize(sql: &str, dialect: impl Into<SqlDialect>) -> Vec<SqlToken> {
+    let dialect = dialect.into();
+    let is_mysql = dialect.engine == DatabaseEngine::Mysql;
 
     let mut tokens = Vec::new();
     let mut start = 0;
@@ -56,12 +94,15 @@ pub(crate) fn tokenize(sql: &str, engine: DatabaseEngine) -> Vec<SqlToken> {
             (rest[..length].to_owned(), length)
         };
         let (kind, (value, length)) = match first {
-            '\'' => (TokenKind::String, unquote(rest, '\'', is_mysql)),
+            '\'' | '"' if first == '\'' || !dialect.has_double_quoted_names => (
+                TokenKind::String,
+                unquote(rest, first, dialect.has_backslash_escapes),
+            ),
             '"' | '`' => (TokenKind::QuotedName, unquote(rest, first, false)),
-            '[' if engine == DatabaseEngine::Sqlite => {
+            '[' if dialect.has_bracketed_names => {
                 (TokenKind::QuotedName, unquote(rest, ']', false))
             }
-            '0'..='9' => {
+            '0'..='9' if !(is_mysql && starts_with_qualifier(rest)) => {
                 let end = rest.find(|c| !is_word(c) && c != '.');
                 (TokenKind::Number, prefix(end))
             }
@@ -86,16 +127,37 @@ pub(crate) fn tokenize(sql: &str, engine: DatabaseEngine) -> Vec<SqlToken> {
     tokens
 }
 
+/// Returns whether a text starts like `2024_shop.`, which in MySQL is a name and not a number.
+fn starts_with_qualifier(text: &str) -> bool {
+    let after_digits = text.trim_start_matches(|c: char| c.is_ascii_digit());
+    after_digits.starts_with(is_word)
+        && after_digits
+            .trim_start_matches(is_word)
+            .trim_start()
+            .starts_with('.')
+}
+
 /// Returns the length of the space or comment that a text starts with.
 fn blank_length(text: &str, is_mysql: bool) -> Option<usize> {
+    // In MySQL, `1--1` is a subtraction.
+    let is_line_comment = match text.strip_prefix("--") {
+        Some(rest) => {
+            !is_mysql
+                || rest
+                    .chars()
+                    .next()
+                    .is_none_or(|c| c == ' ' || c.is_ascii_control())
+        }
+        None => is_mysql && text.starts_with('#'),
+    };
+
     if text.starts_with(|c: char| c.is_ascii_whitespace()) {
         Some(1)
-    } else if text.starts_with("--") || (is_mysql && text.starts_with('#')) {
+    } else if is_line_comment {
         Some(text.find('\n').unwrap_or(text.len()))
-    } else if text.starts_with("/*") {
-        Some(text.find("*/").map_or(text.len(), |at| at + 2))
     } else {
-        None
+        let comment = text.strip_prefix("/*")?;
+        Some(comment.find("*/").map_or(text.len(), |at| at + 4))
     }
 }
 

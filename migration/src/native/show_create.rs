@@ -1,8 +1,10 @@
 //! Plans a migration within MySQL or MariaDB from `SHOW CREATE`.
 
-use std::collections::HashSet;
-
-use super::plain_table::as_plain_table;
+use super::{
+    database_rename::DatabaseRename,
+    plain_table::as_plain_table,
+    stored_program::{StoredProgram, mark_dynamic_programs},
+};
 use crate::{
     plan::{MigrationPlan, MigrationStage, MigrationStep, ObjectName, StepNeed},
     schema::{DatabaseEngine, DatabaseSchema, SchemaObject, SchemaTable},
@@ -12,17 +14,36 @@ use crate::{
 
 const ENGINE: DatabaseEngine = DatabaseEngine::Mysql;
 
+/// In the order in which they are created.
+const PROGRAM_KINDS: [&str; 7] = [
+    "function",
+    "procedure",
+    "package",
+    "package body",
+    "view",
+    "trigger",
+    "event",
+];
+
 /// Plans the selected tables of `source`, and its views, routines, triggers and events.
 pub async fn plan_mysql(
     session: &mut dyn SchemaSession,
     source: DatabaseSchema,
+    target: &DatabaseSchema,
 ) -> Result<MigrationPlan, MigrationError> {
     let mut plan = MigrationPlan {
         engine: ENGINE,
         ..MigrationPlan::default()
     };
     let source = plan.leave_out_links(source);
+    let case_setting = session.run("SELECT @@lower_case_table_names").await?;
+    let rename = DatabaseRename {
+        source: source.default_schema.as_deref().unwrap_or_default(),
+        target: target.default_schema.as_deref().unwrap_or_default(),
+        ignores_case: first_text(&case_setting, 0) != "0",
+    };
     let mut planner = MysqlPlanner {
+        rename,
         session,
         source: &source,
         plan,
@@ -47,28 +68,28 @@ pub async fn plan_mysql(
         .steps
         .sort_by_key(|step| step.object.kind() == "foreign key");
 
-    for kind in [
-        "function",
-        "procedure",
-        "package",
-        "package body",
-        "view",
-        "trigger",
-        "event",
-    ] {
+    let mut programs = Vec::new();
+    for kind in PROGRAM_KINDS {
+        for object in of_kind(kind) {
+            programs.extend(planner.read_program(object).await?);
+        }
+    }
+    mark_dynamic_programs(&mut programs);
+
+    for kind in PROGRAM_KINDS {
         let start = planner.plan.steps.len();
         let mut names = Vec::new();
-        for object in of_kind(kind) {
-            if planner.add_program(object).await? {
-                names.push(&*object.name.name);
+        for program in &programs {
+            if program.object.kind == kind && planner.add_program(program) {
+                names.push(&*program.object.name.name);
             }
         }
         if kind == "view" {
             let views = planner.plan.steps.split_off(start);
-            planner
-                .plan
-                .steps
-                .extend(in_dependency_order(names.into_iter().zip(views).collect()));
+            planner.plan.steps.extend(in_dependency_order(
+                names.into_iter().zip(views).collect(),
+                planner.rename.target,
+            ));
         }
     }
 
@@ -81,6 +102,7 @@ pub async fn plan_mysql(
 struct MysqlPlanner<'a> {
     session: &'a mut dyn SchemaSession,
     source: &'a DatabaseSchema,
+    rename: DatabaseRename<'a>,
     plan: MigrationPlan,
 }
 
@@ -121,7 +143,7 @@ impl MysqlPlanner<'_> {
             .session
             .run(&format!("SHOW CREATE TABLE {name}"))
             .await?;
-        let printed = self.localize(first_text(&rows, 1));
+        let printed = self.rename.apply(first_text(&rows, 1), ENGINE.into());
         let mut sql = as_plain_table(&printed, table, &mut self.plan);
 
         let tokens = tokenize(&sql, ENGINE);
@@ -185,54 +207,51 @@ impl MysqlPlanner<'_> {
         true
     }
 
-    /// Adds a view, routine, trigger or event. Returns whether the user may read its definition.
-    async fn add_program(&mut self, program: &SchemaObject) -> Result<bool, MigrationError> {
-        let object = ObjectName::of(program);
+    /// Reads a view, routine, trigger or event, or lists it as left out if the server refuses.
+    async fn read_program<'a>(
+        &mut self,
+        object: &'a SchemaObject,
+    ) -> Result<Option<StoredProgram<'a>>, MigrationError> {
         let query = format!(
             "SHOW CREATE {} {}",
-            program.kind.to_uppercase(),
-            backquote(&program.name.name)
+            object.kind.to_uppercase(),
+            backquote(&object.name.name)
         );
-        let rows = match self.session.run(&query).await {
+        match self.session.run(&query).await {
             Err(error) if error.code.is_some() => {
-                self.plan.left_out.push(object.remark(error.message));
-                return Ok(false);
+                let remark = ObjectName::of(object).remark(error.message);
+                self.plan.left_out.push(remark);
+                Ok(None)
             }
-            result => result?,
-        };
-
-        let (mode, sql) = match &*program.kind {
-            "view" => ("", first_text(&rows, 1)),
-            "event" => (first_text(&rows, 1), first_text(&rows, 3)),
-            _ => (first_text(&rows, 1), first_text(&rows, 2)),
-        };
-        if sql.is_empty() {
-            self.plan
-                .left_out
-                .push(object.remark("the source's user may not read its definition"));
-            return Ok(false);
+            result => Ok(Some(StoredProgram::parse(object, &result?))),
         }
+    }
 
-        let sql = without_definer(&self.localize(sql));
+    /// Returns whether the program can be migrated.
+    fn add_program(&mut self, program: &StoredProgram<'_>) -> bool {
+        let object = ObjectName::of(program.object);
+        let sql = match program.statement(&self.rename) {
+            Ok(sql) => sql,
+            Err(reason) => {
+                self.plan.left_out.push(object.remark(reason.to_string()));
+                return false;
+            }
+        };
+
         self.push(
             MigrationStage::Constraints,
             object,
             StepNeed::Privileged,
-            mode,
+            &program.sql_mode,
             sql,
         );
-        if let Some(step) = self
-            .plan
-            .steps
-            .last_mut()
-            .filter(|_| program.kind == "event")
+        if let Some(zone) = &program.time_zone
+            && let Some(step) = self.plan.steps.last_mut()
         {
-            step.settings.push(format!(
-                "time_zone = '{}'",
-                first_text(&rows, 2).replace('\'', "''")
-            ));
+            step.settings
+                .push(format!("time_zone = '{}'", zone.replace('\'', "''")));
         }
-        Ok(true)
+        true
     }
 
     fn push(
@@ -254,30 +273,6 @@ impl MysqlPlanner<'_> {
             existence_query: None,
             sql,
         });
-    }
-
-    /// Removes the source database's name from those of its objects. Otherwise a statement would
-    /// act on the source if both databases are on one server (I11).
-    fn localize(&self, sql: &str) -> String {
-        let source = self.source;
-        let names: HashSet<_> = (source.tables.iter().map(|table| &table.name))
-            .chain(source.objects.iter().map(|object| &object.name))
-            .chain(&source.unselected)
-            .map(|name| name.name.to_lowercase())
-            .collect();
-
-        let mut local = sql.to_owned();
-        for tokens in tokenize(sql, ENGINE).windows(3).rev() {
-            if let [database, dot, name] = tokens
-                && database.is_name()
-                && Some(&database.value) == source.default_schema.as_ref()
-                && dot.is(".")
-                && names.contains(&name.value.to_lowercase())
-            {
-                local.replace_range(database.start..name.start, "");
-            }
-        }
-        local
     }
 }
 
@@ -302,35 +297,29 @@ fn may_meet_stale_rows(table: &SchemaTable, key: &str) -> bool {
     has_cascade && !has_counter && table.primary_key().is_some()
 }
 
-/// Only a superuser may name another definer, who need not exist on the target's server.
-fn without_definer(sql: &str) -> String {
-    let tokens = tokenize(sql, ENGINE);
-    let (clause, after) = match tokens.iter().take(6).position(|token| token.is("DEFINER")) {
-        Some(at) => (&tokens[at], &tokens[at + 1..]),
-        None => return sql.to_owned(),
-    };
-    match after {
-        [_, _, at, _, next, ..] if at.is("@") => {
-            format!("{}{}", &sql[..clause.start], &sql[next.start..])
-        }
-        [equals, _, next, ..] if equals.is("=") => {
-            format!("{}{}", &sql[..clause.start], &sql[next.start..])
-        }
-        _ => sql.to_owned(),
-    }
-}
-
 /// Puts each view after those that it reads.
-fn in_dependency_order(mut views: Vec<(&str, MigrationStep)>) -> Vec<MigrationStep> {
+fn in_dependency_order(
+    mut views: Vec<(&str, MigrationStep)>,
+    database: &str,
+) -> Vec<MigrationStep> {
     let mut ordered = Vec::new();
     while !views.is_empty() {
         let is_ready = |(name, step): &(&str, MigrationStep)| {
-            !tokenize(&step.sql, ENGINE).windows(2).any(|pair| {
-                pair[0].is_any(&["from", "join", "straight_join", "("])
-                    && views
+            let tokens = tokenize(&step.sql, ENGINE);
+            !tokens
+                .split(|token| token.is_any(&["from", "join", "straight_join", "("]))
+                .skip(1)
+                .filter_map(|clause| match clause {
+                    [qualifier, dot, table, ..] if dot.is(".") && qualifier.value == database => {
+                        Some(table)
+                    }
+                    _ => clause.first(),
+                })
+                .any(|table| {
+                    views
                         .iter()
-                        .any(|(other, _)| other != name && *other == pair[1].value)
-            })
+                        .any(|(other, _)| other != name && *other == table.value)
+                })
         };
         let next = views.iter().position(is_ready).unwrap_or(0);
         ordered.push(views.remove(next).1);

@@ -116,6 +116,8 @@ impl Migration {
         let target = to.read_schema().await?;
         let plan = match (engine_of(&request.from), engine_of(&request.to)) {
             (Some(DatabaseEngine::Postgres), _) => {
+                // A pool may be too small for more sessions than the following steps need.
+                drop(from);
                 let program = PgDump::find(options.pg_dump.as_deref(), &source).await;
                 let login = catalog::source_login(request).await?;
                 program
@@ -123,7 +125,7 @@ impl Migration {
                     .plan(&login, source, &target)
                     .await
             }
-            (_, Some(DatabaseEngine::Mysql)) => plan_mysql(&mut from, source).await,
+            (_, Some(DatabaseEngine::Mysql)) => plan_mysql(&mut from, source, &target).await,
             _ => {
                 let template = request.target_name.as_deref().unwrap_or("{table}");
                 let options = TranslationOptions {

@@ -1,5 +1,6 @@
 //! `hermod migrate`: the target has the source's schema, and an application runs on it.
 
+mod source_safety;
 mod stages;
 mod zabbix;
 
