@@ -152,7 +152,9 @@ pub use sql_query::{SqlDriver, SqlQueryConfig, SqlQueryPosition, SqlQuerySource}
 #[doc(hidden)]
 pub mod internal {
     pub use hermod_connectors_files::{exchange, file::TablePreview};
-    pub use hermod_connectors_kit::{block::expand as expand_block, offset::OFFSET_TABLE};
+    pub use hermod_connectors_kit::{
+        block::expand as expand_block, http_status::retry_after, offset::OFFSET_TABLE,
+    };
     pub use hermod_connectors_mysql::session as mysql_session;
     pub use hermod_connectors_postgres::session as postgres_session;
     pub use hermod_connectors_sql::{filter::TablePattern, sink::origins::COPY_SINK_ID};

@@ -30,15 +30,44 @@ pub fn classify_status(status: StatusCode) -> Option<ErrorKind> {
 
 /// Parses `Retry-After`, which is either a number of seconds or a date.
 ///
-/// Source: RFC 9110, section 10.2.3.
+/// Source: RFC 9110, section 10.2.3. It has only whole seconds, but some services add a fraction.
 pub fn retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
     let text = headers.get("retry-after")?.to_str().ok()?.trim();
-    let wait = match text.parse::<u64>() {
-        Ok(seconds) => Duration::from_secs(seconds),
-        Err(_) => httpdate::parse_http_date(text)
+    let wait = match text.parse::<f64>() {
+        Ok(seconds) if seconds.is_finite() && seconds >= 0.0 => {
+            Duration::try_from_secs_f64(seconds).unwrap_or(RETRY_AFTER_MAX)
+        }
+        _ => httpdate::parse_http_date(text)
             .ok()?
             .duration_since(now)
             .unwrap_or_default(),
     };
     Some(wait.min(RETRY_AFTER_MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_is_a_date_or_seconds_with_an_optional_fraction() {
+        for (text, expected_ms) in [
+            ("4", Some(4000)),
+            ("4.0", Some(4000)),
+            (" 0.25 ", Some(250)),
+            ("3600.5", Some(3_600_000)),
+            ("99999999999999999999999", Some(3_600_000)),
+            ("Thu, 01 Jan 1970 00:00:07 GMT", Some(7000)),
+            ("-1.5", None),
+            ("NaN", None),
+            ("inf", None),
+            ("", None),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.insert("retry-after", text.parse().unwrap());
+
+            let wait = retry_after(&headers, SystemTime::UNIX_EPOCH);
+            assert_eq!(wait, expected_ms.map(Duration::from_millis), "{text}");
+        }
+    }
 }
