@@ -111,13 +111,14 @@ impl StartupProbes {
             // A concurrent stop waits for the result, so that a reachable sink still receives the
             // buffered messages.
             let result = with_timeout(probe()).await;
-            let is_ok = result.is_ok();
             self.record(target, result.as_ref().err().map(Fault::from), &retry_log);
-            if is_ok {
+            let Err(error) = result else {
                 return true;
-            }
+            };
+
+            let requested = error.retry_after().unwrap_or_default();
             tokio::select! {
-                () = tokio::time::sleep(backoff.next_delay()) => {}
+                () = tokio::time::sleep(backoff.next_delay().max(requested)) => {}
                 () = drain_requested(self.drain.clone()) => return false,
             }
         }
@@ -192,4 +193,30 @@ async fn with_timeout(
             message,
         ))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{cell::Cell, future::ready};
+
+    use hermod_sdk::ErrorKind;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn throttled_probe_waits_as_long_as_the_service_asks() {
+        let (_drain, draining) = watch::channel(None);
+        let probes = StartupProbes::new("w".into(), WorkflowStatusReporter::new(0), draining);
+        let wait = Duration::from_millis(4500);
+        let error = ConnectorError::new(ErrorKind::Throttled, "slow down").with_retry_after(wait);
+        let result = Cell::new(Err(error));
+        let started = Instant::now();
+
+        let probing = probes.probe_until_ok(StartupProbeTarget::Source("s"), || {
+            ready(result.replace(Ok(())))
+        });
+
+        assert!(probing.await);
+        assert!(started.elapsed() >= wait);
+    }
 }
