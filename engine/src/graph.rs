@@ -26,7 +26,9 @@ use std::{collections::HashSet, sync::Arc};
 use hermod_formats::{Decoder, Encoder};
 use hermod_sdk::{ConfigProblem, ConfigProblems, Message, Text};
 
-use crate::plan::{EdgeDocument, GraphDocument, LookupSource, StepDocument, ValidationReport};
+use crate::plan::{
+    EdgeDocument, GraphDocument, LookupSource, SafetyChecks, StepDocument, ValidationReport,
+};
 use branch::ERROR;
 use operator::StatefulStep;
 use passthrough::PassthroughRoute;
@@ -120,6 +122,18 @@ impl CompiledGraph {
             Some(graph) if report.problems.is_empty() => Ok(graph),
             _ => Err(report.problems),
         }
+    }
+
+    /// Applies the workflow's current checks, which are not versioned with its backlog.
+    pub(crate) fn with_checks(mut self, checks: SafetyChecks) -> Self {
+        if checks == SafetyChecks::Strict {
+            for step in &mut self.steps {
+                if let StepAction::Transform(transform) = &mut step.action {
+                    transform.require_old_row();
+                }
+            }
+        }
+        self
     }
 
     /// Declares the sinks that keep copies of tables. They learn of rows that leave a step's branch.

@@ -30,7 +30,8 @@ pub use hermod_sdk::nearest;
 pub(crate) use lane_key::{LaneKey, LaneRoute};
 pub(crate) use lanes::{LANES_MAX, LanePlan, lanes_unsupported_reason};
 pub(crate) use options::{
-    BufferLocation, IdempotencyPlan, RetentionPlan, SinkOptions, VerificationPlan, WorkflowOptions,
+    BufferLocation, IdempotencyPlan, RetentionPlan, SafetyChecks, SinkOptions, VerificationPlan,
+    WorkflowOptions,
 };
 pub(crate) use released::encoded_option_keys;
 pub(crate) use report::ValidationReport;

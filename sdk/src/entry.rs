@@ -666,9 +666,10 @@ impl<T: SinkConnector> SinkFactory for ConfiguredConnector<T, T::Config> {
     fn open(&self, cx: SinkContext) -> ConnectorFuture<'_, Box<dyn Sink>> {
         let config = self.config.clone();
         Box::pin(async move {
+            let id = cx.sink.clone();
             let sink: Box<dyn Sink> = Box::new(T::open(config, cx).await?);
             Ok(match &self.guarded_output {
-                Some(output) => output.guard(sink).await,
+                Some(output) => output.guard(sink, id).await,
                 None => sink,
             })
         })
@@ -681,9 +682,10 @@ impl<T: SinkConnector> SinkFactory for ConfiguredConnector<T, T::Config> {
     ) -> ConnectorFuture<'a, Box<dyn Sink>> {
         let config = self.config.clone();
         Box::pin(async move {
+            let id = cx.sink.clone();
             let sink: Box<dyn Sink> = Box::new(T::open_in(config, cx, host).await?);
             Ok(match &self.guarded_output {
-                Some(output) => output.guard(sink).await,
+                Some(output) => output.guard(sink, id).await,
                 None => sink,
             })
         })

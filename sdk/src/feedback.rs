@@ -4,17 +4,18 @@
 //! are connected to. Where they meet on one server:
 //!
 //! - The source skips the datasets that are recognizably the sink's, such as its one topic.
-//! - The sink refuses to write to any other dataset that the pattern selects. With a name such as
+//! - The [`LoopPolicy`] decides about any other dataset that the pattern selects. With a name such as
 //!   `{key}`, the source could not tell that output from its input.
 //!
 //! A dataset that the source names without a pattern is never affected.
 
 mod sink;
 mod source;
+mod trail;
 
 use std::{
     fmt,
-    sync::{Arc, Mutex, OnceLock, PoisonError},
+    sync::{Arc, Mutex, Once, OnceLock, PoisonError},
     time::Duration,
 };
 
@@ -106,6 +107,15 @@ pub enum OutputRole {
     Buffer,
 }
 
+/// What a sink does about a dataset that its workflow's source would read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LoopPolicy {
+    /// It never writes there.
+    Prevent,
+    /// It writes there until its output comes back to it, which a step may prevent.
+    Detect,
+}
+
 /// Datasets on a known server.
 pub struct Located<T: ?Sized> {
     /// Identifiers of the server. Two servers are the same if they share one.
@@ -185,14 +195,16 @@ fn on_same_server<'a>(
 /// Connects the sources and sinks of one run of a workflow. Sources must be added first.
 pub struct FeedbackGuard {
     pub(crate) workflow: Text,
+    policy: LoopPolicy,
     sources: Vec<OwnOutput>,
 }
 
 impl FeedbackGuard {
     /// Creates a guard without sources or sinks.
-    pub fn new(workflow: Text) -> Self {
+    pub fn new(workflow: Text, policy: LoopPolicy) -> Self {
         Self {
             workflow,
+            policy,
             sources: Vec::new(),
         }
     }
@@ -213,8 +225,10 @@ impl FeedbackGuard {
         }
         (!readers.is_empty()).then(|| GuardedOutput {
             workflow: self.workflow.clone(),
+            policy: self.policy,
             output,
             readers,
+            warning: Arc::new(Once::new()),
         })
     }
 }

@@ -84,8 +84,8 @@ pub mod testkit;
 pub mod internal {
     pub use crate::claim_store::{BrokenForeignKey, ClaimStore, ExtensionTable, TableSample};
     pub use crate::feedback::{
-        DatasetName, FeedbackGuard, InputLocator, InputPattern, Located, Locator, OutputLocator,
-        OutputRole, OwnOutput, SinkOutput,
+        DatasetName, FeedbackGuard, InputLocator, InputPattern, Located, Locator, LoopPolicy,
+        OutputLocator, OutputRole, OwnOutput, SinkOutput,
     };
     pub use crate::json_text::{for_each_field, json_string_end, json_tokens};
     pub use crate::notices::TableNotices;

@@ -70,4 +70,9 @@ pub trait Transform: Send + Sync {
     fn volatile_reads(&self) -> usize {
         0
     }
+
+    /// Makes the step's conditions fail if they read an old row that the source did not send. No
+    /// release promises this.
+    #[doc(hidden)]
+    fn require_old_row(&mut self) {}
 }

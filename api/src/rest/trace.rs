@@ -21,7 +21,7 @@ pub(crate) const MAX_CONCURRENT_TRACES: usize = 2;
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TraceRequest {
-    /// The workflow, which does not have to be saved. Only its `nodes` and `edges` are used.
+    /// The workflow, which does not have to be saved. Only its `nodes`, `edges` and `edition` are used.
     workflow: Map<String, Value>,
     /// The message to trace.
     message: SampleMessageInput,

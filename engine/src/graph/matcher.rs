@@ -53,6 +53,13 @@ impl MessageMatcher {
         }
     }
 
+    /// Makes a program fail if it reads an old row that the source did not send.
+    pub(super) fn require_old_row(&mut self) {
+        if let Self::Program(program) = self {
+            program.require_old_row();
+        }
+    }
+
     /// Returns whether the message matches.
     pub(super) fn matches(&self, message: &mut Message) -> Result<bool, TransformError> {
         match self {

@@ -2,15 +2,19 @@
 
 use hermod_sdk::{
     SourceOpener,
-    internal::{FeedbackGuard, OutputRole},
+    internal::{FeedbackGuard, LoopPolicy, OutputRole},
 };
 
-use super::{ExecutionPlan, SinkPlan};
+use super::{ExecutionPlan, SafetyChecks, SinkPlan};
 
 impl ExecutionPlan {
     /// Returns the plan for one run, in which no source reads a sink's output through a pattern.
     pub(crate) fn without_feedback(mut self) -> Self {
-        let mut guard = FeedbackGuard::new(self.id.clone());
+        let policy = match self.options.checks {
+            SafetyChecks::Lenient => LoopPolicy::Detect,
+            SafetyChecks::Strict => LoopPolicy::Prevent,
+        };
+        let mut guard = FeedbackGuard::new(self.id.clone(), policy);
         if let SourceOpener::Pull(factory) = &mut self.source.opener
             && let Some(guarded) = factory.guarded(&mut guard)
         {

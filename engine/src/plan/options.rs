@@ -16,6 +16,7 @@ pub(crate) struct WorkflowOptions {
     /// Whether a message that is too large for the log stops the workflow, instead of becoming a
     /// dead letter.
     pub(crate) stops_at_oversized: bool,
+    pub(crate) checks: SafetyChecks,
     pub(crate) retention: Option<RetentionPlan>,
     pub(crate) idempotency: IdempotencyPlan,
     pub(crate) verification: Option<VerificationPlan>,
@@ -26,6 +27,16 @@ impl WorkflowOptions {
     pub(crate) fn replays_automatically(&self) -> bool {
         self.prioritizes_dead_letters || self.dead_letter_sink.is_some()
     }
+}
+
+/// What happens to a condition that lacks the old row, and to a write that might start a loop.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum SafetyChecks {
+    /// They go ahead, with a warning.
+    #[default]
+    Lenient,
+    /// They fail.
+    Strict,
 }
 
 /// Where a workflow's buffer is stored.

@@ -11,7 +11,8 @@ use serde_json::{Map, Value, json};
 
 use super::{
     BufferLocation, ExecutionPlan, IdempotencyPlan, LANES_MAX, LaneKey, LanePlan, LookupSource,
-    SinkOptions, SinkPlan, StepDocument, WorkflowOptions, WorkflowPlan, lanes_unsupported_reason,
+    SafetyChecks, SinkOptions, SinkPlan, StepDocument, WorkflowOptions, WorkflowPlan,
+    lanes_unsupported_reason,
 };
 use crate::primitives::request_pool::REQUESTS_MAX;
 use lookup_adapter::LOOKUP_SOURCE_KIND;
@@ -29,6 +30,7 @@ const ON_TABLE_EVENT: &str = "on_table_event";
 const PRIORITIZE_DEAD_LETTERS: &str = "prioritize_dlq";
 const RATE_LIMIT: &str = "rate_limit";
 const SHARD_KEY: &str = "shard_key";
+const STRICT_CHECKS: &str = "strict_checks";
 const VERIFY: &str = "verify";
 
 /// Returns the keys that encode options in a step of the given type. Graphs that earlier releases
@@ -44,6 +46,7 @@ pub(crate) fn encoded_option_keys(step_type: &str) -> &'static [&'static str] {
             KEEP,
             ON_OVERSIZED,
             PRIORITIZE_DEAD_LETTERS,
+            STRICT_CHECKS,
             VERIFY,
         ],
         "sink" => &[
@@ -178,6 +181,11 @@ impl WorkflowPlan {
                 .connector_step("source", &self.source.id)
                 .and_then(|step| step.config.get(ON_OVERSIZED))
                 .is_some_and(|policy| policy == "stop"),
+            checks: if config.contains_key(STRICT_CHECKS) {
+                SafetyChecks::Strict
+            } else {
+                SafetyChecks::Lenient
+            },
             retention: decode(config, KEEP),
             idempotency: decode(config, IDEMPOTENCY).unwrap_or_default(),
             verification: decode(config, VERIFY),
@@ -198,6 +206,7 @@ fn encode_workflow_options(options: &WorkflowOptions, config: &mut Map<String, V
         dead_letter_sink,
         prioritizes_dead_letters,
         stops_at_oversized,
+        checks,
         retention,
         idempotency,
         verification,
@@ -218,6 +227,11 @@ fn encode_workflow_options(options: &WorkflowOptions, config: &mut Map<String, V
         prioritizes_dead_letters.then_some(true),
     );
     encode(config, ON_OVERSIZED, stops_at_oversized.then_some("stop"));
+    encode(
+        config,
+        STRICT_CHECKS,
+        (*checks == SafetyChecks::Strict).then_some(true),
+    );
     encode(config, KEEP, *retention);
     encode(config, VERIFY, verification.as_ref());
     if *idempotency != IdempotencyPlan::default() {

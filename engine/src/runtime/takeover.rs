@@ -616,7 +616,8 @@ fn compile(
     plan: &ExecutionPlan,
 ) -> Result<CompiledGraph, hermod_sdk::ConfigProblems> {
     let sinks: Vec<Text> = plan.sinks.iter().map(|sink| sink.id.clone()).collect();
-    let mut compiled = CompiledGraph::compile(graph, GraphTarget::Sinks(&sinks))?;
+    let mut compiled =
+        CompiledGraph::compile(graph, GraphTarget::Sinks(&sinks))?.with_checks(plan.options.checks);
     let terms = plan
         .sinks
         .iter()

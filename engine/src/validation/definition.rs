@@ -187,6 +187,7 @@ fn assemble(
     );
 
     let source = source?;
+    settings.options.checks = edition.checks();
     settings.options.stops_at_oversized = sources.iter().any(|declared| {
         *declared.id == *source.id && declared.settings.stops_at_oversized == Some(true)
     });

@@ -12,6 +12,8 @@ use std::{fmt, str::FromStr};
 use hermod_sdk::ConfigProblem;
 use serde_json::{Map, Value};
 
+use crate::plan::SafetyChecks;
+
 /// The key that holds the edition, in a bundle and in a workflow.
 pub(super) const KEY: &str = "edition";
 
@@ -89,6 +91,14 @@ impl Edition {
     /// message that keeps failing becomes a dead letter.
     pub(super) fn delivers_per_key(self) -> bool {
         self > Self::FIRST
+    }
+
+    pub(super) fn checks(self) -> SafetyChecks {
+        if self > Self::FIRST {
+            SafetyChecks::Strict
+        } else {
+            SafetyChecks::Lenient
+        }
     }
 
     fn stated_in(bundle: &Value) -> Result<Option<Self>, ConfigProblem> {

@@ -3,7 +3,7 @@
 use hermod_sdk::{ConfigProblems, Text};
 use serde_json::Value;
 
-use super::{graph, schema};
+use super::{edition::Edition, graph, schema};
 use crate::{
     graph::{CompiledGraph, GraphTarget},
     plan::{DocumentSection, GraphDocument, ValidationReport},
@@ -19,7 +19,7 @@ pub(crate) struct PreviewGraph {
     pub(crate) original_indexes: Vec<usize>,
 }
 
-/// Parses only a workflow's `nodes`, `edges` and schema. Referenced schemas must be in its
+/// Parses only a workflow's `nodes`, `edges`, edition and schema. Referenced schemas must be in its
 /// `schemas`.
 ///
 /// # Errors
@@ -38,9 +38,10 @@ fn read(workflow: &Value, report: &mut ValidationReport) -> Option<PreviewGraph>
     let schemas = schema::read_bundled(&mut section, report);
     draft.set_schema(schema::read(&mut section, &schemas, report));
     let (document, graph) = draft.compile(GraphTarget::Anywhere, report)?;
+    let edition = Edition::of(workflow).unwrap_or(Edition::LATEST);
     let nodes = document.nodes.iter();
     Some(PreviewGraph {
-        graph,
+        graph: graph.with_checks(edition.checks()),
         original_indexes: (0..nodes.len())
             .map(|index| draft.original_index(index))
             .collect(),

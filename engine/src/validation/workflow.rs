@@ -93,8 +93,8 @@ pub(super) fn read(
         idempotency: super::idempotency::read(section, &buffer, report),
         verification: super::verification::read(section, report),
         buffer_location,
-        // This is a setting of the source.
-        stops_at_oversized: false,
+        // The source and the edition decide the rest.
+        ..WorkflowOptions::default()
     };
     let schema = schema::read(section, schemas, report);
     if let Some(graph) = &mut graph {

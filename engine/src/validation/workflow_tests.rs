@@ -165,7 +165,8 @@ fn parse_tests(
         );
         report.error(pointer, message);
     }
-    let graph = CompiledGraph::compile(&plan.graph, GraphTarget::Sinks(&sinks))?;
+    let graph = CompiledGraph::compile(&plan.graph, GraphTarget::Sinks(&sinks))?
+        .with_checks(plan.options().checks);
     let test_sections = test_sections.into_iter().flatten();
     let cases =
         test_sections.filter_map(|mut section| parse_test(&mut section, &sinks, &graph, report));

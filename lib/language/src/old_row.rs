@@ -34,6 +34,8 @@ pub(crate) fn field_of(path: &OwnedTargetPath) -> Option<KeyString> {
 pub(crate) struct OldRowCheck {
     /// Whether the program tests for a missing old row, so that its result may be intended.
     is_guarded: bool,
+    /// Whether a condition fails without the old row, instead of reading null.
+    pub(crate) is_required: bool,
     has_warned: AtomicBool,
 }
 
@@ -46,18 +48,19 @@ impl OldRowCheck {
             .any(|field| field.is_empty());
         Self {
             is_guarded: reads_whole_row || text.contains("exists"),
+            is_required: false,
             has_warned: AtomicBool::new(false),
         }
     }
 
-    /// I12: fails a condition whose answer would rest on a value that it never had.
-    pub(crate) fn require(
+    /// I12: fails, or warns of, a condition whose answer rests on a value that it never had.
+    pub(crate) fn check_condition(
         &self,
         message: &Message,
         read: &[KeyString],
     ) -> Result<(), ProgramRunError> {
         match unsent_field(message, read) {
-            Some(field) if !self.is_guarded => Err(ProgramRunError(format!(
+            Some(field) if self.is_required && !self.is_guarded => Err(ProgramRunError(format!(
                 "the condition reads `%before.{field}`, but the source did not send the old row of \
                  this update to `{}`; {REMEDY}",
                 message.table

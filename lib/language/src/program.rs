@@ -137,6 +137,12 @@ impl Program {
         })
     }
 
+    /// Makes [`matches`](Self::matches) fail if it reads a field of `%before` for an update whose old
+    /// row the source did not send. By default, the field is null and a warning is logged.
+    pub fn require_old_row(&mut self) {
+        self.old_row.is_required = true;
+    }
+
     /// Returns `false` if the program certainly does not call `unnest`.
     pub(crate) fn may_unnest(&self) -> bool {
         self.may_unnest
@@ -327,7 +333,7 @@ impl Program {
         let mut document = self.read_only_document(message)?;
         let result = self.run(&mut document);
         self.old_row
-            .require(message, &document.take_missing_old_fields())?;
+            .check_condition(message, &document.take_missing_old_fields())?;
 
         match result.map_err(|error| self.run_error(error))? {
             Value::Boolean(matches) => Ok(matches),

@@ -50,7 +50,7 @@ pub(crate) fn notes(changes: Option<Vec<String>>) -> Vec<String> {
     match changes {
         Some(changes) if changes.is_empty() => {
             vec![format!(
-                "`edition: {}` would change nothing",
+                "`edition: {}` would change no default",
                 Edition::LATEST
             )]
         }

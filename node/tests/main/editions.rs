@@ -133,7 +133,7 @@ fn validate_says_what_the_latest_edition_would_change() {
         (
             json!({"source": {"type": "webhook", "path": "in"}, "sink": "stdout"}),
             0,
-            "would change nothing",
+            "would change no default",
         ),
         (
             signed_webhook(Some(3)),

@@ -134,7 +134,7 @@ fn mqtt_wildcard_skips_the_output() {
 }
 
 #[test]
-fn postgres_table_pattern_skips_a_fixed_target_and_refuses_a_template() {
+fn postgres_table_pattern_skips_a_fixed_target_and_stops_a_loop_through_a_template() {
     let server = PostgresTestServer::start_with(&[("wal_level", "logical")]);
     server.psql(
         "CREATE TABLE orders (id text PRIMARY KEY); CREATE TABLE merged (id text PRIMARY KEY)",
@@ -153,7 +153,69 @@ fn postgres_table_pattern_skips_a_fixed_target_and_refuses_a_template() {
         });
     });
     start("template", "{table}_copy").wait_for_log(REFUSED);
-    assert_eq!(server.psql("SELECT to_regclass('orders_copy')").trim(), "");
+    assert_eq!(server.psql("SELECT to_regclass('orders_copy_copy')"), "");
+}
+
+/// Copies `public.*` to `table` in the same database, where `orders` has one row.
+fn copy_in_place(edition: u8, steps: &Value, table: &str) -> (PostgresTestServer, TempDir) {
+    let server = PostgresTestServer::start_with(&[("wal_level", "logical")]);
+    server.psql(
+        "CREATE TABLE orders (id int PRIMARY KEY, total int); INSERT INTO orders VALUES (1, 1)",
+    );
+    let directory = directory_with(&json!({
+        "edition": edition,
+        "source": {"type": "postgres_cdc", "connection_string": server.url(), "tables": ["public.*"]},
+        "steps": steps,
+        "sink": {"type": "postgres", "connection_string": server.url(), "table": table, "mapping": "auto"},
+    }));
+    (server, directory)
+}
+
+const TABLES: &str = "SELECT string_agg(tablename, ' ' ORDER BY tablename) FROM pg_tables WHERE tablename ~ 'orders'";
+
+#[test]
+fn edition_2_refuses_the_first_write_that_might_loop() {
+    let (server, directory) = copy_in_place(2, &json!([]), "{table}_copy");
+    let node = NodeProcess::run(directory.path(), "w.json");
+    wait_for(REFUSED, || node.stderr().contains(REFUSED));
+    assert_eq!(server.psql(TABLES), "orders");
+}
+
+#[test]
+fn edition_1_keeps_running_if_a_step_prevents_the_loop() {
+    let steps = json!([
+        {"filter": "%table == \"orders\" && .total != 0"},
+        {"mapping": "%table = %table + \"_copy\""},
+    ]);
+    let (server, directory) = copy_in_place(1, &steps, "{table}");
+    let node = NodeProcess::run(directory.path(), "w.json");
+    wait_for("the copy to be captured", || {
+        server
+            .psql("SELECT tablename FROM pg_publication_tables")
+            .contains("orders_copy")
+    });
+
+    for id in ["2", "3", "4"] {
+        server.psql(&format!(
+            "ALTER TABLE orders ADD c{id} int; INSERT INTO orders VALUES ({id}, 1)"
+        ));
+        wait_for("the row", || {
+            server.psql("SELECT max(id) FROM orders_copy") == id
+        });
+    }
+
+    // I11: the truncate is not renamed like the rows, and must not come back to `orders`.
+    server.psql("TRUNCATE orders; INSERT INTO orders VALUES (5, 1)");
+    wait_for("the row", || {
+        server.psql("SELECT max(id) FROM orders_copy") == "5"
+    });
+    assert_eq!(server.psql("SELECT id FROM orders"), "5");
+    wait_for("the divergence", || {
+        node.stderr().contains("a truncate was not applied")
+    });
+    assert_eq!(server.psql(TABLES), "orders orders_copy");
+    assert!(node.stderr().contains("might loop"));
+    assert!(!node.stderr().contains(REFUSED));
 }
 
 #[test]

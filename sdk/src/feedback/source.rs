@@ -3,12 +3,15 @@
 use std::{
     collections::HashSet,
     fmt,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
 use async_trait::async_trait;
 
-use super::{DatasetName, InputLocator, OutputLocator, PEER_TIMEOUT, lock, on_same_server};
+use super::{
+    DatasetName, InputLocator, OutputLocator, PEER_TIMEOUT, lock, on_same_server,
+    trail::OutputTrails,
+};
 use crate::{
     ConnectorError, Message, Operation, Position, ReadLimit, ReadOutcome, Source, SourceCommand,
     SourceReport, TableNotice, Text,
@@ -26,6 +29,7 @@ struct OwnOutputState {
     input: InputLocator,
     outputs: Mutex<Vec<Arc<OutputLocator>>>,
     skipped: Mutex<HashSet<DatasetName>>,
+    trails: Mutex<OutputTrails>,
 }
 
 impl fmt::Debug for OwnOutput {
@@ -57,11 +61,16 @@ impl OwnOutput {
             input,
             outputs: Mutex::default(),
             skipped: Mutex::default(),
+            trails: Mutex::default(),
         }))
     }
 
     pub(super) fn input(&self) -> &InputLocator {
         &self.0.input
+    }
+
+    pub(super) fn trails(&self) -> MutexGuard<'_, OutputTrails> {
+        lock(&self.0.trails)
     }
 
     pub(super) fn add(&self, output: Arc<OutputLocator>) {
@@ -117,12 +126,8 @@ impl OwnOutput {
             .is_some_and(|table| self.skips(&table))
     }
 
-    fn skips_message(&self, message: &Message) -> bool {
-        self.input()
-            .located
-            .get()
-            .and_then(|input| input.datasets.origin(message))
-            .is_some_and(|origin| self.skips(&origin))
+    fn origin(&self, message: &Message) -> Option<DatasetName> {
+        self.input().located.get()?.datasets.origin(message)
     }
 }
 
@@ -138,8 +143,13 @@ struct GuardedSource {
 impl GuardedSource {
     fn without_own_output(&mut self, messages: Vec<Message>) -> Vec<Message> {
         let mut kept: Vec<Message> = Vec::with_capacity(messages.len());
-        for message in messages {
-            if !self.own_output.skips_message(&message) {
+        for mut message in messages {
+            let origin = self.own_output.origin(&message);
+            if let Some(origin) = &origin {
+                self.own_output.trails().mark(origin, &mut message);
+            }
+
+            if !origin.is_some_and(|origin| self.own_output.skips(&origin)) {
                 let is_last =
                     message.position.is_some() || message.operation == Operation::Snapshot;
                 self.open_transaction =

@@ -5330,7 +5330,7 @@ export interface components {
         };
         /** @description A request to trace a message through a workflow. */
         TraceRequest: {
-            /** @description The workflow, which does not have to be saved. Only its `nodes` and `edges` are used. */
+            /** @description The workflow, which does not have to be saved. Only its `nodes`, `edges` and `edition` are used. */
             workflow: {
                 [key: string]: unknown;
             };

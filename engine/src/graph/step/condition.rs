@@ -28,6 +28,10 @@ impl Transform for ConditionStep {
         self.0.clock_reads()
     }
 
+    fn require_old_row(&mut self) {
+        self.0.require_old_row();
+    }
+
     fn apply(
         &self,
         mut message: Message,

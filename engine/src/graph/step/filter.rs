@@ -24,6 +24,10 @@ pub(super) const TYPE: StepType = StepType {
 struct FilterStep(MessageMatcher);
 
 impl Transform for FilterStep {
+    fn require_old_row(&mut self) {
+        self.0.require_old_row();
+    }
+
     fn apply(
         &self,
         mut message: Message,

@@ -235,6 +235,12 @@ impl Transform for RouteStep {
         value.chain(rules).sum()
     }
 
+    fn require_old_row(&mut self) {
+        self.rules
+            .iter_mut()
+            .for_each(MessageMatcher::require_old_row);
+    }
+
     fn apply(
         &self,
         mut message: Message,
