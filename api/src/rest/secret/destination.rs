@@ -28,11 +28,11 @@ impl SecretDestination {
             // Only a virtual-hosted bucket is part of the host name.
             keys.remove("bucket");
         }
-        // Load balancers route by this header.
-        let mut headers = config["headers"].as_object().into_iter().flatten();
-        let host = headers.find(|(name, _)| name.eq_ignore_ascii_case("host"));
-        let host = host.map_or(Value::Null, |(_, value)| value.clone());
-        keys.insert("headers/Host".to_owned(), host);
+        for (name, value) in config["headers"].as_object().into_iter().flatten() {
+            if is_routing_header(name) && !value.is_null() {
+                keys.insert(format!("headers/{name}"), value.clone());
+            }
+        }
         Self(keys)
     }
 
@@ -48,11 +48,39 @@ impl SecretDestination {
     }
 }
 
+/// Returns whether a proxy or a framework may choose the host or the path by this header.
+fn is_routing_header(name: &str) -> bool {
+    let name = name.to_ascii_lowercase().replace('_', "-");
+    name.split('-')
+        .any(|word| matches!(word, "host" | "forwarded"))
+        || matches!(
+            &*name,
+            "x-original-url" | "x-original-uri" | "x-rewrite-url"
+        )
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn i10_routing_headers_are_part_of_the_destination() {
+        let saved = SecretDestination::from_config(&json!({"headers": {"Host": "a"}}), None);
+        for (name, is_routing) in [
+            ("host", true),
+            ("X-Forwarded-Host", true),
+            ("Forwarded", true),
+            ("x_original_url", true),
+            ("X-Ghost", false),
+        ] {
+            let config = json!({"headers": {"Host": "a", name: "b"}});
+            let changed =
+                SecretDestination::from_config(&config, None).changed_key(&saved, "/auth");
+            assert_eq!(changed.is_some(), is_routing, "{name}");
+        }
+    }
 
     #[test]
     fn only_real_destination_changes_count() {

@@ -65,6 +65,8 @@ pub(super) fn push_url_value(url: &mut String, value: &str) {
 /// Refuses a URL or path that would climb out of its folder. Escaping does not help, because URL
 /// parsers also resolve `%2E%2E`.
 pub(super) fn check_segments(text: &str) -> Result<(), UnfitValue> {
+    // The parser drops tabs and line breaks wherever they are.
+    let text = text.replace(['\t', '\n', '\r'], "");
     let path = text.split('?').next().unwrap_or_default();
     if path.split(['/', '\\']).any(|segment| {
         matches!(
@@ -77,15 +79,32 @@ pub(super) fn check_segments(text: &str) -> Result<(), UnfitValue> {
     Ok(())
 }
 
+/// Parses a URL that holds a message's values. It must have the origin of `configured` (I10).
+pub(super) fn parse_rendered(text: &str, configured: &Url) -> Result<Url, UnfitValue> {
+    // The path also ends at a fragment, and before trailing spaces.
+    let before_fragment = text.split('#').next().unwrap_or_default();
+    check_segments(before_fragment.trim_end_matches(|character| character <= ' '))?;
+
+    let url = Url::parse(text).map_err(|_| UnfitValue::Url)?;
+    if url.origin() != configured.origin() {
+        return Err(UnfitValue::Url);
+    }
+    Ok(url)
+}
+
 /// Appends a path, a query, or both, to a URL's own.
 pub(super) fn append_path(url: &mut Url, suffix: &str) -> Result<(), UnfitValue> {
     check_segments(suffix)?;
     let (path, query) = suffix.split_once('?').unwrap_or((suffix, ""));
 
     if !path.is_empty() {
-        let base = url.path().trim_end_matches('/');
-        let joined = format!("{base}/{}", path.strip_prefix('/').unwrap_or(path));
-        url.set_path(&joined);
+        let base = format!("{}/", url.path().trim_end_matches('/'));
+        url.set_path(&format!("{base}{}", path.strip_prefix('/').unwrap_or(path)));
+
+        // I10: whatever the parser made of the text, the credentials stay below their URL.
+        if !url.path().starts_with(&base) {
+            return Err(UnfitValue::DotSegment);
+        }
     }
 
     if !query.is_empty() {
@@ -121,4 +140,34 @@ pub(super) fn header_value(name: &HeaderName, value: &[u8]) -> Result<HeaderValu
 /// Returns whether a header must not come from a message.
 pub(super) fn is_transport_header(name: &HeaderName) -> bool {
     TRANSPORT_HEADERS.contains(&name.as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn i10_no_suffix_leaves_the_url() {
+        let base = Url::parse("https://example.com/team/inbox").unwrap();
+        let pieces = [".", "%2e", "%2", "E", "/", "\\", "\t", "\n", " ", "#", "?"];
+        let mut suffixes = vec![String::new()];
+        for _ in 0..4 {
+            suffixes = suffixes
+                .iter()
+                .flat_map(|start| pieces.map(|piece| format!("{start}{piece}")))
+                .collect();
+        }
+
+        for suffix in suffixes {
+            let mut url = base.clone();
+            let appended = append_path(&mut url, &suffix).map(|()| url);
+            let rendered = parse_rendered(&format!("{base}/{suffix}"), &base);
+            for url in appended.into_iter().chain(rendered) {
+                let sent = Url::parse(url.as_str()).unwrap();
+                assert!(sent.path().starts_with("/team/inbox"), "{suffix:?}");
+            }
+        }
+        assert!(append_path(&mut base.clone(), "/a/.\t./b").is_err());
+        assert!(append_path(&mut base.clone(), "/a..b/.c").is_ok());
+    }
 }

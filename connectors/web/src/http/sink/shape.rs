@@ -16,8 +16,8 @@ use super::{
     route_config::HttpRoute,
 };
 use crate::http::escape::{
-    UnfitValue, append_path, check_length, check_segments, header_value, is_transport_header,
-    parse_method, push_url_value,
+    UnfitValue, append_path, check_length, header_value, is_transport_header, parse_method,
+    parse_rendered, push_url_value,
 };
 
 /// The prefix of the metadata in which a `webhook` source stores a request's headers.
@@ -208,15 +208,7 @@ impl RequestShape {
 
         let mut url = match &self.url_template {
             None => self.url.clone(),
-            Some(template) => {
-                let text = render(template)?;
-                check_segments(&text)?;
-                // I10: validation has ruled out another host, and this makes sure of it.
-                Url::parse(&text)
-                    .ok()
-                    .filter(|url| url.origin() == self.url.origin())
-                    .ok_or(UnfitValue::Url)?
-            }
+            Some(template) => parse_rendered(&render(template)?, &self.url)?,
         };
 
         if let Some(path) = &route.path {
