@@ -119,7 +119,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
     PackageRule {
         package: "hermod-alerts",
         directory: "lib/alerts",
-        allowed_dependencies: &["hermod-sdk", "hermod-testkit"],
+        allowed_dependencies: &["hermod-connection", "hermod-sdk", "hermod-testkit"],
     },
     PackageRule {
         package: "hermod-history",

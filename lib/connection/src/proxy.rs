@@ -20,6 +20,8 @@ use tokio::net::TcpStream;
 use tower_service::Service;
 use url::Url;
 
+use crate::{access::AuthSettings, web::SecretRedactor};
+
 /// Value of `url` that selects the proxies from the environment.
 const ENVIRONMENT: &str = "environment";
 
@@ -51,6 +53,20 @@ impl ProxySettings {
             username: None,
             password: None,
         }
+    }
+
+    /// Adds the proxy's credentials, which its error pages may quote (I10).
+    #[doc(hidden)]
+    pub fn add_secrets(&self, redactor: &mut SecretRedactor) -> Result<(), ConnectorError> {
+        if let Some(password) = &self.password {
+            let login = AuthSettings::Basic {
+                username: self.username.clone().unwrap_or_default(),
+                password: Some(password.clone()),
+            };
+            redactor.add(password.resolve()?);
+            redactor.add_header_value(&login.header()?);
+        }
+        Ok(())
     }
 
     /// Validates the settings, reporting errors at `pointer`.

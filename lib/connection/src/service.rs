@@ -148,6 +148,9 @@ impl WebAccess {
             headers.add(AUTHORIZATION, &auth.header()?)?;
             headers.credentials.extend(auth.credentials()?);
         }
+        if let Some(proxy) = &self.proxy {
+            proxy.add_secrets(&mut headers.credentials)?;
+        }
         Ok(headers)
     }
 

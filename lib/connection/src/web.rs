@@ -1,11 +1,9 @@
 //! HTTP building blocks shared by connectors: the client, its headers, and size-limited response
 //! bodies.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+mod redaction;
+
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use hermod_sdk::{
@@ -20,87 +18,8 @@ use url::Url;
 
 use super::{content_encoding::decompress, proxy::ProxySelector, resolver::PolicyResolver};
 
-/// Minimum length of a credential. Redacting shorter values would also remove ordinary words.
-const CREDENTIAL_BYTES_MIN: usize = 6;
-
-/// Returns whether a path segment or query value could be a token, and not an ordinary word.
-fn may_be_token(part: &str) -> bool {
-    let is_word = part
-        .bytes()
-        .all(|byte| byte.is_ascii_lowercase() || byte == b'_');
-    part.len() >= if is_word { 16 } else { 8 }
-}
-
-/// Secrets to redact from server responses before they are shown, because some services echo the
-/// request (I10).
-#[derive(Default)]
-pub struct SecretRedactor(Vec<String>, Option<IssuedSecrets>);
-
-/// The most recent tokens that an identity was issued.
-#[derive(Clone, Default)]
-pub(crate) struct IssuedSecrets(Arc<Mutex<VecDeque<String>>>);
-
-impl IssuedSecrets {
-    /// Older tokens have expired or were rejected.
-    const COUNT_MAX: usize = 4;
-
-    pub(crate) fn add(&self, secret: &str) {
-        if secret.len() >= CREDENTIAL_BYTES_MIN {
-            let mut secrets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            secrets.push_front(secret.to_owned());
-            secrets.truncate(Self::COUNT_MAX);
-        }
-    }
-
-    fn current(&self) -> VecDeque<String> {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
-    }
-}
-
-impl SecretRedactor {
-    /// Also redacts the tokens that are issued from now on.
-    pub(crate) fn follow(&mut self, issued: IssuedSecrets) {
-        self.1 = Some(issued);
-    }
-
-    /// Adds more secrets to redact.
-    pub fn extend(&mut self, secrets: impl IntoIterator<Item = String>) {
-        self.0.extend(secrets);
-    }
-
-    /// Adds a secret, unless it is short enough to be an ordinary word.
-    pub fn add(&mut self, secret: String) {
-        if secret.len() >= CREDENTIAL_BYTES_MIN {
-            self.0.push(secret);
-        }
-    }
-
-    /// Adds a URL's path and query, and those of their parts that could be a token.
-    pub fn add_url(&mut self, url: &Url) {
-        let query = url.query().unwrap_or_default();
-        self.add(url.path().to_owned());
-        self.add(query.to_owned());
-
-        let as_sent = url.path().split('/').chain(query.split(['&', '=']));
-        let decoded = url.query_pairs().map(|(_, value)| value.into_owned());
-        let parts = as_sent.map(str::to_owned).chain(decoded);
-        self.extend(parts.filter(|part| may_be_token(part)));
-    }
-
-    /// Replaces all known secrets in `text` with `[redacted]`.
-    pub fn redact(&self, mut text: String) -> String {
-        let issued = self.1.as_ref().map(IssuedSecrets::current);
-        for credential in self.0.iter().chain(issued.iter().flatten()) {
-            if text.contains(credential.as_str()) {
-                text = text.replace(credential.as_str(), "[redacted]");
-            }
-        }
-        text
-    }
-}
+pub(crate) use redaction::IssuedSecrets;
+pub use redaction::SecretRedactor;
 
 /// Headers sent with every request, and the secrets they contain.
 #[derive(Default)]
@@ -118,10 +37,7 @@ impl SensitiveHeaders {
             HeaderValue::from_str(text).map_err(|_| invalid_header_error(name.as_str()))?;
         value.set_sensitive(true);
         self.all.insert(name, value);
-        // In `Bearer TOKEN`, the token must also be redacted when it appears alone.
-        let parts = text.split_whitespace();
-        let parts = parts.filter(|part| part.len() >= CREDENTIAL_BYTES_MIN);
-        self.credentials.extend(parts.map(str::to_owned));
+        self.credentials.add_header_value(text);
         Ok(())
     }
 }

@@ -107,6 +107,9 @@ impl ElasticsearchClient {
             headers.add(AUTHORIZATION, &auth.header()?)?;
             headers.credentials.extend(auth.credentials()?);
         }
+        if let Some(proxy) = &options.proxy {
+            proxy.add_secrets(&mut headers.credentials)?;
+        }
         let urls = options.urls().map_err(internal_error)?;
         let host = urls.first().and_then(Url::host_str).unwrap_or_default();
         let identity = options.identity.as_ref();

@@ -13,6 +13,7 @@ use async_trait::async_trait;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::BytesMut;
 use futures_util::StreamExt as _;
+use hermod_connectors_kit::connection::web::SecretRedactor;
 use http::{
     HeaderValue, Method, StatusCode,
     header::{ACCEPT_ENCODING, RANGE},
@@ -105,6 +106,7 @@ impl HttpService for ObjectStoreTransport {
         self.add_unsigned_headers(&mut request).await?;
         let query = request.uri().query().unwrap_or_default();
         let is_listing = query.contains("list-type=2") || query.contains("comp=list");
+        let secrets = secrets_of(&request);
         let response = self.client.call(request).await?;
         let status = response.status();
         if status.is_success() {
@@ -119,7 +121,7 @@ impl HttpService for ObjectStoreTransport {
             .and_then(|region| region.to_str().ok())
             .map(str::to_owned);
         let (parts, body) = response.into_parts();
-        let text = read_error_body(body).await;
+        let text = secrets.redact(read_error_body(body).await);
         let error_response = ObjectStoreErrorResponse::parse(status, &text, region);
         // The meaning of these statuses depends on the request, so `object_store` interprets them.
         let is_handled_by_library = match status {
@@ -181,6 +183,29 @@ impl ObjectStoreTransport {
         self.invalid_names.add(invalid_names);
         Ok(HttpResponse::from_parts(parts, text.into()))
     }
+}
+
+/// Returns the tokens and signatures of a request, which an error response may echo (I10).
+fn secrets_of(request: &HttpRequest) -> SecretRedactor {
+    let mut secrets = SecretRedactor::default();
+    for name in ["authorization", "x-amz-security-token"] {
+        let value = request
+            .headers()
+            .get(name)
+            .and_then(|value| value.to_str().ok());
+        // What precedes the last word names the scheme, the region and the signed headers.
+        if let Some(word) = value.and_then(|value| value.split_whitespace().last()) {
+            secrets.add(word.trim_start_matches("Signature=").to_owned());
+        }
+    }
+
+    let query = request.uri().query().unwrap_or_default();
+    for (name, value) in url::form_urlencoded::parse(query.as_bytes()) {
+        if name == "sig" {
+            secrets.add(value.into_owned());
+        }
+    }
+    secrets
 }
 
 async fn read_error_body(body: HttpResponseBody) -> String {

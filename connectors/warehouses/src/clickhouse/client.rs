@@ -93,6 +93,9 @@ impl ClickHouseClient {
                 .credentials
                 .add(auth.credentials()?.unwrap_or_default());
         }
+        if let Some(proxy) = &config.proxy {
+            proxy.add_secrets(&mut headers.credentials)?;
+        }
 
         // Plain HTTP must also work on hosts that have no trust store.
         let tls = config.tls.as_ref();

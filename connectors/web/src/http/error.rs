@@ -37,6 +37,7 @@ pub(crate) fn response_error(
         location: location.map(str::to_owned),
         body: body.bytes,
         truncated: body.truncated,
+        secrets: credentials.clone(),
     };
     let Some(error) = response.error(request, RequestProperties::default()) else {
         let message = format!("{request} returned unexpected status {status}");
@@ -52,13 +53,13 @@ pub(crate) fn response_error(
         ErrorKind::Rejected => ErrorKind::ACTION_REQUIRED,
         kind => kind,
     };
-    let redacted = ConnectorError::new(kind, credentials.redact(error.to_string()))
+    let read_error = ConnectorError::new(kind, error.to_string())
         .denied_if(error.is_denied())
         .with_cause(ErrorCause::of(&error).filter(|_| kind != ErrorKind::Throttled))
         .with_request_failure(failure_of_status(status));
     match error.retry_after() {
-        Some(wait) => redacted.with_retry_after(wait),
-        None => redacted,
+        Some(wait) => read_error.with_retry_after(wait),
+        None => read_error,
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use hermod_connectors_kit::{
-    connection::web::display_url,
+    connection::web::{SecretRedactor, display_url},
     http_status::{RETRY_AFTER_MAX, classify_status},
 };
 use hermod_sdk::{ConnectorError, ErrorCause, ErrorKind, Message, RecordOutcome, SinkWriteResult};
@@ -20,7 +20,6 @@ use failure_markers::{failure_in, kind_by_error_code};
 const REASON_CHARS_MAX: usize = 200;
 
 /// A response, read up to a size limit.
-#[derive(Debug)]
 pub(crate) struct HttpResponseSummary {
     pub(crate) status: StatusCode,
     pub(crate) retry_after: Option<Duration>,
@@ -28,6 +27,8 @@ pub(crate) struct HttpResponseSummary {
     pub(crate) body: Bytes,
     /// Whether the body exceeded the limit and was truncated.
     pub(crate) truncated: bool,
+    /// The secrets of the request, which the body may echo (I10).
+    pub(crate) secrets: SecretRedactor,
 }
 
 /// Properties of a request that are specific to its message, so that a rejection says nothing about
@@ -57,8 +58,8 @@ impl HttpResponseSummary {
             message.push_str(&format_redirect(location));
         }
         let detail = match self.json() {
-            Some(document) => server_message(&document),
-            None => first_line(&self.body),
+            Some(document) => server_message(&document, &self.secrets),
+            None => first_line(&self.body, &self.secrets),
         };
         if let Some(detail) = detail {
             message.push_str(": ");
@@ -199,7 +200,8 @@ impl HttpResponseSummary {
                 after: self.retry_after,
             };
         };
-        let detail = server_message(item).or_else(|| server_message(only_field(item)?));
+        let detail = server_message(item, &self.secrets)
+            .or_else(|| server_message(only_field(item)?, &self.secrets));
         let mut reason = format!("the result for this message is {status}");
         if let Some(detail) = detail {
             reason.push_str(": ");
@@ -223,13 +225,14 @@ impl HttpResponseSummary {
 }
 
 /// Returns the error that a successful response to a read reports in its body.
-pub(crate) fn error_in_body(document: &Value) -> Option<ConnectorError> {
+pub(crate) fn error_in_body(document: &Value, secrets: &SecretRedactor) -> Option<ConnectorError> {
     let (kind, _) = failure_in(document.as_object()?, 0)?;
     let kind = match kind {
         ErrorKind::Rejected => ErrorKind::ACTION_REQUIRED,
         kind => kind,
     };
-    let detail = server_message(document).map_or_else(String::new, |detail| format!(": {detail}"));
+    let detail =
+        server_message(document, secrets).map_or_else(String::new, |detail| format!(": {detail}"));
     let message = format!("the response reports a failure{detail}");
     Some(ConnectorError::new(kind, message))
 }
@@ -280,7 +283,7 @@ fn only_field(item: &Value) -> Option<&Value> {
 }
 
 /// Extracts the server's error message from one of the commonly used fields.
-pub(crate) fn server_message(document: &Value) -> Option<String> {
+pub(crate) fn server_message(document: &Value, secrets: &SecretRedactor) -> Option<String> {
     let pointers = [
         "/error/message",
         "/error/reason",
@@ -300,24 +303,21 @@ pub(crate) fn server_message(document: &Value) -> Option<String> {
     let text = pointers
         .iter()
         .find_map(|pointer| document.pointer(pointer)?.as_str())?;
-    sanitize_reason(text)
+    quote(text, secrets)
 }
 
 /// Returns the first line of a plain-text response. HTML pages are ignored because they say nothing
 /// useful.
-pub(crate) fn first_line(body: &[u8]) -> Option<String> {
+pub(crate) fn first_line(body: &[u8], secrets: &SecretRedactor) -> Option<String> {
     let line = body.trim_ascii().split(|byte| *byte == b'\n').next()?;
     let line = String::from_utf8_lossy(line.trim_ascii_end());
-    sanitize_reason(&line)
+    quote(&line, secrets)
         .filter(|detail| !detail.starts_with('<') && !detail.contains(char::REPLACEMENT_CHARACTER))
 }
 
-fn sanitize_reason(text: &str) -> Option<String> {
-    let detail: String = text
-        .chars()
-        .map(|c| if c.is_control() { ' ' } else { c })
-        .take(REASON_CHARS_MAX)
-        .collect();
+/// I10: the only way for a server's text to get into an error.
+fn quote(text: &str, secrets: &SecretRedactor) -> Option<String> {
+    let detail = secrets.quote(text, REASON_CHARS_MAX);
     (!detail.trim().is_empty()).then_some(detail)
 }
 

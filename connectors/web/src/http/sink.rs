@@ -282,15 +282,7 @@ impl HttpSink {
             (None, _) => response.detect_outcomes(sent),
         };
 
-        result
-            .map(|result| self.redact_outcomes(head, result))
-            .map_err(|error| {
-                let mut redacted = error.reworded(self.redact(head, error.report()));
-                if let Some(wait) = error.retry_after() {
-                    redacted = redacted.with_retry_after(wait);
-                }
-                redacted.with_request_failure(failure_of_status(response.status))
-            })
+        result.map_err(|error| error.with_request_failure(failure_of_status(response.status)))
     }
 
     /// Sends one request and reads the response up to a size limit.
@@ -362,6 +354,7 @@ impl HttpSink {
                 .map(str::to_owned),
             body: bytes,
             truncated,
+            secrets: self.secrets_of(head),
         })
     }
 
@@ -385,32 +378,12 @@ impl HttpSink {
         }
     }
 
-    /// Redacts a request's credentials, path and query, because some services echo them (I10).
-    fn redact(&self, head: &RequestHead, text: String) -> String {
-        let mut own = SecretRedactor::default();
-        own.add_url(&head.url);
-        let configured = head.headers.values().filter(|value| value.is_sensitive());
-        for word in configured
-            .filter_map(|value| value.to_str().ok())
-            .flat_map(str::split_whitespace)
-        {
-            own.add(word.to_owned());
-        }
-        self.credentials.redact(own.redact(text))
-    }
-
-    fn redact_outcomes(&self, head: &RequestHead, result: SinkWriteResult) -> SinkWriteResult {
-        let SinkWriteResult::Each(mut outcomes) = result else {
-            return result;
-        };
-        for outcome in &mut outcomes {
-            if let RecordOutcome::Rejected { reason } | RecordOutcome::Retry { reason, .. } =
-                outcome
-            {
-                *reason = self.redact(head, std::mem::take(reason));
-            }
-        }
-        SinkWriteResult::Each(outcomes)
+    /// Returns a request's credentials, path, query and headers, which a service may echo (I10).
+    fn secrets_of(&self, head: &RequestHead) -> SecretRedactor {
+        let mut secrets = self.credentials.clone();
+        secrets.add_url(&head.url);
+        secrets.add_headers(&head.headers);
+        secrets
     }
 }
 

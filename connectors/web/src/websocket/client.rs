@@ -31,7 +31,7 @@ pub(crate) struct WebSocketClientConnection {
     stream: WebSocketStream<Box<dyn WebStream>>,
     endpoint: String,
     heartbeat: Duration,
-    credentials: SecretRedactor,
+    pub(super) credentials: SecretRedactor,
     /// What was wrong with the incoming message that ended the connection, if one did.
     pub(crate) unreadable: Option<String>,
 }

@@ -117,7 +117,8 @@ impl WebSocketSink {
                 ConnectorError::new(ErrorKind::Unavailable, message)
                     .with_remedy("remove `require_ack` if the server does not send replies")
             })??;
-            let outcome = outcome_from_reply(&reply.into_data(), &record.message);
+            let outcome =
+                outcome_from_reply(&reply.into_data(), &record.message, &connection.credentials);
             let is_written = outcome == RecordOutcome::Written;
             outcomes.push(outcome);
             if !is_written {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_connection::web::{LimitedBody, SecretRedactor};
 use hermod_sdk::cause_of_request;
 use reqwest::{Client, RequestBuilder, redirect::Policy};
 use rustls::{ClientConfig, crypto::ring};
@@ -25,6 +26,9 @@ const TELEGRAM_MAX_CHARS: usize = 4_000;
 
 /// Maximum number of response body characters quoted in an error.
 const MAX_RESPONSE_CHARS: usize = 200;
+
+/// Maximum number of response bytes to read (I9).
+const MAX_RESPONSE_BYTES: usize = 16 << 10;
 
 /// Builds an HTTP client that uses the system certificate store and does not follow redirects.
 ///
@@ -93,7 +97,9 @@ pub(super) async fn send(
         ),
     };
     let request = http.post(url).header("content-type", "application/json");
-    send_request(request.body(body.to_string())).await
+    let mut secrets = SecretRedactor::default();
+    secrets.add_header_value(&settings.string("telegram_token").unwrap_or_default());
+    send_request(request.body(body.to_string()), secrets).await
 }
 
 /// Builds the JSON payload for the generic webhook channel.
@@ -109,22 +115,24 @@ fn webhook_payload(notification: &AlertNotification, base_url: Option<String>) -
     })
 }
 
-async fn send_request(request: RequestBuilder) -> Result<(), String> {
+async fn send_request(request: RequestBuilder, mut secrets: SecretRedactor) -> Result<(), String> {
     // I10: the URL may be a secret.
     let describe_error = |error: reqwest::Error| cause_of_request(&error.without_url());
-    let mut response = request.send().await.map_err(describe_error)?;
+    let (http, request) = request.build_split();
+    let request = request.map_err(describe_error)?;
+    secrets.add_url(request.url());
+    secrets.add_headers(request.headers());
+
+    let mut response = http.execute(request).await.map_err(describe_error)?;
     let status = response.status();
     if status.is_success() {
         return Ok(());
     }
-    // I9: only the start of the body is read.
-    let mut body = Vec::new();
-    while body.len() < 4 * MAX_RESPONSE_CHARS
-        && let Ok(Some(chunk)) = response.chunk().await
-    {
-        body.extend_from_slice(&chunk);
-    }
-    let body = String::from_utf8_lossy(&body);
-    let body = truncate(body.replace(['\n', '\r'], " "), MAX_RESPONSE_CHARS);
+
+    let bytes = LimitedBody::read(&mut response, MAX_RESPONSE_BYTES)
+        .await
+        .map(|body| body.bytes)
+        .unwrap_or_default();
+    let body = secrets.quote(&String::from_utf8_lossy(&bytes), MAX_RESPONSE_CHARS);
     Err(format!("the server responded with {status}: {body}"))
 }

@@ -114,14 +114,13 @@ pub(super) async fn request_token(
     let mut redactor = SecretRedactor::default();
     for secret in secrets {
         redactor.add((*secret).to_owned());
-        redactor.add(byte_serialize(secret.as_bytes()).collect());
     }
     for detail in ["error", "error_description"]
         .iter()
         .filter_map(|key| document[key].as_str())
     {
         message.push_str(": ");
-        message.extend(redactor.redact(detail.to_owned()).chars().take(300));
+        message.push_str(&redactor.quote(detail, 300));
     }
     Err(ConnectorError::new(ErrorKind::ACTION_REQUIRED, message)
         .denied_if(matches!(status.as_u16(), 400 | 401 | 403))

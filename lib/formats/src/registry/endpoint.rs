@@ -81,11 +81,18 @@ impl RegistryEndpoint {
     }
 }
 
+#[derive(Clone)]
+struct RegistryConnection {
+    client: Client,
+    authenticator: RequestAuthenticator,
+    secrets: SecretRedactor,
+}
+
 /// Sends requests to a registry.
 pub(super) struct RegistryTransport {
     pub(super) endpoint: RegistryEndpoint,
     /// Created on first use, because loading certificates can fail.
-    client: Mutex<Option<(Client, RequestAuthenticator)>>,
+    client: Mutex<Option<RegistryConnection>>,
 }
 
 impl RegistryTransport {
@@ -104,7 +111,7 @@ impl RegistryTransport {
         body: Option<&Value>,
     ) -> Result<Option<T>, ConnectorError> {
         let base = &self.endpoint.url;
-        let (status, bytes) = self.exchange(path, body).await?;
+        let (status, bytes, secrets) = self.exchange(path, body).await?;
         let unexpected = || {
             let message = format!(
                 "unexpected response ({status}) from `{base}`; check that it is a schema registry"
@@ -130,28 +137,28 @@ impl RegistryTransport {
             // Nothing can be written until an operator fixes this.
             _ => ErrorKind::Internal,
         };
-        let mut redactor = SecretRedactor::default();
-        if let Some(Ok(password)) = self.endpoint.password.as_ref().map(Secret::resolve) {
-            redactor.add(password);
-        }
-        let reason = redactor.redact(error["message"].as_str().unwrap_or_default().to_owned());
-        let reason: String = reason.chars().take(300).collect();
+        let reason = secrets.quote(error["message"].as_str().unwrap_or_default(), 300);
         let message =
             format!("the schema registry at `{base}` rejected the request: {status} {reason}");
         Err(ConnectorError::new(kind, message.trim_end()).denied())
     }
 
+    /// Returns the response's status and body, and the secrets that it may echo.
     async fn exchange(
         &self,
         path: &[&str],
         body: Option<&Value>,
-    ) -> Result<(StatusCode, bytes::Bytes), ConnectorError> {
+    ) -> Result<(StatusCode, bytes::Bytes, SecretRedactor), ConnectorError> {
         let endpoint = &self.endpoint;
         let mut url = endpoint.url.clone();
         if let Ok(mut segments) = url.path_segments_mut() {
             segments.pop_if_empty().extend(path);
         }
-        let (client, authenticator) = self.client()?;
+        let RegistryConnection {
+            client,
+            authenticator,
+            mut secrets,
+        } = self.client()?;
         let mut request = match body {
             Some(body) => client
                 .post(url)
@@ -162,10 +169,11 @@ impl RegistryTransport {
         if let Some(username) = endpoint.username.clone() {
             // Resolved for each request, so that a rotated password applies at once.
             let password = endpoint.password.clone();
-            request = request.header(
-                AUTHORIZATION,
-                AuthSettings::Basic { username, password }.header()?,
-            );
+            let auth = AuthSettings::Basic { username, password };
+            let header = auth.header()?;
+            secrets.add(auth.credentials()?.unwrap_or_default());
+            secrets.add_header_value(&header);
+            request = request.header(AUTHORIZATION, header);
         }
         if let Some(IdentitySettings::OAuth2(oauth)) = &endpoint.identity {
             for (extension, header) in EXTENSION_HEADERS {
@@ -182,10 +190,10 @@ impl RegistryTransport {
         let body = LimitedBody::read(&mut response, RESPONSE_BYTES_MAX)
             .await
             .map_err(unreachable)?;
-        Ok((response.status(), body.bytes))
+        Ok((response.status(), body.bytes, secrets))
     }
 
-    fn client(&self) -> Result<(Client, RequestAuthenticator), ConnectorError> {
+    fn client(&self) -> Result<RegistryConnection, ConnectorError> {
         let mut slot = self.client.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(client) = &*slot {
             return Ok(client.clone());
@@ -197,6 +205,11 @@ impl RegistryTransport {
         let (url, mut headers) = (&self.endpoint.url, access.headers()?);
         let authenticator = access.authenticator(url, &mut headers);
         let client = access.client(url, headers.all, Some(TIMEOUT))?;
-        Ok(slot.insert((client, authenticator)).clone())
+        let connection = RegistryConnection {
+            client,
+            authenticator,
+            secrets: headers.credentials,
+        };
+        Ok(slot.insert(connection).clone())
     }
 }

@@ -8,8 +8,9 @@ use bytes::Bytes;
 use hermod_connection::{
     compression::RequestCompression,
     tls::{DisabledTlsVersions, build_client_config},
-    web::{LimitedBody, describe_request_error},
+    web::{LimitedBody, SecretRedactor, describe_request_error},
 };
+use hermod_connectors::internal::retry_after;
 use prost::Message as _;
 use rand::RngExt as _;
 use reqwest::{Client, Url};
@@ -59,6 +60,7 @@ struct ExportFailure {
 /// Sends one signal type to a collector.
 pub(super) struct OtlpExporter {
     http: Client,
+    secrets: SecretRedactor,
     url: Url,
     compression: RequestCompression,
     pub(super) resource: OtlpResource,
@@ -82,6 +84,11 @@ impl OtlpExporter {
         } else {
             client::client_config(is_encrypted)?
         };
+
+        let mut secrets = SecretRedactor::default();
+        secrets.add_url(&settings.url);
+        secrets.add_headers(&settings.headers);
+
         let http = Client::builder()
             .user_agent(concat!("hermod/", env!("CARGO_PKG_VERSION")))
             .default_headers(settings.headers)
@@ -92,6 +99,7 @@ impl OtlpExporter {
             .map_err(|error| invalid_setting("otlp_endpoint", error.to_string()))?;
         Ok(Self {
             http,
+            secrets,
             url: settings.url,
             compression: settings.compression,
             resource,
@@ -187,21 +195,11 @@ impl OtlpExporter {
                 .unwrap_or_default();
             format!("the collector responded with {status} {detail}")
         };
-        let retry_after = response
-            .headers()
-            .get("retry-after")
-            .and_then(|value| value.to_str().ok());
         Err(ExportFailure {
-            reason: reason.trim_end().chars().take(400).collect(),
+            reason: self.secrets.quote(reason.trim_end(), 400),
             // A partial success must not be retried.
             is_retryable: matches!(status.as_u16(), 429 | 502..=504),
-            retry_after: retry_after.and_then(|text| match text.parse() {
-                Ok(seconds) => Some(Duration::from_secs(seconds)),
-                Err(_) => httpdate::parse_http_date(text)
-                    .ok()?
-                    .duration_since(SystemTime::now())
-                    .ok(),
-            }),
+            retry_after: retry_after(response.headers(), SystemTime::now()),
         })
     }
 }

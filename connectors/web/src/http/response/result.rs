@@ -10,6 +10,7 @@
 
 use std::time::Duration;
 
+use hermod_connectors_kit::connection::web::SecretRedactor;
 use hermod_sdk::{ConnectorError, ErrorKind, Message, RecordOutcome, SinkWriteResult};
 use reqwest::StatusCode;
 use serde_json::{Map, Value};
@@ -17,7 +18,7 @@ use serde_json::{Map, Value};
 use super::{
     HttpResponseSummary,
     failure_markers::{failure_in, failure_in_text, is_result_name, is_transient_error, status_of},
-    first_line, server_message,
+    first_line, quote, server_message,
 };
 
 /// The name of BigQuery's error array, whose indices are 0-based.
@@ -48,11 +49,15 @@ impl HttpResponseSummary {
                     outcomes.map(|(item, message)| self.outcome_by_result(item, message)),
                 ));
             }
-            if let Some(by_index) = outcomes_from_error_indices(&document, sent.len()) {
+            if let Some(by_index) =
+                outcomes_from_error_indices(&document, sent.len(), &self.secrets)
+            {
                 return Ok(preserve_order(by_index.into_iter()));
             }
-            let overall = detect_failure(&document, sent);
-            if let Some(failure) = overall.or_else(|| find_any_failure(&document, sent)) {
+            let overall = detect_failure(&document, sent, &self.secrets);
+            if let Some(failure) =
+                overall.or_else(|| find_any_failure(&document, sent, &self.secrets))
+            {
                 // Without a status, only an authentication error code yields `Auth`.
                 let is_denied = failure.status.is_none_or(super::is_denial);
                 let error = self.body_failure_error(failure.kind, &failure.reason);
@@ -61,7 +66,7 @@ impl HttpResponseSummary {
         } else if !self.truncated
             && let Some(kind) = failure_in_text(&self.body)
         {
-            let detail = first_line(&self.body);
+            let detail = first_line(&self.body, &self.secrets);
             let detail = detail.unwrap_or_else(|| "the body is an error document".to_owned());
             return Err(self.body_failure_error(kind, &detail));
         }
@@ -100,7 +105,10 @@ impl HttpResponseSummary {
 
     /// Returns the outcome of a message from its individual result.
     pub(crate) fn outcome_by_result(&self, item: &Value, message: &Message) -> RecordOutcome {
-        outcome(detect_failure(item, &[message]), self.retry_after)
+        outcome(
+            detect_failure(item, &[message], &self.secrets),
+            self.retry_after,
+        )
     }
 }
 
@@ -121,16 +129,19 @@ fn outcome(failure: Option<BodyFailure>, retry_after: Option<Duration>) -> Recor
 }
 
 /// Returns the outcome of a single message from a reply that has no status code.
-pub(crate) fn outcome_from_reply(response: &[u8], message: &Message) -> RecordOutcome {
+pub(crate) fn outcome_from_reply(
+    response: &[u8],
+    message: &Message,
+    secrets: &SecretRedactor,
+) -> RecordOutcome {
     let sent = [message];
     let failure = match serde_json::from_slice(response) {
-        Ok(document) => {
-            detect_failure(&document, &sent).or_else(|| find_any_failure(&document, &sent))
-        }
+        Ok(document) => detect_failure(&document, &sent, secrets)
+            .or_else(|| find_any_failure(&document, &sent, secrets)),
         Err(_) => failure_in_text(response).map(|kind| BodyFailure {
             kind,
             status: None,
-            reason: first_line(response)
+            reason: first_line(response, secrets)
                 .unwrap_or_else(|| "the reply is an error document".to_owned()),
         }),
     };
@@ -195,13 +206,17 @@ fn is_result(item: &Value) -> bool {
 }
 
 /// Returns the first failure in a result array that does not map one-to-one to the messages.
-fn find_any_failure(document: &Value, sent: &[&Message]) -> Option<BodyFailure> {
+fn find_any_failure(
+    document: &Value,
+    sent: &[&Message],
+    secrets: &SecretRedactor,
+) -> Option<BodyFailure> {
     let top_level = document.as_array().into_iter();
     let fields = document.as_object().into_iter().flat_map(Map::values);
     let mut items = top_level
         .chain(fields.filter_map(Value::as_array))
         .flatten();
-    items.find_map(|item| detect_failure(item, sent))
+    items.find_map(|item| detect_failure(item, sent, secrets))
 }
 
 /// Returns the fields of a result: `{"status": 201}`, or `{"index": {"status": 201}}`.
@@ -221,7 +236,11 @@ fn result_fields(item: &Value) -> Option<&Map<String, Value>> {
 ///
 /// Indices are 0-based for some services and 1-based for others, so the array is used only if its
 /// base is unambiguous.
-fn outcomes_from_error_indices(document: &Value, count: usize) -> Option<Vec<RecordOutcome>> {
+fn outcomes_from_error_indices(
+    document: &Value,
+    count: usize,
+    secrets: &SecretRedactor,
+) -> Option<Vec<RecordOutcome>> {
     let fields = document.as_object()?;
     let mut lists = fields
         .iter()
@@ -242,7 +261,7 @@ fn outcomes_from_error_indices(document: &Value, count: usize) -> Option<Vec<Rec
     };
     let mut outcomes = vec![RecordOutcome::Written; count];
     for (index, error) in indices.iter().zip(errors) {
-        let detail = error_message(error).unwrap_or_else(|| "no reason given".to_owned());
+        let detail = error_message(error, secrets).unwrap_or_else(|| "no reason given".to_owned());
         let reason = format!("the response reports an error for this message: {detail}");
         outcomes[index - base] = if is_transient_error(error) {
             let after = None;
@@ -255,7 +274,11 @@ fn outcomes_from_error_indices(document: &Value, count: usize) -> Option<Vec<Rec
 }
 
 /// Returns the failure that a result or a response body reports.
-fn detect_failure(document: &Value, sent: &[&Message]) -> Option<BodyFailure> {
+fn detect_failure(
+    document: &Value,
+    sent: &[&Message],
+    secrets: &SecretRedactor,
+) -> Option<BodyFailure> {
     let fields = result_fields(document)?;
     let (kind, status) = failure_in(fields, sent.len())?;
     if sent.iter().any(|message| echoes_message(fields, message)) {
@@ -265,8 +288,8 @@ fn detect_failure(document: &Value, sent: &[&Message]) -> Option<BodyFailure> {
         Some(status) => format!("the result is {status}"),
         None => "the result is an error".to_owned(),
     };
-    if let Some(detail) =
-        error_message(document).or_else(|| error_message(&Value::Object(fields.clone())))
+    if let Some(detail) = error_message(document, secrets)
+        .or_else(|| error_message(&Value::Object(fields.clone()), secrets))
     {
         reason.push_str(": ");
         reason.push_str(&detail);
@@ -279,12 +302,12 @@ fn detect_failure(document: &Value, sent: &[&Message]) -> Option<BodyFailure> {
 }
 
 /// Returns an error's message, or that of the first element in one of its arrays.
-fn error_message(error: &Value) -> Option<String> {
+fn error_message(error: &Value, secrets: &SecretRedactor) -> Option<String> {
     let fields = error.as_object().into_iter().flat_map(Map::values);
     let mut first_elements = fields.filter_map(|value| value.get(0));
-    server_message(error).or_else(|| {
+    server_message(error, secrets).or_else(|| {
         first_elements.find_map(|element| {
-            server_message(element).or_else(|| element.as_str().map(str::to_owned))
+            server_message(element, secrets).or_else(|| quote(element.as_str()?, secrets))
         })
     })
 }

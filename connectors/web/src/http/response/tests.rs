@@ -11,6 +11,7 @@ fn response(status: u16, body: &'static str) -> HttpResponseSummary {
         location: None,
         body: Bytes::from_static(body.as_bytes()),
         truncated: false,
+        secrets: SecretRedactor::default(),
     }
 }
 

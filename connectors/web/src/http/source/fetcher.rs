@@ -35,8 +35,8 @@ pub(super) trait PageService: Send + Sync {
     /// Reads the credentials again, in case they were rotated.
     fn reload_credentials(&mut self, _config: &HttpSourceConfig) {}
 
-    fn redact(&self, text: String) -> String {
-        text
+    fn credentials(&self) -> SecretRedactor {
+        SecretRedactor::default()
     }
 }
 
@@ -57,8 +57,8 @@ impl PageService for PageClient {
         }
     }
 
-    fn redact(&self, text: String) -> String {
-        self.credentials.redact(text)
+    fn credentials(&self) -> SecretRedactor {
+        self.credentials.clone()
     }
 }
 
@@ -148,9 +148,10 @@ impl PageFetcher {
         place: PagePlace,
         validators: Option<&CacheValidators>,
     ) -> Result<Option<FetchedPage>, PageFailure> {
+        let secrets = self.secrets_of(request);
         let requested_at = Instant::now();
         let result = match self.service.request(request, validators).await {
-            Ok(Some(response)) => self.inspect(response, requested_at, place),
+            Ok(Some(response)) => self.inspect(response, requested_at, place, &secrets),
             Ok(None) if validators.is_some() => return Ok(None),
             Ok(None) => {
                 let message = "the service returned 304 Not Modified for an unconditional request";
@@ -167,12 +168,8 @@ impl PageFetcher {
         };
 
         let mut result = result.or_else(|failure| self.check_past_end(failure, place));
-        match &mut result {
-            Ok(fetched) => {
-                let reported = fetched.reported_failure.take();
-                fetched.reported_failure = reported.map(|text| self.redact_in(request, text));
-            }
-            Err(failure) => self.prepare_retry(request, failure),
+        if let Err(failure) = &mut result {
+            self.prepare_retry(&secrets, failure);
         }
         result.map(Some)
     }
@@ -199,7 +196,7 @@ impl PageFetcher {
 
     /// Removes credentials from a text.
     pub(super) fn redact(&self, text: String) -> String {
-        self.service.redact(text)
+        self.service.credentials().redact(text)
     }
 
     fn inspect(
@@ -207,6 +204,7 @@ impl PageFetcher {
         response: PageResponse,
         requested_at: Instant,
         place: PagePlace,
+        secrets: &SecretRedactor,
     ) -> Result<FetchedPage, PageFailure> {
         let wait = retry_after(&response.headers, SystemTime::now());
         let with_wait = |error: ConnectorError| match wait {
@@ -214,8 +212,8 @@ impl PageFetcher {
             None => error,
         };
 
-        let page = records::parse_page(&self.config, &response.body).map_err(with_wait)?;
-        let reported = error_in_body(&page.document);
+        let page = records::parse_page(&self.config, &response.body, secrets).map_err(with_wait)?;
+        let reported = error_in_body(&page.document, secrets);
         if self.is_array && !page.document.is_array() {
             let message = "expected an array of records, as in earlier responses";
             let unlike = || ConnectorError::new(ErrorKind::ACTION_REQUIRED, message);
@@ -330,9 +328,9 @@ impl PageFetcher {
         usual.extend(traits.into_iter().take(TRAITS_MAX));
     }
 
-    fn prepare_retry(&mut self, request: &PageRequest, failure: &mut PageFailure) {
+    fn prepare_retry(&mut self, secrets: &SecretRedactor, failure: &mut PageFailure) {
         let error = &failure.error;
-        let report = self.redact_in(request, error.report());
+        let report = secrets.redact(error.report());
         if report != error.report() {
             let reworded = error.reworded(report);
             failure.error = match error.retry_after() {
@@ -347,13 +345,13 @@ impl PageFetcher {
     }
 
     /// I10: a service may quote the request's path, query or token in its error.
-    fn redact_in(&self, request: &PageRequest, text: String) -> String {
-        let mut redactor = SecretRedactor::default();
-        redactor.add_url(&request.url);
+    fn secrets_of(&self, request: &PageRequest) -> SecretRedactor {
+        let mut secrets = self.service.credentials();
+        request.add_secrets(&mut secrets);
         for (_, value) in request.values_unlike(&self.base_request) {
-            redactor.add(value);
+            secrets.add(value);
         }
-        self.redact(redactor.redact(text))
+        secrets
     }
 }
 

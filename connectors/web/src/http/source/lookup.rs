@@ -9,7 +9,6 @@ use std::sync::{
 
 use async_trait::async_trait;
 use futures_util::{StreamExt as _, TryStreamExt as _};
-use hermod_connectors_kit::connection::web::SecretRedactor;
 use hermod_sdk::{
     ConfigProblems, ConnectorError, ErrorKind, Lookup, LookupQuery, LookupResult, get_path,
     parse_json,
@@ -122,7 +121,6 @@ impl HttpLookup {
         if let Some(StatusCode::NOT_FOUND | StatusCode::GONE | StatusCode::NO_CONTENT) = status {
             return Ok(LookupResult::Nothing);
         }
-        let error = redact_key(&error, &page);
         if is_bad_request && self.has_succeeded.load(Relaxed) {
             return Ok(LookupResult::Refused(error.report()));
         }
@@ -167,18 +165,6 @@ impl HttpLookup {
             }),
             Some(record) => Ok(LookupResult::Found(record.clone())),
         }
-    }
-}
-
-/// Removes the message's key from an error that echoes the request's URL.
-fn redact_key(error: &ConnectorError, request: &PageRequest) -> ConnectorError {
-    let mut redactor = SecretRedactor::default();
-    redactor.add_url(&request.url);
-
-    let redacted = error.reworded(redactor.redact(error.report()));
-    match error.retry_after() {
-        Some(wait) => redacted.with_retry_after(wait),
-        None => redacted,
     }
 }
 

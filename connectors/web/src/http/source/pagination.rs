@@ -371,6 +371,7 @@ pub(super) fn follow(request: &PageRequest, link_url: &str) -> Result<PageReques
 
 #[cfg(test)]
 mod tests {
+    use hermod_connectors_kit::connection::web::SecretRedactor;
     use serde_json::{Value, json};
 
     use super::*;
@@ -458,7 +459,11 @@ mod tests {
 
         let mut queries = Vec::new();
         for response in responses {
-            let mut page = parse_page(&config, &response.to_string().into())?;
+            let mut page = parse_page(
+                &config,
+                &response.to_string().into(),
+                &SecretRedactor::default(),
+            )?;
             if let Some(next) = paginator.next_request(&request, &HeaderMap::new(), &mut page)? {
                 queries.push(next.url.query().unwrap().to_owned());
                 request = next;

@@ -1,6 +1,7 @@
 //! Parses the records in a response body.
 
 use bytes::Bytes;
+use hermod_connectors_kit::connection::web::SecretRedactor;
 use hermod_sdk::{ConnectorError, ErrorKind, Payload, fingerprint, get_path, parse_json};
 use serde_json::Value;
 
@@ -42,6 +43,7 @@ pub(crate) struct RecordPage {
 pub(crate) fn parse_page(
     config: &HttpSourceConfig,
     body: &Bytes,
+    secrets: &SecretRedactor,
 ) -> Result<RecordPage, ConnectorError> {
     let page_of = |records| RecordPage {
         records,
@@ -71,7 +73,7 @@ pub(crate) fn parse_page(
         }
         HttpFormat::Json => {
             let document = parse_json(body).map_err(|error| invalid_json_error(body, &error))?;
-            let records = match record_array(config, &document)? {
+            let records = match record_array(config, &document, secrets)? {
                 Some(items) => {
                     let results = items.iter().map(|item| {
                         let text = Bytes::from(item.to_string());
@@ -90,13 +92,14 @@ pub(crate) fn parse_page(
 fn record_array<'a>(
     config: &HttpSourceConfig,
     document: &'a Value,
+    secrets: &SecretRedactor,
 ) -> Result<Option<&'a [Value]>, ConnectorError> {
     let Some(path) = &config.data_path else {
         return Ok(document.as_array().map(Vec::as_slice));
     };
     let found = get_path(document, path);
     if found.is_none_or(Value::is_null)
-        && let Some(error) = error_in_body(document)
+        && let Some(error) = error_in_body(document, secrets)
     {
         return Err(error);
     }
@@ -257,7 +260,11 @@ mod tests {
             .unwrap()
             .extend(config.as_object().unwrap().clone());
         let config = serde_json::from_value(merged).unwrap();
-        let page = parse_page(&config, &Bytes::from(body.to_owned()))?;
+        let page = parse_page(
+            &config,
+            &Bytes::from(body.to_owned()),
+            &SecretRedactor::default(),
+        )?;
         let text =
             |record: &PolledRecord| String::from_utf8_lossy(&record.payload.bytes()).into_owned();
         Ok(page.records.iter().map(text).collect())
@@ -293,7 +300,13 @@ mod tests {
         let config = json!({"url": "http://a", "format": "ndjson", "id": "id"});
         let config = serde_json::from_value(config).unwrap();
         let unreadable = |body: &'static [u8]| {
-            let records = parse_page(&config, &Bytes::from_static(body)).ok()?.records;
+            let records = parse_page(
+                &config,
+                &Bytes::from_static(body),
+                &SecretRedactor::default(),
+            )
+            .ok()?
+            .records;
             Some(
                 records
                     .iter()

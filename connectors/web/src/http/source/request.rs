@@ -80,6 +80,14 @@ impl PageRequest {
         values
     }
 
+    /// Adds whatever could be a token in the URL or the body (I10).
+    pub(super) fn add_secrets(&self, secrets: &mut SecretRedactor) {
+        secrets.add_url(&self.url);
+        for (_, value) in self.values() {
+            secrets.add_possible_token(&value);
+        }
+    }
+
     /// Returns a fingerprint of the request.
     pub(crate) fn fingerprint(&self) -> u64 {
         hermod_sdk::fingerprint(format!("{}\n{}", self.url, self.body).as_bytes())
@@ -229,6 +237,9 @@ impl PageClient {
         headers: HeaderMap,
         page_request: &PageRequest,
     ) -> Result<Option<PageResponse>, PageRequestError> {
+        let mut secrets = self.credentials.clone();
+        secrets.add_headers(&headers);
+
         let method = method.unwrap_or_else(|| self.method.clone());
         let mut request = self
             .client
@@ -249,9 +260,10 @@ impl PageClient {
         let body = body.map_err(to_error)?;
         let headers = response.headers().clone();
         if classify_status(status).is_some() {
+            page_request.add_secrets(&mut secrets);
             let request = format!("`{method} {}`", display_url(&page_request.url));
             return Err(PageRequestError {
-                error: response_error(&request, status, &headers, body, &self.credentials),
+                error: response_error(&request, status, &headers, body, &secrets),
                 status: Some(status),
             });
         }
