@@ -1,6 +1,6 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model sql-equivalence lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
+.PHONY: record-release help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model sql-equivalence lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
 
 CARGO ?= cargo
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
@@ -75,6 +75,10 @@ outside: ## Builds external programs and runs `cargo install` against HEAD with 
 	@scripts/servers test
 	@CARGO=$(CARGO) scripts/outside
 
+record-release: debug ## Records the behavior, data and API of the checked-out commit as a release
+	@scripts/servers test-postgres test-tools
+	tests/released/make $(TARGET)/debug/hermod $$(git rev-parse HEAD | cut -c1-7)
+
 mixed-cluster: ## Builds each release from the git history and performs a rolling upgrade from it under load
 	@scripts/servers test
 	@set -e; for release in tests/released/*/; do tests/released/build $$(basename $$release); done
@@ -134,8 +138,9 @@ packaging: debug ## Validates packaging/ with each target system's own tools (De
 
 PYTHON_SOURCES = scripts/checks lib/testkit/src/clickhouse tests/public_api tests/values lib/workspace-hack
 lint-python: ## Lints and type-checks the test runner and the generators
-	"$$(scripts/pypi ruff)" check --no-cache $(PYTHON_SOURCES)
+	"$$(scripts/pypi ruff)" check --no-cache $(PYTHON_SOURCES) tests/behavior
 	"$$(scripts/pypi mypy)" --strict --cache-dir=/dev/null $(PYTHON_SOURCES)
+	"$$(scripts/pypi mypy)" --strict --cache-dir=/dev/null tests/behavior
 
 licences: licenses
 licenses: ## Checks dependencies for licenses, banned crates and advisories

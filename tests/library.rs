@@ -58,7 +58,9 @@ fn programs_for_every_release_compile_and_run() {
     let releases_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
     let entries = fs::read_dir(releases_dir).unwrap();
     let releases = entries.map(|entry| entry.unwrap().path());
-    let releases: Vec<_> = releases.filter(|path| path.is_dir()).collect();
+    let releases: Vec<_> = releases
+        .filter(|path| path.join("program.rs").exists())
+        .collect();
     assert!(!releases.is_empty());
     for release in releases {
         let directory = tempfile::tempdir().unwrap();

@@ -41,6 +41,7 @@ TESTED_ELSEWHERE = {
     "connectors/warehouses": ("connectors", "clickhouse registry"),
     "connectors/web": ("connectors", "http http_source registry sse websocket"),
     "docs": ("node", "reference"),
+    "tests/behavior": ("node", "released"),
     "tests/released": ("node", "released"),
     "tests/values": ("node", "values"),
 }

@@ -4,35 +4,26 @@
 //! released types, every exhaustive struct and enum can still be matched, every trait can still be
 //! implemented, and every type keeps its trait implementations.
 
-#[allow(
+#![allow(
     warnings,
     clippy::all,
     clippy::pedantic,
     clippy::let_underscore_must_use,
     reason = "generated code that is never run"
 )]
+
 mod f3fb254 {
     include!("releases/f3fb254.rs");
 }
 
-#[allow(
-    warnings,
-    clippy::all,
-    clippy::pedantic,
-    clippy::let_underscore_must_use,
-    reason = "generated code that is never run"
-)]
 mod release_333a044 {
     include!("releases/333a044.rs");
 }
 
-#[allow(
-    warnings,
-    clippy::all,
-    clippy::pedantic,
-    clippy::let_underscore_must_use,
-    reason = "generated code that is never run"
-)]
 mod release_1c3eaaa {
     include!("releases/1c3eaaa.rs");
+}
+
+mod release_24de0bc {
+    include!("releases/24de0bc.rs");
 }

@@ -1,11 +1,7 @@
 #!/usr/bin/env python3
 """Records the public API of a release as Rust code that only compiles while that API is intact.
 
-In a checkout of the release:
-
-    RUSTC_BOOTSTRAP=1 RUSTDOCFLAGS='-Z unstable-options --output-format json' \\
-        cargo doc --workspace --exclude hermod-node --lib --all-features --no-deps
-    tests/public_api/record.py target/doc/hermod*.json > tests/public_api/releases/COMMIT.rs
+`tests/released/make` calls it with the JSON that rustdoc writes for each crate.
 
 The crates of the connector families are internal. Only what `hermod_connectors` re-exports from
 them is recorded, under that path.
@@ -118,7 +114,9 @@ def implementation(printer: Printer, impl: Json) -> Iterator[str]:
         if trait and trait["path"].endswith("Deserialize") and len(impl["generics"]["params"]) == 1:
             yield f"fn f() where {own}: serde::de::DeserializeOwned {{}}"
         elif trait and not impl["generics"]["params"]:
-            yield f"fn f() where {own}: {printer.path(trait)} {{}}"
+            # A `where` clause cannot elide the lifetime in `From<&T>`.
+            bound = printer.path(trait).replace("<& ", "<&'static ")
+            yield f"fn f() where {own}: {bound} {{}}"
     except UnknownItem:
         # A trait that other crates cannot name is no part of the API.
         return

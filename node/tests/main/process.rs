@@ -14,10 +14,15 @@ use serde_json::Value;
 /// Path of the built binary.
 pub(crate) const HERMOD_BINARY: &str = env!("CARGO_BIN_EXE_hermod");
 
+/// Returns the built binary, or that of the release which is being recorded.
+pub(crate) fn binary_under_test() -> PathBuf {
+    std::env::var_os("RELEASED_BINARY").map_or_else(|| HERMOD_BINARY.into(), PathBuf::from)
+}
+
 /// Returns a `hermod` command that runs in `directory`, with all `HERMOD_` variables removed from
 /// its environment.
 pub(crate) fn hermod(directory: &Path) -> Command {
-    command_for(Path::new(HERMOD_BINARY), directory)
+    command_for(&binary_under_test(), directory)
 }
 
 /// Like `hermod`, but for the given binary, such as another version's.

@@ -7,10 +7,12 @@
 //!   messages, 3 dead letters, a fully read source file, a user and an encrypted secret.
 //! - `state.tar.gz`, from the second release on: operator state, an API token and a backup.
 //! - `cluster.tar.gz`, from the third release on: three killed nodes with a cluster buffer.
+//! - `behavior.json`, from the fifth release on: the results of workflows and commands.
 //!
 //! `tests/released/make PROGRAM COMMIT` generates such a directory using that commit's binary.
 //! These directories are never edited.
 
+mod behavior;
 mod clock;
 mod cluster;
 mod public_interface;
