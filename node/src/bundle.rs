@@ -500,7 +500,8 @@ pub(crate) fn read(file: &Path) -> Result<ParsedDocument, Vec<FileFinding>> {
 /// Parses a file as it is written. `-` reads standard input as YAML, which is a superset of JSON.
 pub(crate) fn parse(file: &Path) -> Result<ParsedDocument, FileFinding> {
     let unreadable = |message: String| FileFinding {
-        file: file.to_owned(),
+        // I10: the argument may be a database's URL in place of a file.
+        file: crate::error::hide_passwords(&file.to_string_lossy()).into(),
         line: None,
         pointer: String::new(),
         severity: FileFindingSeverity::Error,

@@ -1,9 +1,13 @@
 //! Command errors and exit statuses, as shown to the user.
 
+mod passwords;
+
 use std::{borrow::Cow, fmt, process::ExitCode};
 
 use hermod_api::ErrorCode;
 use serde_json::{Value, json};
+
+pub(crate) use passwords::hide_passwords;
 
 /// The exit status of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

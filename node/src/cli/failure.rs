@@ -6,7 +6,11 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use hermod_api::ErrorCode;
 use serde_json::json;
 
-use crate::{config::variable, console::output, error::CommandError};
+use crate::{
+    config::variable,
+    console::output,
+    error::{CommandError, hide_passwords},
+};
 
 /// Returns whether the command line has `--output json`. It need not be valid otherwise.
 pub(super) fn is_json_requested() -> bool {
@@ -31,9 +35,9 @@ pub(super) fn report(failure: &CommandError) -> ExitCode {
             "hint": failure.hint(),
             "details": details,
         });
-        output::error_line(document.to_string());
+        output::error_line(hide_passwords(&document.to_string()));
     } else {
-        output::error_line(failure.to_string());
+        output::error_line(hide_passwords(&failure.to_string()));
     }
     failure.exit().into()
 }
@@ -50,10 +54,17 @@ pub(super) fn report_usage(error: &clap::Error) -> ExitCode {
         return report(&failure.with_hint("add `--help` for the command's usage"));
     }
 
-    // There is nowhere to report a failure to print.
-    drop(error.print());
+    let text = error.to_string();
+    let hidden = hide_passwords(&text);
+    if error.use_stderr() && hidden != text {
+        output::error_line(hidden.trim_end());
+    } else {
+        // There is nowhere to report a failure to print.
+        drop(error.print());
+    }
+
     if let Some(hint) = legacy_flag_hint(error).or_else(|| workflow_file_hint(error)) {
-        output::error_line(hint);
+        output::error_line(hide_passwords(&hint));
     }
     ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2))
 }
