@@ -57,6 +57,8 @@ pub(super) struct PlatformState {
     pub(super) history: history_store::NodeHistoryService,
     pub(super) leases: Arc<LeaseKeeper>,
     pub(super) key: OnceLock<StoreKey>,
+    /// Set before `key`, unless a token is configured or required.
+    pub(super) generated_worker_token: OnceLock<String>,
     pub(super) ttl: Duration,
     pub(super) drain_timeout: Duration,
     /// When the node began to shut down.

@@ -247,7 +247,7 @@ impl PlatformNode {
         metadata.open_loopback(&key, name).await;
         if self.context.mode.has_api()
             && let Err(error) =
-                worker_gateway::write_token_file(config, self.directory.path(), &key)
+                worker_gateway::generate_token(&self.context, config, self.directory.path(), &key)
         {
             tracing::warn!(%error, "cannot write the registration token for workers on this host");
         }

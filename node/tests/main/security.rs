@@ -130,3 +130,25 @@ fn messages_do_not_cause_metadata_store_writes() {
     assert!(writes < 100, "{writes} writes for 500 messages");
     platform.node.stop();
 }
+
+#[test]
+fn generated_worker_token_registers_a_worker_and_nothing_else() {
+    let directory = tempfile::tempdir().unwrap();
+    let platform = TestPlatform::start(directory.path(), &[]);
+    let generated = std::fs::read_to_string(directory.path().join("data/worker.token")).unwrap();
+
+    for (token, method, path, status) in [
+        ("", "POST", "/api/workers", 401),
+        ("not the generated token", "POST", "/api/workers", 401),
+        (generated.trim(), "POST", "/api/workers", 201),
+        (generated.trim(), "GET", "/api/workflows", 401),
+    ] {
+        let headers =
+            format!("x-worker-registration-token: {token}\r\ncontent-type: application/json\r\n");
+        let response = crate::http::TestHttpClient::connect(platform.node.address)
+            .unwrap()
+            .request(method, path, &headers, br#"{"id": "w1"}"#)
+            .unwrap();
+        assert_eq!(response.status, status, "{method} {path}");
+    }
+}

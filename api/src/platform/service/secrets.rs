@@ -13,4 +13,10 @@ pub trait SecretService: Send + Sync + 'static {
 
     /// Decrypts a value that was encrypted for `owner`.
     fn decrypt(&self, owner: &ObjectKey, sealed: &Value) -> Result<Value, PlatformError>;
+
+    /// Returns the worker registration token that the node has generated, if it has one. It applies
+    /// unless a token is configured.
+    fn generated_worker_token(&self) -> Option<String> {
+        None
+    }
 }

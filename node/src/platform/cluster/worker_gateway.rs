@@ -52,7 +52,6 @@ pub(crate) struct RemoteWorkerGateway {
     context: Arc<PlatformContext>,
     /// The configured registration token.
     token: Option<Secret>,
-    is_production: bool,
     directory: PathBuf,
     state: OnceLock<GatewayState>,
 }
@@ -78,7 +77,6 @@ impl RemoteWorkerGateway {
         Self {
             context,
             token: config.worker_reg_token.clone(),
-            is_production: config.is_production,
             directory: directory.to_owned(),
             state: OnceLock::new(),
         }
@@ -89,20 +87,13 @@ impl RemoteWorkerGateway {
         if let Some(state) = self.state.get() {
             return Ok(state);
         }
-        let key = self.context.key.get().ok_or("this node is starting")?;
+        self.context.key.get().ok_or("this node is starting")?;
         let token = match &self.token {
             Some(token) => token.resolve().map_err(|error| error.to_string())?,
-            None if self.is_production => {
-                return Err(
-                    "`HERMOD_ENV=production` accepts workers only if HERMOD_WORKER_REG_TOKEN is \
-                     set, and it is not set on this node"
-                        .to_owned(),
-                );
-            }
-            // The file keeps the token that workers use until this node restarts, even if the key
-            // has been rotated since.
-            None => fs::read_to_string(self.directory.join(TOKEN_FILE))
-                .unwrap_or_else(|_| derive_token(key)),
+            None => self.context.generated_worker_token.get().cloned().ok_or(
+                "`HERMOD_ENV=production` accepts workers only if HERMOD_WORKER_REG_TOKEN is set, \
+                 and it is not set on this node",
+            )?,
         };
         let identity = NodeTlsIdentity::from_secret(token.trim().as_bytes(), &self.context.name);
         let identity = identity.map_err(|_| {
@@ -156,14 +147,19 @@ fn derive_token(key: &StoreKey) -> String {
     key.current().mark(PURPOSE)
 }
 
-/// Writes the registration token for local workers to find, unless one is configured.
-pub(crate) fn write_token_file(
+/// Generates the registration token and writes it for local workers to find, unless one is
+/// configured. It stays valid until this node restarts, even if the key is rotated.
+pub(crate) fn generate_token(
+    context: &PlatformContext,
     config: &NodeConfig,
     directory: &Path,
     key: &StoreKey,
 ) -> io::Result<()> {
     if config.worker_reg_token.is_none() && !config.is_production {
-        return write_line(directory, TOKEN_FILE, &derive_token(key));
+        let token = context
+            .generated_worker_token
+            .get_or_init(|| derive_token(key));
+        return write_line(directory, TOKEN_FILE, token);
     }
     match fs::remove_file(directory.join(TOKEN_FILE)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),

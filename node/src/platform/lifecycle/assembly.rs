@@ -75,6 +75,7 @@ pub(in crate::platform) async fn run(
         history: NodeHistoryService::new(directory.path()),
         leases: Arc::new(leases.map_err(startup_error)?),
         key: OnceLock::new(),
+        generated_worker_token: OnceLock::new(),
         ttl,
         drain_timeout: node::delivery_time(config.drain_timeout),
         stopping_since: OnceLock::new(),

@@ -28,6 +28,10 @@ impl SecretService for ApiBackend {
             })?;
         Ok(value)
     }
+
+    fn generated_worker_token(&self) -> Option<String> {
+        self.context.generated_worker_token.get().cloned()
+    }
 }
 
 fn no_key() -> PlatformError {
