@@ -1,6 +1,7 @@
 //! Three-node cluster tests: any node forwards a pushed request to the owner, and the backlog of a
 //! failed node is not lost.
 
+mod alert_rules;
 mod buffer;
 mod buffer_lifecycle;
 mod buffer_operations;

@@ -37,7 +37,7 @@ impl Drop for TmpfsMount {
 }
 
 /// Posts until the log is full and returns the acknowledged bodies.
-fn fill_log(node: &NodeProcess, round: &str) -> BTreeSet<String> {
+pub(crate) fn fill_log(node: &NodeProcess, round: &str) -> BTreeSet<String> {
     let mut acknowledged = BTreeSet::new();
     let padding = "x".repeat(50_000);
     let mut client = TestHttpClient::connect(node.address).unwrap();

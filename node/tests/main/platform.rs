@@ -1,5 +1,6 @@
 //! A node with a metadata store: the API, state after a restart, and access control.
 
+pub(crate) mod alert_rules;
 mod alerting;
 mod backups;
 mod cdc_cleanup;
@@ -113,6 +114,11 @@ impl TestPlatform {
             .unwrap()
     }
 
+    /// Stores a setting that has no value yet.
+    pub(crate) fn set(&self, name: &str, value: &Value) {
+        create_setting(self.node.address, &self.token, name, value);
+    }
+
     /// Imports a bundle, starts its workflow and waits until it is running.
     pub(crate) fn run(&self, bundle: &Value) {
         self.start_bundle(bundle);
@@ -155,6 +161,21 @@ pub(crate) fn call(
     client
         .request(method, path, &headers, body.as_bytes())
         .unwrap()
+}
+
+pub(crate) fn create_setting(address: SocketAddr, token: &str, name: &str, value: &Value) {
+    let path = format!("/api/settings/{name}");
+    let headers = format!(
+        "authorization: Bearer {token}\r\ncontent-type: application/json\r\nif-match: \"0\"\r\n"
+    );
+    let body = json!({"value": value}).to_string();
+    let response = when_store_is_available(|| {
+        TestHttpClient::connect(address)
+            .unwrap()
+            .request("PUT", &path, &headers, body.as_bytes())
+            .unwrap()
+    });
+    assert_eq!(response.status, 200, "{}", text(&response.body));
 }
 
 /// Sends a request once the metadata store has a leader, and returns the response.

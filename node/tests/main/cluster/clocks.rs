@@ -9,7 +9,7 @@ use crate::process::{HERMOD_BINARY, run, text, wait_for};
 
 impl NodeProcessCluster {
     /// Restarts a node under libfaketime, with its system clock at an offset such as `+1d`.
-    fn restart_with_clock(&mut self, index: usize, offset: &str) {
+    pub(super) fn restart_with_clock(&mut self, index: usize, offset: &str) {
         let environment = format!(
             "LD_PRELOAD=$(faketime -m now printenv LD_PRELOAD) FAKETIME={offset} \
              FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0"

@@ -8,6 +8,7 @@ use serde_json::json;
 use super::{ClusterScenario, MockHttpService, NAMES, NodeProcessCluster};
 use crate::{
     documents::webhook_to_file,
+    platform::alert_rules::{AlertState, CONFLICT_ALERTS},
     process::{run, text, wait_for},
 };
 
@@ -60,15 +61,12 @@ impl NodeProcessCluster {
 /// Waits until every node reports the conflict of a buffer group, and returns the group.
 fn wait_for_conflict(scenario: &ClusterScenario, intact: usize) -> String {
     let cluster = &scenario.cluster;
-    let group = wait_for("the group to stop, and the alert", || {
+    let group = wait_for("the group to stop", || {
         let conflicts =
             cluster.get(cluster.running_node(intact), "/api/cluster")["conflicts"].take();
         let status = scenario.get("/api/workflows/orders/status").to_string();
-        let alerts = scenario.get("/api/alerts").to_string();
-        (conflicts[1].is_object()
-            && status.contains("replicas conflict")
-            && alerts.contains("replica_conflict"))
-        .then(|| conflicts[0]["group"].clone())
+        (conflicts[1].is_object() && status.contains("replicas conflict"))
+            .then(|| conflicts[0]["group"].clone())
     });
 
     for (_, node) in cluster.running_nodes() {
@@ -77,12 +75,14 @@ fn wait_for_conflict(scenario: &ClusterScenario, intact: usize) -> String {
             status["survives"] == 0 && status["conflicts"][0]["group"] == group
         });
     }
+    scenario.wait_for_alerts(&CONFLICT_ALERTS, AlertState::Firing);
     group.to_string()
 }
 
 #[test]
 fn i6_messages_that_a_restored_disk_cost_the_group_are_reported_and_delivered() {
     let mut scenario = ClusterScenario::with_buffer(&json!({"type": "cluster"}));
+    scenario.alert_without_delay();
     let intact = scenario.cluster.wait_for_owner();
     let restored = (intact + 1) % NAMES.len();
     let behind = (intact + 2) % NAMES.len();
@@ -144,6 +144,9 @@ fn i6_messages_that_a_restored_disk_cost_the_group_are_reported_and_delivered() 
     scenario.expected.retain(|body| body.as_str() >= "0002");
     scenario.wait_for_delivery();
     scenario.cluster.wait_for_fault_tolerance(1);
+    if hermod_testkit::is_long_run() {
+        scenario.wait_for_alerts(&CONFLICT_ALERTS, AlertState::Resolved);
+    }
 }
 
 #[test]

@@ -17,7 +17,7 @@ const SHIM: &str = concat!(
 
 impl NodeProcessCluster {
     /// Restarts a node, and returns the file whose first number is the milliseconds per sync.
-    fn restart_with_sync_control(&mut self, index: usize) -> File {
+    pub(super) fn restart_with_sync_control(&mut self, index: usize) -> File {
         let dir = self.node_dir(index);
         let compiled = Command::new("cc")
             .args(["-shared", "-fPIC", SHIM, "-o", "shim.so"])

@@ -169,8 +169,8 @@ fn workflow_snapshot(status: ExtendedWorkflowStatus) -> WorkflowObservation {
         // A sink that cannot be opened has no message in flight.
         oldest_ms: waiting
             .filter_map(|sink| {
-                sink.oldest_ms
-                    .or(Some(sink.trouble.as_ref()?.blocked_since_ms))
+                let blocked_since_ms = sink.trouble.as_ref().map(|outage| outage.blocked_since_ms);
+                sink.oldest_ms.or(blocked_since_ms)
             })
             .min(),
         slots: source.map(slots).unwrap_or_default(),
