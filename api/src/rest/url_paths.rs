@@ -36,12 +36,15 @@ pub(super) fn hide_in_connector(
     shorten_urls_in(document);
 }
 
-/// Hides them in a workflow's steps and settings.
+/// Hides them in a workflow's steps and settings, along with a lookup's header values.
 pub(super) fn hide_in_workflow(document: &mut Map<String, Value>) {
     let steps = document.get_mut("nodes").and_then(Value::as_array_mut);
     for step in steps.into_iter().flatten() {
         if step["type"] == "lookup" {
             step.pointer_mut("/config/path").into_iter().for_each(hide);
+            if let Some(Value::Object(headers)) = step.pointer_mut("/config/headers") {
+                headers.values_mut().for_each(hide);
+            }
         }
     }
     shorten_urls_in(document);

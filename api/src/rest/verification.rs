@@ -10,7 +10,7 @@ use super::{
     context::ApiContext,
     error::{conflict, not_found},
     request::{ApiRequest, ApiResponse},
-    workflow::redact::may_see_payloads,
+    workflow::redact::redact_for_caller,
 };
 use crate::{http::problem::HttpProblem, platform::verification};
 
@@ -19,10 +19,7 @@ const MAX_ATTEMPTS: usize = 5;
 
 fn for_caller(request: &ApiRequest, mut verification: Verification) -> Verification {
     verification.hide_checkpoints();
-    if !may_see_payloads(request) {
-        verification.hide_data();
-    }
-    verification
+    redact_for_caller(request, verification)
 }
 
 async fn latest(context: &ApiContext, id: &str) -> Result<(Verification, Revision), HttpProblem> {

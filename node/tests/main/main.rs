@@ -66,6 +66,8 @@ mod inspection;
 #[cfg(test)]
 mod jobs;
 #[cfg(test)]
+mod leaks;
+#[cfg(test)]
 mod manual;
 #[cfg(test)]
 mod message_outcomes;

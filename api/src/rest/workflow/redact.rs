@@ -4,11 +4,15 @@
 //! and an HTTP server may return the request. Such text is therefore never scrubbed, but replaced
 //! with the summary of its [`ErrorCause`], plus IDs from the workflow's own document.
 
+mod fields;
+
 use hermod_alerts::{Alert, AlertKind, AlertNotification};
 use hermod_engine::{DivergenceCause, TableSummary};
 use hermod_history::{HistoryEvent, HistoryEventKind};
 use hermod_sdk::ErrorCause;
-use serde_json::Value;
+use hermod_verify::Verification;
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::json;
 
 pub(crate) use crate::rest::request::may_see_payloads;
 use crate::{
@@ -21,6 +25,7 @@ use crate::{
     },
     rest::request::ApiRequest,
 };
+use fields::ViewerFields;
 
 /// Replaces a message ID, which many sources derive from the record's key.
 const HIDDEN_ID: &str = "(hidden)";
@@ -29,9 +34,22 @@ const HIDDEN_ID: &str = "(hidden)";
 const HIDDEN: &str = ErrorCause::Unknown.summary();
 
 /// A response containing text that may quote message data.
-pub(crate) trait Redact {
-    /// Replaces all such text.
-    fn redact(&mut self);
+pub(crate) trait Redact: Serialize + DeserializeOwned {
+    const FIELDS: ViewerFields;
+
+    /// Replaces such text in the listed fields.
+    fn summarize(&mut self);
+
+    /// Leaves only what a Viewer may see.
+    fn redact(&mut self) {
+        self.summarize();
+
+        let mut document = json!(self);
+        if Self::FIELDS.remove_others("", &mut document) {
+            *self = serde_json::from_str(&document.to_string())
+                .expect("the fields that Viewers do not get are optional");
+        }
+    }
 }
 
 /// Redacts a response unless the caller may see message contents.
@@ -51,13 +69,17 @@ fn hide(text: &mut String) {
 }
 
 impl<T: Redact> Redact for Vec<T> {
-    fn redact(&mut self) {
-        self.iter_mut().for_each(T::redact);
+    const FIELDS: ViewerFields = T::FIELDS;
+
+    fn summarize(&mut self) {
+        self.iter_mut().for_each(T::summarize);
     }
 }
 
 impl Redact for ExtendedWorkflowStatus {
-    fn redact(&mut self) {
+    const FIELDS: ViewerFields = fields::WORKFLOW_STATUS;
+
+    fn summarize(&mut self) {
         if self.reason.is_some() {
             match self.state {
                 // This reason is derived only from workers and leases.
@@ -77,12 +99,18 @@ impl Redact for ExtendedWorkflowStatus {
             let tables = source.more.tables.as_ref();
             let diverged = tables.and_then(TableSummary::describe_divergence);
             let warning = diverged.as_deref().unwrap_or(HIDDEN);
-            let report = source.more.report.take();
-            source.more.report = report.and_then(|report| redacted_report(report, warning));
+            if let Some(report) = &mut source.more.report
+                && let Some(text) = report.get_mut("warning")
+            {
+                *text = warning.into();
+            }
         }
         for sink in &mut self.sinks {
             if let Some(outage) = &mut sink.released.trouble {
                 summarize(&mut outage.blocked, sink.more.cause);
+            }
+            if let Some(bottleneck) = &mut sink.more.bottleneck {
+                "messages wait for earlier ones, to keep their order".clone_into(bottleneck);
             }
         }
         for step in &mut self.nodes {
@@ -113,21 +141,6 @@ fn reason_summary(status: &ExtendedWorkflowStatus) -> String {
     }
 }
 
-/// Keeps only the phase and metrics of a source's report, and replaces its warning.
-fn redacted_report(report: Value, replacement: &str) -> Option<Value> {
-    let Value::Object(mut fields) = report else {
-        return None;
-    };
-    fields.retain(|name, value| {
-        if let ("warning", Value::String(warning)) = (name.as_str(), value) {
-            replacement.clone_into(warning);
-            return true;
-        }
-        ["phase", "gauges", "snapshot"].contains(&name.as_str())
-    });
-    Some(fields.into())
-}
-
 /// Describes a schema change by the names of its columns.
 fn describe_schema_change(columns: &[String]) -> String {
     match columns {
@@ -156,7 +169,9 @@ fn describe_dead_letter(kind: &str) -> &'static str {
 }
 
 impl Redact for TablePage {
-    fn redact(&mut self) {
+    const FIELDS: ViewerFields = fields::TABLES;
+
+    fn summarize(&mut self) {
         for table in &mut self.data {
             // A connector may quote a column's default, or a database's error.
             if let Some(change) = &mut table.last_schema_change {
@@ -185,17 +200,19 @@ impl Redact for TablePage {
 }
 
 impl Redact for ExtendedDeadLetter {
-    fn redact(&mut self) {
+    const FIELDS: ViewerFields = fields::DEAD_LETTER;
+
+    fn summarize(&mut self) {
         HIDDEN_ID.clone_into(&mut self.message_id);
         describe_dead_letter(&self.kind).clone_into(&mut self.reason);
-        self.message = None;
-        self.content = None;
     }
 }
 
 /// Merges groups that differ only in their reason.
 impl Redact for ExtendedDeadLetterGroups {
-    fn redact(&mut self) {
+    const FIELDS: ViewerFields = fields::DEAD_LETTER_GROUPS;
+
+    fn summarize(&mut self) {
         let mut merged: Vec<ExtendedDeadLetterGroup> = Vec::new();
         for mut group in std::mem::take(&mut self.groups) {
             let duplicate = merged.iter_mut().find(|existing| {
@@ -223,14 +240,26 @@ impl Redact for ExtendedDeadLetterGroups {
 }
 
 impl Redact for ExtendedDeadLetterJob {
-    fn redact(&mut self) {
+    const FIELDS: ViewerFields = fields::JOB;
+
+    fn summarize(&mut self) {
         self.which.reason.iter_mut().for_each(hide);
         self.message.iter_mut().for_each(hide);
     }
 }
 
+impl Redact for Verification {
+    const FIELDS: ViewerFields = fields::VERIFICATION;
+
+    fn summarize(&mut self) {
+        self.hide_data();
+    }
+}
+
 impl Redact for HistoryEvent {
-    fn redact(&mut self) {
+    const FIELDS: ViewerFields = fields::EVENT;
+
+    fn summarize(&mut self) {
         match self.kind {
             // The text of these is one of a few constants.
             HistoryEventKind::NodeAway | HistoryEventKind::TableRepaired => {}
@@ -274,7 +303,9 @@ fn alert_summary(
 }
 
 impl Redact for Alert {
-    fn redact(&mut self) {
+    const FIELDS: ViewerFields = fields::ALERT;
+
+    fn summarize(&mut self) {
         if let Some(summary) = alert_summary(Some(self.kind), &self.subject, self.cause) {
             self.text = summary;
         }
@@ -282,7 +313,9 @@ impl Redact for Alert {
 }
 
 impl Redact for AlertNotification {
-    fn redact(&mut self) {
+    const FIELDS: ViewerFields = fields::NOTIFICATION;
+
+    fn summarize(&mut self) {
         for line in &mut self.lines {
             // An alert ID starts with the alert's kind.
             let kind = line.alert.split('.').next().unwrap_or_default();
@@ -301,12 +334,11 @@ impl Redact for AlertNotification {
 
 #[cfg(test)]
 mod tests {
-    use serde::{Serialize, de::DeserializeOwned};
-    use serde_json::json;
+    use serde_json::Value;
 
     use super::*;
 
-    fn redacted<T: Redact + Serialize + DeserializeOwned>(response: Value) -> Value {
+    fn redacted<T: Redact>(response: Value) -> Value {
         let mut response: T = serde_json::from_value(response).unwrap();
         response.redact();
         let response = json!(response);
