@@ -216,7 +216,10 @@ fn disk_and_quota_rules_fire_and_resolve() {
     platform.set("alert_rules", &immediate_rules());
 
     let lock = lock_sink_file(&directory.path().join("out.ndjson"));
-    platform.start_bundle(&webhook_to_file());
+    // By default, one workflow cannot fill the log.
+    let mut bundle = webhook_to_file();
+    bundle["workflow"]["buffer"] = json!({"type": "file", "bytes": 1 << 30});
+    platform.start_bundle(&bundle);
     wait_for("the webhook", || {
         post(platform.node.address, "in", b"{}") == 200
     });

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use hermod_api::Tls;
 use hermod_storage::{ObjectKey, ObjectKind, ObjectPrecondition, StoreTransaction};
+use hermod_wal::{Log, LogWriteState};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::sleep;
@@ -52,12 +53,11 @@ impl VitalsReporter {
             let used = space.total_bytes.saturating_sub(space.available_bytes);
             (used * 100).checked_div(space.total_bytes)
         });
-        let used_bytes = context.log.stats().disk_bytes;
         let quota = self.quota.filter(|quota| *quota > 0);
         VitalsReport {
             name: context.name.clone(),
             disk_percent,
-            quota_percent: quota.map(|quota| used_bytes.saturating_mul(100) / quota),
+            quota_percent: quota.map(|quota| quota_percent(&context.log, quota)),
             certificate_ends_ms: self.tls.as_ref().map(|tls| tls.expires_at() * 1_000),
         }
     }
@@ -90,5 +90,17 @@ impl VitalsReporter {
                 return;
             }
         }
+    }
+}
+
+/// A log is full once its next segment does not fit, which can be an eighth below its quota. If it
+/// is full much earlier, the disk is the cause.
+fn quota_percent(log: &Log, quota: u64) -> u64 {
+    let percent = log.stats().disk_bytes.saturating_mul(100) / quota;
+    let is_full = matches!(log.state(), LogWriteState::Full { .. });
+    if is_full && percent >= 75 {
+        100
+    } else {
+        percent
     }
 }
