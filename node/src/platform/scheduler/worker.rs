@@ -229,6 +229,9 @@ impl WorkflowWorker {
             Ok(true) | Err(_) => self.desired.load().await,
             Ok(false) => Ok(HashMap::new()),
         };
+        // A workflow that was lost during those reads must not be taken for one to drain.
+        self.abort_lost();
+
         match desired {
             Ok(desired) => {
                 self.stop_undesired(&desired);
