@@ -3,6 +3,8 @@
 use std::io::Write;
 use std::ops::Range;
 
+use hermod_testkit::wait_for;
+use hermod_wal::disk::SimDisk;
 use hermod_wal::{
     AppendError, Batch, Log, LogOpenError, LogOptions, LogReadError, LogReadLimit, LogStreamRecord,
     Lsn, ReadVisibility, Seq, StreamId,
@@ -31,6 +33,17 @@ pub(crate) fn small_options_in(dir: &TempDir) -> LogOptions {
         dir: dir.path().to_owned(),
         ..small_options()
     }
+}
+
+/// Waits until the group that contains `bytes` is written, while syncs are held.
+///
+/// A write or a held sync alone does not prove that. It may be for the idle marker, a spare file or
+/// the declaration of a stream.
+pub(crate) fn wait_until_written(disk: &SimDisk, bytes: &[u8]) {
+    wait_for("the write", || {
+        let segment = disk.content(&disk.segments().pop().unwrap());
+        segment.windows(bytes.len()).any(|window| window == bytes)
+    });
 }
 
 pub(crate) fn open(dir: &TempDir) -> Log {

@@ -2,8 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::basics::{append, commit_batch, payloads, read_all, small_options};
-use hermod_testkit::wait_for;
+use crate::basics::{append, commit_batch, payloads, read_all, small_options, wait_until_written};
 use hermod_wal::disk::{SimDisk, SimDiskSnapshot};
 use hermod_wal::{AppendTicket, Batch, Log, Seq, StreamId, verify};
 
@@ -30,7 +29,6 @@ fn batch_is_atomic_wherever_it_is_torn() {
     })
     .unwrap();
     disk.hold_syncs(true);
-    let writes = disk.counts().writes;
     let mut batch = Batch::new();
     batch.append(a, b"one");
     batch.append(b, b"two");
@@ -38,7 +36,7 @@ fn batch_is_atomic_wherever_it_is_torn() {
     batch.trim(a, Seq(1));
     batch.set("position", b"3");
     let ticket = log.append(batch).unwrap();
-    wait_for("the write", || disk.counts().writes != writes);
+    wait_until_written(&disk, &[3; 100]);
     let image = disk.copy();
     let segment = image.segments().pop().unwrap();
     let (start, end) = last_frame(&image.content(&segment));
@@ -86,7 +84,7 @@ fn unsynced_group(payloads: [&[u8]; 3]) -> (SimDisk, PathBuf) {
     append(&log, a, &[b"0"]);
     disk.hold_syncs(true);
     let blocking = start_append(&log, a, b"blocks");
-    disk.until_held();
+    wait_until_written(&disk, b"blocks");
     disk.record();
     let group = payloads.map(|payload| start_append(&log, a, payload));
     disk.hold_syncs(false);

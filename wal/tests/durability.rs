@@ -8,7 +8,9 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread;
 use std::time::Duration;
 
-use crate::basics::{ALL, append, commit_batch, payloads, read_all, small_options};
+use crate::basics::{
+    ALL, append, commit_batch, payloads, read_all, small_options, wait_until_written,
+};
 use hermod_testkit::{WAIT_TIMEOUT, wait_for};
 use hermod_wal::disk::SimDisk;
 use hermod_wal::{AppendError, Batch, LogOptions, LogWaitError, ReadVisibility, Seq, SyncPolicy};
@@ -29,9 +31,9 @@ fn i1_ticket_is_never_ready_before_its_sync() {
     let a = log.stream("a").unwrap();
     append(&log, a, &[b"0"]);
     disk.hold_syncs(true);
-    let writes = disk.counts().writes;
     let mut batch = Batch::new();
     batch.append(a, b"1");
+    batch.set("state", b"in flight");
     let ticket = log.append(batch).unwrap();
     let (outcome_tx, outcome_rx) = mpsc::channel();
     let mut batch = Batch::new();
@@ -45,7 +47,7 @@ fn i1_ticket_is_never_ready_before_its_sync() {
     let mut ticket = pin!(ticket);
     let mut arrival = pin!(log.arrival(a, Seq(1)));
     // The record is written, and its sync is in flight.
-    wait_for("the write", || disk.counts().writes > writes);
+    wait_until_written(&disk, b"in flight");
     assert!(ticket.as_mut().poll(&mut context).is_pending());
     assert!(arrival.as_mut().poll(&mut context).is_pending());
     assert!(outcome_rx.try_recv().is_err());
@@ -95,12 +97,10 @@ fn next_group_accumulates_while_sync_is_in_flight() {
     let log = disk.open_log(small_options()).unwrap();
     let a = log.stream("a").unwrap();
     append(&log, a, &[b"first"]);
-    let (groups, writes) = (log.stats().groups, disk.counts().writes);
+    let groups = log.stats().groups;
     disk.hold_syncs(true);
     let mut tickets = vec![start_append(&log, a, b"second")];
-    wait_for("the write", || disk.counts().writes > writes);
-    // That write may have been the idle marker.
-    disk.until_held();
+    wait_until_written(&disk, b"second");
     tickets.extend((0..100).map(|_| start_append(&log, a, b"gathered")));
     disk.hold_syncs(false);
     for ticket in tickets {

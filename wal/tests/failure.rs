@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use crate::basics::{append, commit_batch, payloads, read_all, small_options};
+use crate::basics::{append, commit_batch, payloads, read_all, small_options, wait_until_written};
 use hermod_testkit::{WAIT_TIMEOUT, wait_for};
 use hermod_wal::disk::{SimDisk, SimDiskFault, SimFaultPlan};
 use hermod_wal::{AppendError, Batch, Log, LogCloseError, LogOptions, LogWriteState, Seq};
@@ -17,9 +17,16 @@ fn append_with_faults(disk: &SimDisk, log: &Log, faults: SimFaultPlan) -> Append
         batch.append(a, payload);
         log.append(batch).unwrap()
     };
+    // Otherwise the stream's declaration could be a group of its own, and take the held sync.
+    commit_batch(log, |batch| batch.set("declared", b"")).unwrap();
+
+    let mut first = Batch::new();
+    first.append(a, b"0");
+    first.set("declared", b"before the fault");
     disk.hold_syncs(true);
-    let succeeded = send(b"0");
-    disk.until_held();
+    let succeeded = log.append(first).unwrap();
+    wait_until_written(disk, b"before the fault");
+
     disk.set_faults(faults);
     let failed = send(b"x");
     disk.hold_syncs(false);
@@ -85,16 +92,13 @@ fn i7_dependent_batches_fail_with_failed_batch_and_others_succeed() {
     append(&log, a, &[b"0"]);
     append(&log, b, &[b"0"]);
     disk.hold_syncs(true);
-    let writes = disk.counts().writes;
     let send = |fill: &dyn Fn(&mut Batch)| {
         let mut batch = Batch::new();
         fill(&mut batch);
         log.append(batch).unwrap()
     };
     let group = send(&|batch| batch.append(a, b"lost"));
-    wait_for("the write", || disk.counts().writes != writes);
-    // That write may have been the idle marker.
-    disk.until_held();
+    wait_until_written(&disk, b"lost");
     // All of these wait for the next group.
     let same_stream = send(&|batch| {
         batch.append(a, b"lost too");

@@ -23,7 +23,9 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use self::layout::{RecordRanges, SegmentRegion, classify_bytes, merge_ranges};
-use crate::basics::{ALL, append, commit_batch, payloads, read_all, small_options};
+use crate::basics::{
+    ALL, append, commit_batch, payloads, read_all, small_options, wait_until_written,
+};
 
 const SEGMENT_BYTES: usize = 64 << 10;
 const PAGE: usize = 4096;
@@ -100,15 +102,18 @@ fn append_group(disk: &SimDisk, log: &Log, extra_batches: usize, rng: &mut StdRn
     let mut tickets = Vec::new();
     for _ in 0..=extra_batches {
         let mut batch = Batch::new();
+        let mut payload: Vec<u8> = Vec::new();
         for n in 0..9 {
-            let payload: Vec<u8> = (0..n * 397 % 900).map(|_| rng.random()).collect();
+            payload = (0..n * 397 % 900).map(|_| rng.random()).collect();
             batch.append(if n % 3 == 1 { b } else { a }, &payload);
         }
         let next = log.bounds(b).unwrap().next;
         batch.set("position", &next.0.to_le_bytes());
         batch.trim(b, Seq(next.0.saturating_sub(5)));
         tickets.push(log.append(batch).unwrap());
-        disk.until_held();
+        if tickets.len() == 1 {
+            wait_until_written(disk, &payload);
+        }
     }
     disk.hold_syncs(false);
     for ticket in tickets {

@@ -1,8 +1,7 @@
 //! The effect of a power loss during a page write on acknowledged data.
 
 use crate::basics::small_options;
-use crate::basics::{append, read_all};
-use hermod_testkit::wait_for;
+use crate::basics::{append, read_all, wait_until_written};
 use hermod_wal::disk::SimDisk;
 use hermod_wal::{Batch, LogOptions, Seq};
 
@@ -25,11 +24,10 @@ fn i1_page_lost_during_group_write_loses_no_acknowledged_records() {
     let segment = disk.segments().pop().unwrap();
     let before = disk.content(&segment);
     disk.hold_syncs(true);
-    let writes = disk.counts().writes;
     let mut batch = Batch::new();
     batch.append(a, b"in flight");
     let ticket = log.append(batch).unwrap();
-    wait_for("the write", || disk.counts().writes != writes);
+    wait_until_written(&disk, b"in flight");
     let after = disk.content(&segment);
     let first = before.iter().zip(&after).position(|(old, new)| old != new);
     let page = first.unwrap() / PAGE * PAGE;
