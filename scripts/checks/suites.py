@@ -6,7 +6,9 @@ every shared server once per test.
 
 import os
 import re
+import signal
 import subprocess
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -19,6 +21,9 @@ LOGS = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "test-logs"
 CONCURRENT_SUITES = 2
 # Well above the longest suite, so that only a hung test reaches it, and fails with its log.
 SUITE_TIMEOUT_SECONDS = 40 * 60
+PROGRESS_SECONDS = 60
+TEST_COUNT = re.compile(r"^running (\d+) tests?$", re.MULTILINE)
+TEST_OUTCOME = re.compile(r"^test .+ \.\.\. (ok|FAILED|ignored)", re.MULTILINE)
 TEST_TIME = re.compile(r"^test (\S+) .*<([\d.]+)s>$", re.MULTILINE)
 FAILED_TEST = re.compile(r"^---- (.+?) stdout ----$", re.MULTILINE)
 BACKTRACE_LINE = re.compile(r"\s+(\d+: |at )|stack backtrace:|note: .*RUST_BACKTRACE")
@@ -40,6 +45,8 @@ class SuiteResult:
     name: str
     passed: bool
     seconds: float
+    # Includes the processes that the suite has waited for, but not the servers that its tests share.
+    cpu_seconds: float
     output: str
 
 
@@ -64,42 +71,65 @@ def list_tests(binary: TestBinary) -> list[str]:
     return [line.removesuffix(": test") for line in listing.splitlines()]
 
 
+def supervise(suite: Suite, process: subprocess.Popen[bytes], log: Path, finished: threading.Event) -> None:
+    """Prints the progress of a long suite, and kills one that hangs."""
+    start = time.monotonic()
+    while not finished.wait(PROGRESS_SECONDS):
+        seconds = time.monotonic() - start
+        output = log.read_text(errors="replace")
+        outcomes = TEST_OUTCOME.findall(output)
+        total = sum(map(int, TEST_COUNT.findall(output)))
+        print(f"... {suite.name}: {len(outcomes)} of {total} tests after {seconds:.0f} s, {outcomes.count('FAILED')} failed", flush=True)
+
+        if seconds > SUITE_TIMEOUT_SECONDS and "HERMOD_TEST_LONG" not in os.environ:
+            with log.open("a") as file:
+                file.write("\nfailures:\nthe suite timed out; look for a test that is still running\n")
+            os.kill(process.pid, signal.SIGKILL)
+            return
+
+
 def run_suite(suite: Suite) -> SuiteResult:
     log = LOGS / f"{suite.name.replace('/', '-')}.log"
     start = time.monotonic()
     with log.open("w") as file:
-        try:
-            status = subprocess.call(
-                suite.command,
-                cwd=suite.directory,
-                env=os.environ | suite.environment,
-                stdin=subprocess.DEVNULL,
-                stdout=file,
-                stderr=file,
-                timeout=None if "HERMOD_TEST_LONG" in os.environ else SUITE_TIMEOUT_SECONDS,
-            )
-        except subprocess.TimeoutExpired:
-            file.write("\nfailures:\nthe suite timed out; look for a test that is still running\n")
-            status = 1
+        process = subprocess.Popen(
+            suite.command,
+            cwd=suite.directory,
+            env=os.environ | suite.environment,
+            stdin=subprocess.DEVNULL,
+            stdout=file,
+            stderr=file,
+        )
 
-    result = SuiteResult(suite.name, status == 0, time.monotonic() - start, log.read_text(errors="replace"))
+    finished = threading.Event()
+    threading.Thread(target=supervise, args=(suite, process, log, finished), daemon=True).start()
+    _, status, usage = os.wait4(process.pid, 0)
+    process.returncode = os.waitstatus_to_exitcode(status)
+    finished.set()
+
+    result = SuiteResult(
+        name=suite.name,
+        passed=process.returncode == 0,
+        seconds=time.monotonic() - start,
+        cpu_seconds=usage.ru_utime + usage.ru_stime,
+        output=log.read_text(errors="replace"),
+    )
     print(f"--- {suite.name} ({result.seconds:.0f} s)\n{result.output}", flush=True)
     return result
 
 
 def format_times(results: list[SuiteResult]) -> str:
-    suites = [(result.seconds, result.name) for result in results]
+    text = "=== Rust suites: elapsed and CPU seconds\n"
+    for result in sorted(results, key=lambda result: result.seconds, reverse=True):
+        text += f"{result.seconds:5.0f} s {result.cpu_seconds:5.0f} s  {result.name}\n"
+
     tests = [
         (float(seconds), f"{result.name} {name}")
         for result in results
         for name, seconds in TEST_TIME.findall(result.output)
     ]
-
-    text = ""
-    for title, times in [("slowest Rust suites", suites), ("slowest Rust tests", tests)]:
-        text += f"=== {title}\n"
-        text += "".join(f"{seconds:5.0f} s  {name}\n" for seconds, name in sorted(times, reverse=True)[:10])
-    return text
+    text += "=== slowest Rust tests\n"
+    return text + "".join(f"{seconds:5.0f} s  {name}\n" for seconds, name in sorted(tests, reverse=True)[:10])
 
 
 def excerpt(output: str) -> str:
