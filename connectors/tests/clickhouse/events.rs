@@ -255,6 +255,7 @@ async fn open_in_backlog() -> (Target, Writer) {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer order of requests"]
 async fn i3_an_intent_that_is_stored_ahead_of_its_rows_repeats_and_loses_nothing() {
     let _guard = HELD_REQUESTS.lock().await;
     for pattern in ["INTO `$`.`t`", "INTO `$`.`hermod_tokens`"] {

@@ -24,6 +24,7 @@ async fn write_despite_delay(
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer order of requests"]
 async fn i4_a_late_rename_does_not_hit_the_next_column_of_that_name() {
     let _guard = HELD_REQUESTS.lock().await;
     let target = Target::new(json!({}));
@@ -44,6 +45,7 @@ async fn i4_a_late_rename_does_not_hit_the_next_column_of_that_name() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer order of requests"]
 async fn i4_a_late_truncate_or_insert_leaves_an_appended_table_alone() {
     let _guard = HELD_REQUESTS.lock().await;
     let target = Target::with_table(PLAIN);

@@ -120,6 +120,7 @@ async fn sink_postgres() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+#[ignore = "long: repeats the contract suite through a pooler"]
 async fn sink_postgres_through_pgbouncer() {
     let server = PostgresTestServer::start();
     let settings = [

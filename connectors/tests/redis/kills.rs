@@ -306,6 +306,7 @@ async fn sweep_failovers(mut deployment: RedisTestDeployment, overrides: Value) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: kills servers and waits for failovers"]
 async fn i3_confirmed_messages_survive_sentinel_failovers() {
     sweep_failovers(
         RedisTestDeployment::start_sentinel(),

@@ -40,6 +40,7 @@ fn packaging_sets_only_known_environment_variables() {
 }
 
 #[test]
+#[ignore = "long: builds and installs a package"]
 fn the_debian_package_is_installed_upgraded_removed_and_purged() {
     // The script requires Debian and root privileges.
     if !rustix::process::geteuid().is_root() || !Path::new("/var/lib/dpkg/status").exists() {

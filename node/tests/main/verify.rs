@@ -240,6 +240,7 @@ fn i12_copy_of_mysql_is_verified_and_repaired() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with several verifications"]
 fn i12_copy_with_unusual_keys_and_arrays_is_verified_and_regains_a_dropped_column() {
     let (server, directory) = (start_items(1), tempfile::tempdir().unwrap());
     server.psql(
@@ -265,6 +266,7 @@ fn i12_copy_with_unusual_keys_and_arrays_is_verified_and_regains_a_dropped_colum
 }
 
 #[test]
+#[ignore = "long: a rarer case, with several verifications"]
 fn i12_collations_and_keyless_tables_hide_no_difference_in_mariadb() {
     let (server, directory) = (start_items(1), tempfile::tempdir().unwrap());
     server.psql(

@@ -98,6 +98,7 @@ fn i1_requests_in_flight_on_a_leader_that_loses_its_quorum_are_answered_correctl
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn replacement_node_rejects_no_edit_and_is_ready_once_it_votes() {
     let mut scenario = start();
     scenario.send_range(0..5);

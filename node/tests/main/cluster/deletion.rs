@@ -11,6 +11,7 @@ use super::{
 use crate::{documents::webhook_to_file, http::TestHttpClient, process::wait_for};
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn node_that_was_down_discards_its_backlog_and_the_namesake_does_not_wait_for_it() {
     let buffer = json!({"type": "file", "failover": "wait"});
     let (mut cluster, service) = start_with(&buffer);

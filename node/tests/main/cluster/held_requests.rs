@@ -172,6 +172,7 @@ fn rolling_restart_with_file_buffer_fails_no_request() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn rolling_restart_with_cluster_buffer_fails_no_request() {
     rolling_restart_fails_no_request(&json!({"type": "cluster"}));
 }

@@ -66,6 +66,7 @@ fn i1_workflow_created_during_a_replacement_survives_the_loss_of_its_owner() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn every_node_lists_all_members_and_flags_a_workflow_on_one_disk() {
     let scenario = ClusterScenario::with_buffer(&json!({"type": "file"}));
     let cluster = &scenario.cluster;

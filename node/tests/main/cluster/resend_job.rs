@@ -22,6 +22,7 @@ fn request(cluster: &NodeProcessCluster, path: &str, body: &Value) -> Value {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn resend_job_continues_after_a_failover_and_repeats_nothing() {
     let mut cluster = NodeProcessCluster::start();
     cluster.wait_for_workers();

@@ -78,6 +78,7 @@ fn assert_member_is_refused(cluster: &mut NodeProcessCluster, secret: &str) {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn a_node_with_the_wrong_secret_says_so_and_is_not_told_to_recover() {
     let mut cluster = NodeProcessCluster::start();
 

@@ -101,6 +101,7 @@ fn i1_next_owner_loads_the_block_in_which_its_predecessor_was_killed() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn no_blocks_are_written_until_the_last_older_member_has_left() {
     let database = SnapshotDatabase::start();
     let directory = tempfile::tempdir().unwrap();

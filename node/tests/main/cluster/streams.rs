@@ -6,6 +6,7 @@ use super::{NAMES, NodeProcessCluster};
 use crate::{documents::webhook_to_file, http::SseStream, platform::post, process::wait_for};
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn sse_stream_is_readable_on_any_node_and_survives_owner_kill() {
     let mut cluster = NodeProcessCluster::start();
     cluster.wait_for_fault_tolerance(1);

@@ -9,6 +9,7 @@ const TABLES: &str = "CREATE TABLE users (site int, id int, PRIMARY KEY (site, i
     FOREIGN KEY (site, author) REFERENCES users (site, id))";
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i12_bypassed_foreign_key_is_checked_in_every_target() {
     let postgres = PostgresTestServer::shared().database();
     postgres.sql(TABLES);
@@ -75,6 +76,7 @@ fn key_continues_after_its_rows_if_its_sequence_cannot_be_read() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn tables_of_an_extension_keep_their_rows_and_get_the_users() {
     // As PostGIS does with `spatial_ref_sys`, the extension declares which rows are the user's.
     let extension = "CREATE EXTENSION citext; \

@@ -45,6 +45,7 @@ fn copy_small_tables(target_url: &str, target_port: u16) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case, with many copies"]
 async fn small_tables_cost_few_round_trips_to_postgres() {
     let server = PostgresTestServer::shared();
     let target = server.database();

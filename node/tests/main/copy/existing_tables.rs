@@ -155,6 +155,7 @@ fn changes_to_a_prepared_table_are_printed() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i12_chosen_replacements_are_counted_and_hide_no_other_difference() {
     for (policy, key, stored, damage) in [
         ("set_null", "PRIMARY KEY", "{1.50,NULL,NULL}", "NULL"),

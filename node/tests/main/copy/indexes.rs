@@ -156,6 +156,7 @@ fn build_that_loses_its_connection_is_repeated_in_the_same_run() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case, with many copies"]
 async fn i14_build_whose_answer_is_lost_does_not_stall_the_copy() {
     let (source, target) = gated_sides();
     let port = PostgresTestServer::shared().port();

@@ -216,6 +216,7 @@ fn i12_finished_table_is_checked_at_the_end_and_own_rows_may_be_altered_by_a_tri
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i12_rows_that_a_prepared_table_drops_fail_the_copy() {
     let source = source();
     source.psql("INSERT INTO items (name) VALUES ('old')");

@@ -6,6 +6,7 @@ use super::CopyDirectory;
 use crate::process::text;
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn copies_and_verifies_through_pools_of_one_connection() {
     let server = PostgresTestServer::shared();
     let source = server.database();

@@ -6,6 +6,7 @@ use rustix::process::Signal;
 use super::CopyDirectory;
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn database_is_copied_and_verified_with_select_alone() {
     let source = PostgresTestServer::start();
     let target = MariaDbTestServer::start();

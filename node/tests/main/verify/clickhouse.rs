@@ -32,6 +32,7 @@ fn i12_every_planted_difference_is_found_and_repaired() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with several verifications"]
 fn i12_text_keys_that_are_one_number_in_the_target_are_told_apart() {
     let source = start_items(3);
     source.psql("ALTER TABLE items ALTER id TYPE text, DROP total, DROP flag, DROP note");

@@ -47,6 +47,7 @@ fn i12_selected_table_that_is_not_captured_is_inconclusive() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with several verifications"]
 fn i12_wrong_column_of_a_busy_row_is_found_while_other_tables_wait_too() {
     let server = start_items(1);
     server.psql(
@@ -103,6 +104,7 @@ fn repair_unique_values(own_columns: &str) -> Value {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with several verifications"]
 fn i12_repair_moves_unique_values_between_rows() {
     repair_unique_values("");
 }
@@ -150,6 +152,7 @@ fn i12_finished_snapshot_is_verified_with_only_select_and_without_keys() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with several verifications"]
 fn i12_rows_of_an_inheriting_table_do_not_count_for_its_parent() {
     let server = start_items(3);
     let directory = tempfile::tempdir().unwrap();

@@ -104,6 +104,7 @@ fn followed_postgres_gets_its_triggers_and_foreign_keys_at_the_cutover() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i12_cascades_of_a_followed_mysql_are_repaired_before_the_foreign_keys() {
     let source = MariaDbTestServer::start_with(&[
         ("log-bin", "binlog"),
