@@ -1,6 +1,6 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: record-release help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model sql-equivalence lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
+.PHONY: build-benchmarks profile record-release help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model sql-equivalence lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
 
 CARGO ?= cargo
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
@@ -148,78 +148,93 @@ licenses: ## Checks dependencies for licenses, banned crates and advisories
 	$(CARGO) deny check --hide-inclusion-graph licenses bans sources
 	@scripts/advisories
 
+# One Cargo call builds the benchmarks and the binary, so that they share every crate. HERMOD_BIN=file measures an
+# existing binary. As in `debug`, `--examples` selects the features that the tests are built with.
+BENCH_PROFILE = $(if $(filter file,$(origin PROFILE)),release,$(PROFILE))
+BENCH = $(BENCH_WRAPPER) $(TARGET)/$(patsubst dev,debug,$(BENCH_PROFILE))/hermod-benches
+build-benchmarks:
+	@scripts/servers build
+	$(CARGO) build --profile $(BENCH_PROFILE) $(if $(filter dev,$(BENCH_PROFILE)),--examples) -p hermod-benches -p hermod-node \
+		--bin hermod-benches $(if $(HERMOD_BIN),,--bin hermod)
+
+PROFILED = $(subst /, ,$(WORKLOAD))
+profile: ## Prints where the CPU time of WORKLOAD goes, given as BENCHMARK or BENCHMARK/WORKLOAD, such as files/long
+	@$(if $(WORKLOAD),,$(error name a workload, as in `make profile WORKLOAD=files/long`))
+	@scripts/servers profile
+	@$(MAKE) --no-print-directory bench-$(word 1,$(PROFILED)) ONLY=$(word 2,$(PROFILED)) RUNS=1 BENCH_WRAPPER=scripts/profile
+
 bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
 
 # The reference logs are a separate workspace, which keeps their dependencies out of the product.
-bench-wal: ## WAL against the raw device and other logs; writes target/bench/wal.json
+bench-wal: build-benchmarks ## WAL against the raw device and other logs; writes target/bench/wal.json
 	@scripts/servers build
 	$(CARGO) build --release --manifest-path benches/peers/Cargo.toml
 	HERMOD_PEERS=$(abspath $(or $(CARGO_TARGET_DIR),benches/peers/target))/release/hermod-peers \
-		$(CARGO) run --release -p hermod-benches -- wal
+		$(BENCH) wal
 
-bench-engine: ## Engine with the ring and file buffers; writes target/bench/engine.json
-	$(CARGO) run --release -p hermod-benches -- engine
+bench-engine: build-benchmarks ## Engine with the ring and file buffers; writes target/bench/engine.json
+	$(BENCH) engine
 
-bench-nodes: ## Cost of each step type, and expressions against bare VRL; writes target/bench/nodes.json
-	$(CARGO) run --release -p hermod-benches -- nodes
+bench-nodes: build-benchmarks ## Cost of each step type, and expressions against bare VRL; writes target/bench/nodes.json
+	$(BENCH) nodes
 
-bench-ingest: ## Webhook ingest against nginx and Redis; writes target/bench/ingest.json
+bench-ingest: build-benchmarks ## Webhook ingest against nginx and Redis; writes target/bench/ingest.json
 	@scripts/servers bench
-	$(CARGO) run --release -p hermod-benches -- ingest
+	$(BENCH) ingest
 
-bench-files: ## File to file against jq and cp; writes target/bench/files.json
-	$(CARGO) run --release -p hermod-benches -- files
+bench-files: build-benchmarks ## File to file against jq and cp; writes target/bench/files.json
+	$(BENCH) files
 
-bench-postgres: ## PostgreSQL sink against psql's \copy; writes target/bench/postgres.json
+bench-postgres: build-benchmarks ## PostgreSQL sink against psql's \copy; writes target/bench/postgres.json
 	@scripts/servers bench
-	$(CARGO) run --release -p hermod-benches -- postgres
+	$(BENCH) postgres
 
 # Debezium needs Maven; without it, its rows are omitted.
-bench-capture: ## CDC against the databases' own clients and Debezium; writes target/bench/capture.json
+bench-capture: build-benchmarks ## CDC against the databases' own clients and Debezium; writes target/bench/capture.json
 	@scripts/servers bench
-	HERMOD_DEBEZIUM="$$(benches/debezium/build)" $(CARGO) run --release -p hermod-benches -- capture
+	HERMOD_DEBEZIUM="$$(benches/debezium/build)" $(BENCH) capture
 
-bench-replication: ## Database copies against CREATE SUBSCRIPTION, pg_restore, psql, pgloader and mysqldump; writes target/bench/replication.json
+bench-replication: build-benchmarks ## Database copies against CREATE SUBSCRIPTION, pg_restore, psql, pgloader and mysqldump; writes target/bench/replication.json
 	@scripts/servers bench
-	$(CARGO) run --release -p hermod-benches -- replication
+	$(BENCH) replication
 
 # Without BASELINE, the benchmark is skipped.
-bench-script: ## Rate and CPU per row of a VRL program against the release binary BASELINE; writes target/bench/script.json
-	$(if $(BASELINE),HERMOD_BASELINE=$(BASELINE)) $(CARGO) run --release -p hermod-benches -- script
+bench-script: build-benchmarks ## Rate and CPU per row of a VRL program against the release binary BASELINE; writes target/bench/script.json
+	$(if $(BASELINE),HERMOD_BASELINE=$(BASELINE)) $(BENCH) script
 
-bench-verify: ## `hermod verify` against psql's \copy; writes target/bench/verify.json
+bench-verify: build-benchmarks ## `hermod verify` against psql's \copy; writes target/bench/verify.json
 	@scripts/servers bench
-	$(CARGO) run --release -p hermod-benches -- verify
+	$(BENCH) verify
 
-bench-metadata: ## Three-node metadata store against etcd; writes target/bench/metadata.json
+bench-metadata: build-benchmarks ## Three-node metadata store against etcd; writes target/bench/metadata.json
 	@scripts/servers bench
-	$(CARGO) run --release -p hermod-benches -- metadata
+	$(BENCH) metadata
 
-bench-history: ## Metrics history for 30 days and 1,000 workflows; writes target/bench/history.json
-	$(CARGO) run --release -p hermod-benches -- history
+bench-history: build-benchmarks ## Metrics history for 30 days and 1,000 workflows; writes target/bench/history.json
+	$(BENCH) history
 
-bench-search: ## Elasticsearch sink against raw bulk requests; writes target/bench/search.json
+bench-search: build-benchmarks ## Elasticsearch sink against raw bulk requests; writes target/bench/search.json
 	@scripts/servers bench
-	$(CARGO) run --release -p hermod-benches -- search
+	$(BENCH) search
 
-bench-clickhouse: ## ClickHouse sink against ready-made RowBinary inserts; writes target/bench/clickhouse.json
+bench-clickhouse: build-benchmarks ## ClickHouse sink against ready-made RowBinary inserts; writes target/bench/clickhouse.json
 	@scripts/servers test-python
-	$(CARGO) run --release -p hermod-benches -- clickhouse
+	$(BENCH) clickhouse
 
-bench-mongodb: ## MongoDB snapshot against the official driver; writes target/bench/mongodb.json
-	$(CARGO) run --release -p hermod-benches -- mongodb
+bench-mongodb: build-benchmarks ## MongoDB snapshot against the official driver; writes target/bench/mongodb.json
+	$(BENCH) mongodb
 
 # Unavailable tools are reported and their rows omitted.
-bench-brokers: ## Kafka, NATS, Redis and RabbitMQ connectors against the brokers' own tools; writes target/bench/brokers.json
+bench-brokers: build-benchmarks ## Kafka, NATS, Redis and RabbitMQ connectors against the brokers' own tools; writes target/bench/brokers.json
 	@scripts/servers bench
-	HERMOD_NATS="$$(benches/brokers/nats)" HERMOD_PERF_TEST="$$(benches/brokers/rabbitmq)" $(CARGO) run --release -p hermod-benches -- brokers
+	HERMOD_NATS="$$(benches/brokers/nats)" HERMOD_PERF_TEST="$$(benches/brokers/rabbitmq)" $(BENCH) brokers
 
-bench-distance: ## HTTP sinks and lookups against a service that takes 100 ms; writes target/bench/distance.json
-	$(CARGO) run --release -p hermod-benches -- distance
+bench-distance: build-benchmarks ## HTTP sinks and lookups against a service that takes 100 ms; writes target/bench/distance.json
+	$(BENCH) distance
 
-bench-cluster: ## Cluster buffer against one node and NATS, failover and catch-up; writes target/bench/cluster.json
+bench-cluster: build-benchmarks ## Cluster buffer against one node and NATS, failover and catch-up; writes target/bench/cluster.json
 	@scripts/servers bench
-	HERMOD_NATS="$$(benches/brokers/nats cli)" HERMOD_NATS_SERVER="$$(benches/brokers/nats server)" $(CARGO) run --release -p hermod-benches -- cluster
+	HERMOD_NATS="$$(benches/brokers/nats cli)" HERMOD_NATS_SERVER="$$(benches/brokers/nats server)" $(BENCH) cluster
 
 bench-ui: ## Web UI against its performance budgets (MINUTES=n keeps a tab open that long); writes target/bench/ui.json
 	@scripts/servers e2e browser

@@ -1,43 +1,19 @@
-//! Builds the `hermod` binary for the black-box benchmarks.
+//! Finds the `hermod` binary for the black-box benchmarks.
 
-use std::{path::PathBuf, process::Command};
+use std::path::PathBuf;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 
-/// Returns the binary that `HERMOD_BIN` names, or else builds the release binary.
-pub(crate) fn build() -> anyhow::Result<PathBuf> {
-    if let Some(path) = std::env::var_os("HERMOD_BIN") {
-        return std::fs::canonicalize(path).context("cannot find `HERMOD_BIN`");
-    }
-
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let mut command = Command::new(cargo);
-    // Cargo sets package variables for the binary that it runs. If the nested Cargo inherited them,
-    // build scripts that track them (such as ring's) would trigger a full rebuild.
-    for (name, _) in std::env::vars_os() {
-        let is_package_variable =
-            |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
-        if name.to_str().is_some_and(is_package_variable) {
-            command.env_remove(name);
-        }
-    }
-    let status = command
-        .args([
-            "build",
-            "--release",
-            "--quiet",
-            "-p",
-            "hermod-node",
-            "--bin",
-            "hermod",
-        ])
-        .status()
-        .context("cannot run `cargo`")?;
-    ensure!(status.success(), "cannot build the release binary");
-    // Both binaries are built into the same directory.
-    let current_exe = std::env::current_exe()?;
-    Ok(current_exe
-        .parent()
-        .context("the executable has no parent directory")?
-        .join("hermod"))
+/// Returns the binary that `HERMOD_BIN` names, or else the one that was built with this program.
+pub(crate) fn find() -> anyhow::Result<PathBuf> {
+    let path = match std::env::var_os("HERMOD_BIN") {
+        Some(path) => PathBuf::from(path),
+        None => std::env::current_exe()?.with_file_name("hermod"),
+    };
+    std::fs::canonicalize(&path).with_context(|| {
+        format!(
+            "cannot find `{}`; run the benchmark with `make`, or set `HERMOD_BIN`",
+            path.display()
+        )
+    })
 }

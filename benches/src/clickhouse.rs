@@ -148,7 +148,7 @@ fn insert(port: u16, token: usize, body: &[u8]) -> anyhow::Result<()> {
 }
 
 fn run_node(server: &ClickHouseTestServer, report: &BenchReport, rows: u64) -> anyhow::Result<()> {
-    let hermod = binary::build()?;
+    let hermod = binary::find()?;
     let dir = report.fresh_dir()?;
     let mut input = BufWriter::new(fs::File::create(dir.path().join("orders.ndjson"))?);
     for id in 1..=rows {

@@ -58,7 +58,7 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
     let mut bench = ClusterBench {
         options,
         report,
-        binary: binary::build()?,
+        binary: binary::find()?,
     };
     // The senders and the receiver share one thread. The workloads run on this one, and may block.
     let mut runtime = tokio::runtime::Builder::new_multi_thread();

@@ -38,7 +38,7 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
     use ServiceBehavior::{Failing, Healthy, Limited};
     use ServiceCaller::{Lookup, Sink};
 
-    let binary = binary::build()?;
+    let binary = binary::find()?;
     let runtime = tokio::runtime::Runtime::new()?;
     let _entered = runtime.enter();
     let many = options.pick(5000, 20_000);

@@ -37,7 +37,7 @@ const WORKLOADS: [(&str, usize); 2] = [("short", 100), ("long", 1024)];
 
 /// Runs both workloads.
 pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
-    let binary = binary::build()?;
+    let binary = binary::find()?;
     for (workload, row_bytes) in WORKLOADS {
         if !options.is_selected(workload) {
             continue;

@@ -25,7 +25,7 @@ const NGINX: &str = "nginx";
 
 /// Runs the `durable` workload.
 pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
-    let binary = binary::build()?;
+    let binary = binary::find()?;
     let wrk = Wrk::new(report.fresh_dir()?)?;
     let load = |subject: &IngestSubject| measure(&wrk, subject, options.pick(2, 10));
     let mut case = BenchCase::new("durable", "requests/s", NGINX);

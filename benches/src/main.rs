@@ -6,6 +6,7 @@
 //!
 //! `QUICK=1` keeps each benchmark under 45 s, which suits smoke tests but not published numbers.
 //! `ONLY=WORKLOAD` runs a single workload and writes no results, for profiling.
+//! `SAVE=LABEL` keeps the results, and `COMPARE=LABEL` shows how a run differs from them.
 //! `hermod-benches table NAME` prints a result as a Markdown table.
 
 mod binary;
@@ -32,6 +33,7 @@ mod raw;
 mod records;
 mod replication;
 mod report;
+mod saved;
 mod script;
 mod search;
 mod server;

@@ -43,7 +43,7 @@ const DOCUMENT_BYTES: usize = 256;
 
 /// Runs the workloads.
 pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
-    let binary = binary::build()?;
+    let binary = binary::find()?;
     for workload in ["commit", "http"] {
         if options.is_selected(workload) {
             bench_puts(workload, &binary, options, report)?;

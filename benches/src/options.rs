@@ -13,15 +13,19 @@ pub(crate) struct BenchOptions {
     pub(crate) runs: usize,
     /// The only workload to run, for profiling.
     pub(crate) only: Option<String>,
+    /// The label under which the results are saved.
+    pub(crate) save: Option<String>,
+    /// The label of the saved results to compare with.
+    pub(crate) compare: Option<String>,
     /// The repetitions that replace every benchmark's default.
     requested_runs: Option<NonZeroUsize>,
 }
 
 impl BenchOptions {
-    /// Reads `QUICK`, which is off when empty or `0`, `ONLY`, which names a workload, and `RUNS`.
+    /// Reads `QUICK`, which is off when empty or `0`, `ONLY`, `SAVE`, `COMPARE` and `RUNS`.
     pub(crate) fn from_environment() -> anyhow::Result<Self> {
         let quick = std::env::var("QUICK").is_ok_and(|text| !matches!(text.as_str(), "" | "0"));
-        let only = std::env::var("ONLY").ok().filter(|name| !name.is_empty());
+        let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         let requested_runs = std::env::var_os("RUNS")
             .filter(|text| !text.is_empty())
             .map(|text| text.to_string_lossy().parse())
@@ -31,7 +35,9 @@ impl BenchOptions {
         Ok(Self {
             quick,
             runs: if quick { 3 } else { 5 },
-            only,
+            only: variable("ONLY"),
+            save: variable("SAVE"),
+            compare: variable("COMPARE"),
             requested_runs,
         })
     }

@@ -74,7 +74,7 @@ const SNAPSHOTS: [(&str, &str, u64, SnapshotWorkload); 6] = [
 
 /// Runs the selected workloads.
 pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
-    let binary = binary::build()?;
+    let binary = binary::find()?;
 
     for (workload, reference, rows, snapshot) in SNAPSHOTS {
         if !options.is_selected(workload) {

@@ -13,14 +13,16 @@ use tempfile::TempDir;
 use crate::{
     case::{BenchCase, ResultRow},
     options::BenchOptions,
+    saved::{self, StoredResultRow},
 };
 
 /// Collects the results of one benchmark.
 pub(crate) struct BenchReport {
-    name: &'static str,
     dir: PathBuf,
     rows: Vec<ResultRow>,
-    is_full_run: bool,
+    /// The files to write the results to.
+    files: Vec<PathBuf>,
+    compared: Option<Vec<StoredResultRow>>,
 }
 
 impl BenchReport {
@@ -28,11 +30,25 @@ impl BenchReport {
     pub(crate) fn begin(name: &'static str, options: &BenchOptions) -> anyhow::Result<Self> {
         let dir = results_dir();
         fs::create_dir_all(&dir).with_context(|| format!("cannot create `{}`", dir.display()))?;
+
+        let mut files = Vec::new();
+        if options.only.is_none() {
+            files.push(dir.join(format!("{name}.json")));
+        }
+        if let Some(label) = &options.save {
+            files.push(saved::path(&dir, name, label));
+        }
+        let compared = options
+            .compare
+            .as_ref()
+            .map(|label| saved::read(&saved::path(&dir, name, label)))
+            .transpose()?;
+
         let report = Self {
-            name,
             dir,
             rows: Vec::new(),
-            is_full_run: options.only.is_none(),
+            files,
+            compared,
         };
         let quick = if options.quick { "QUICK=1 " } else { "" };
         print_line(&format!(
@@ -75,6 +91,9 @@ impl BenchReport {
                 ratio,
                 ..
             } = &row;
+            let change = self.compared.as_ref().map_or_else(String::new, |saved| {
+                format!(" ({})", saved::describe_change(saved, &row))
+            });
             print_line(&format_row([
                 workload,
                 subject,
@@ -82,23 +101,20 @@ impl BenchReport {
                 &format_thousands(*min),
                 &format_thousands(*max),
                 unit,
-                &format!("{ratio:.2} {reference}"),
+                &format!("{ratio:.2} {reference}{change}"),
             ]))?;
             self.rows.push(row);
         }
         Ok(())
     }
 
-    /// Writes the JSON file, unless only one workload was run.
+    /// Writes the JSON files.
     pub(crate) fn finish(self) -> anyhow::Result<()> {
-        if !self.is_full_run {
-            return Ok(());
+        for file in &self.files {
+            saved::write(file, &self.rows)?;
+            print_line(&format!("wrote {}\n", file.display()))?;
         }
-        let path = self.dir.join(format!("{}.json", self.name));
-        let text = serde_json::to_string_pretty(&self.rows)?;
-        fs::write(&path, text + "\n")
-            .with_context(|| format!("cannot write `{}`", path.display()))?;
-        print_line(&format!("wrote target/bench/{}.json\n", self.name))
+        Ok(())
     }
 }
 

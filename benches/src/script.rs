@@ -33,7 +33,7 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
     };
     let binaries = [
         (BASELINE, fs::canonicalize(baseline)?),
-        ("hermod", binary::build()?),
+        ("hermod", binary::find()?),
     ];
     let (rows, dir) = (options.pick(100_000, 1_000_000), report.fresh_dir()?);
     let input = std::path::absolute(dir.path().join("in.ndjson"))?;

@@ -1,27 +1,14 @@
 //! Renders results as a Markdown table with a row per workload and a column per subject.
 
-use std::fs;
-
-use anyhow::Context as _;
-use serde::Deserialize;
-
-use crate::report::{format_thousands, print_line, results_dir};
-
-#[derive(Deserialize)]
-struct StoredResultRow {
-    workload: String,
-    subject: String,
-    unit: String,
-    value: f64,
-    ratio: f64,
-}
+use crate::{
+    report::{format_thousands, print_line, results_dir},
+    saved::{self, StoredResultRow},
+};
 
 /// Prints the stored results of a benchmark.
 pub(crate) fn print(bench: &str) -> anyhow::Result<()> {
     let path = results_dir().join(format!("{bench}.json"));
-    let text = fs::read_to_string(&path)
-        .with_context(|| format!("cannot read `{}`; run the benchmark first", path.display()))?;
-    print_line(markdown(&serde_json::from_str::<Vec<StoredResultRow>>(&text)?).trim_end())
+    print_line(markdown(&saved::read(&path)?).trim_end())
 }
 
 fn markdown(rows: &[StoredResultRow]) -> String {

@@ -24,7 +24,7 @@ const PSQL: &str = "psql \\copy";
 
 pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
     let rows: u64 = options.pick(300_000, 10_000_000);
-    let (hermod, dir) = (binary::build()?, report.fresh_dir()?);
+    let (hermod, dir) = (binary::find()?, report.fresh_dir()?);
     let server = PostgresTestServer::start();
     server.psql(&format!(
         "CREATE TABLE orders AS SELECT n::bigint AS id, n AS quantity, (n / 7.0)::numeric(12,2) AS total, \
