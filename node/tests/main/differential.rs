@@ -371,7 +371,6 @@ fn i12_postgres_to_mysql_is_equal_or_marked() {
 }
 
 #[test]
-#[ignore = "long: repeats the differential test with another target"]
 fn i12_postgres_to_clickhouse_is_equal_or_marked() {
     sweep(Dialect::Postgres, TargetKind::ClickHouse);
 }
