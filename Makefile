@@ -148,14 +148,16 @@ licenses: ## Checks dependencies for licenses, banned crates and advisories
 	$(CARGO) deny check --hide-inclusion-graph licenses bans sources
 	@scripts/advisories
 
-# One Cargo call builds the benchmarks and the binary, so that they share every crate. HERMOD_BIN=file measures an
+# Benchmarks and chaos tests select the same packages, so that they share every crate. HERMOD_BIN=file measures an
 # existing binary. As in `debug`, `--examples` selects the features that the tests are built with.
-BENCH_PROFILE = $(if $(filter file,$(origin PROFILE)),release,$(PROFILE))
-BENCH = $(BENCH_WRAPPER) $(TARGET)/$(patsubst dev,debug,$(BENCH_PROFILE))/hermod-benches
+BENCH_PROFILE = $(if $(filter file,$(origin PROFILE)),perf,$(PROFILE))
+BENCH_DIR = $(TARGET)/$(patsubst dev,debug,$(BENCH_PROFILE))
+BENCH = $(BENCH_WRAPPER) $(BENCH_DIR)/hermod-benches
+BENCH_BUILD = $(CARGO) build --profile $(BENCH_PROFILE) $(if $(filter dev,$(BENCH_PROFILE)),--examples) \
+	-p hermod-benches -p hermod-chaos -p hermod-node
 build-benchmarks:
 	@scripts/servers build
-	$(CARGO) build --profile $(BENCH_PROFILE) $(if $(filter dev,$(BENCH_PROFILE)),--examples) -p hermod-benches -p hermod-node \
-		--bin hermod-benches $(if $(HERMOD_BIN),,--bin hermod)
+	$(BENCH_BUILD) --bin hermod-benches $(if $(HERMOD_BIN),,--bin hermod)
 
 PROFILED = $(subst /, ,$(WORKLOAD))
 profile: ## Prints where the CPU time of WORKLOAD goes, given as BENCHMARK or BENCHMARK/WORKLOAD, such as files/long
@@ -239,8 +241,8 @@ bench-cluster: build-benchmarks ## Cluster buffer against one node and NATS, fai
 bench-ui: ## Web UI against its performance budgets (MINUTES=n keeps a tab open that long); writes target/bench/ui.json
 	@scripts/servers e2e browser
 	@scripts/ui
-	$(CARGO) build --release --bin hermod
-	@cd ui && HERMOD_BIN=$(TARGET)/release/hermod npm run --silent bench
+	$(if $(HERMOD_BIN),,$(BENCH_BUILD) --bin hermod)
+	@cd ui && HERMOD_BIN=$(abspath $(or $(HERMOD_BIN),$(BENCH_DIR)/hermod)) npm run --silent bench
 
 # Without NEMESIS, one node is killed CYCLES times. With it, three nodes behind a load balancer run ROUNDS rounds, or
 # for MINUTES. The long form is `make chaos NEMESIS=all RUNS=50 MINUTES=10`; its progress output names the FIRST to
@@ -248,19 +250,15 @@ bench-ui: ## Web UI against its performance budgets (MINUTES=n keeps a tab open 
 # optimization, and LOAD=percent lightens the load. SLOW_SECONDS (60) is the length of a slowdown, and OWNER=1 aims
 # every round at the workflow's owner.
 ROUNDS ?= 10
-CHAOS_PROFILE = $(if $(filter file,$(origin PROFILE)),release,$(PROFILE))
-CHAOS_DIR = $(TARGET)/$(patsubst dev,debug,$(CHAOS_PROFILE))
-CHAOS_PROGRAM = $(or $(PROGRAM),$(CHAOS_DIR)/hermod)
-# As in `debug`, `--examples` selects the features that the tests are built with.
-CHAOS_BUILD = $(CARGO) build --profile $(CHAOS_PROFILE) $(if $(filter dev,$(CHAOS_PROFILE)),--examples) \
-	$(if $(PROGRAM),,-p hermod-node --bin hermod)
+CHAOS_PROGRAM = $(or $(PROGRAM),$(BENCH_DIR)/hermod)
+CHAOS_BUILD = $(BENCH_BUILD) $(if $(PROGRAM),,--bin hermod)
 BUFFER ?= cluster
 CHAOS_RUNS = $(if $(SEED),--seed $(SEED),$(if $(FIRST),--seed $(FIRST)) $(if $(filter-out file,$(origin RUNS)),--runs $(RUNS)))
 chaos: ## Kills a node under load CYCLES (1000) times; NEMESIS=all|slow|kill,wipe,... ROUNDS=n|MINUTES=n RUNS=n FIRST=s tests a three-node cluster
 ifdef NEMESIS
 	@scripts/servers chaos
-	@$(CHAOS_BUILD) -p hermod-chaos --bin hermod-chaos
-	@$(CHAOS_DIR)/hermod-chaos --nemesis $(NEMESIS) --buffer $(BUFFER) \
+	@$(CHAOS_BUILD) --bin hermod-chaos
+	@$(BENCH_DIR)/hermod-chaos --nemesis $(NEMESIS) --buffer $(BUFFER) \
 		$(if $(MINUTES),--minutes $(MINUTES),--rounds $(ROUNDS)) $(CHAOS_RUNS) \
 		$(if $(LOAD),--load $(LOAD)) $(if $(SLOW_SECONDS),--slow-seconds $(SLOW_SECONDS)) $(if $(OWNER),--owner) \
 		--program $(CHAOS_PROGRAM)
