@@ -13,7 +13,6 @@ mod data_dir;
 mod data_log;
 mod error;
 mod node;
-mod opaque;
 mod platform;
 mod process;
 mod single_workflow;

@@ -46,6 +46,7 @@ mod media_type;
 mod message;
 mod new_defaults;
 mod notices;
+mod opaque;
 mod option_role;
 mod origin;
 mod path;
@@ -89,6 +90,7 @@ pub mod internal {
     };
     pub use crate::json_text::{for_each_field, json_string_end, json_tokens};
     pub use crate::notices::TableNotices;
+    pub use crate::opaque::Opaque;
     pub use crate::placeholder::{Placeholder, TemplatePiece, names_in_braces, split_template};
     pub use crate::snapshot_ends::SnapshotEnds;
 }

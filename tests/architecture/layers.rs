@@ -84,7 +84,7 @@ fn rest_modules_form_no_cycles() {
 fn node_modules_depend_one_way() {
     assert_layered(
         "node/src",
-        "opaque error bundle data_dir config admin console data_log client node process single_workflow \
+        "error bundle data_dir config admin console data_log client node process single_workflow \
  platform cli",
     );
     assert_layered(

@@ -12,6 +12,7 @@ use std::{
     io,
 };
 
+use futures_util::future::BoxFuture;
 use hermod_connectors_kit::connection::proxy::{ProxySelector, dial};
 use hermod_sdk::{ConnectorError, ErrorKind};
 use tokio::{net::TcpStream, task::JoinSet, time::timeout};
@@ -100,37 +101,40 @@ pub(crate) async fn connect_read_only(
     connect_any(PgAccessMode::ReadOnly, settings, statement_timeout_ms).await
 }
 
-async fn connect_any(
+fn connect_any(
     access_mode: PgAccessMode,
     settings: &PgConnectSettings,
     statement_timeout_ms: u64,
-) -> Result<PgClientHandle, ConnectorError> {
-    let mut servers: Vec<_> = settings.servers.iter().collect();
-    if settings.shuffle_servers {
-        let random = RandomState::new();
-        servers.sort_by_cached_key(|server| random.hash_one(server.display_name()));
-    }
-    let mut errors = Vec::new();
-    for server in servers {
-        let attempt = connect_to(access_mode, settings, server, statement_timeout_ms);
-        let result = timeout(settings.connect_timeout, attempt).await;
-        let operation = || format!("connecting to `{}`", server.display_name());
-        match result.unwrap_or_else(|_| Err(timed_out(&operation(), settings.connect_timeout))) {
-            Ok(connected) => return Ok(connected),
-            Err(error) => errors.push(error),
+) -> BoxFuture<'_, Result<PgClientHandle, ConnectorError>> {
+    Box::pin(async move {
+        let mut servers: Vec<_> = settings.servers.iter().collect();
+        if settings.shuffle_servers {
+            let random = RandomState::new();
+            servers.sort_by_cached_key(|server| random.hash_one(server.display_name()));
         }
-    }
-    if errors.len() > 1 {
-        let reports: Vec<_> = errors.iter().map(ConnectorError::report).collect();
-        let message = format!(
-            "cannot connect to any server of `{}`: {}",
-            settings.display_name,
-            reports.join("; ")
-        );
-        return Err(errors[0].reworded(message));
-    }
-    let no_hosts = || ConnectorError::new(ErrorKind::Internal, "no host is configured");
-    Err(errors.pop().unwrap_or_else(no_hosts))
+        let mut errors = Vec::new();
+        for server in servers {
+            let attempt = connect_to(access_mode, settings, server, statement_timeout_ms);
+            let result = timeout(settings.connect_timeout, attempt).await;
+            let operation = || format!("connecting to `{}`", server.display_name());
+            match result.unwrap_or_else(|_| Err(timed_out(&operation(), settings.connect_timeout)))
+            {
+                Ok(connected) => return Ok(connected),
+                Err(error) => errors.push(error),
+            }
+        }
+        if errors.len() > 1 {
+            let reports: Vec<_> = errors.iter().map(ConnectorError::report).collect();
+            let message = format!(
+                "cannot connect to any server of `{}`: {}",
+                settings.display_name,
+                reports.join("; ")
+            );
+            return Err(errors[0].reworded(message));
+        }
+        let no_hosts = || ConnectorError::new(ErrorKind::Internal, "no host is configured");
+        Err(errors.pop().unwrap_or_else(no_hosts))
+    })
 }
 
 async fn connect_to(

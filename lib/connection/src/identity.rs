@@ -21,7 +21,7 @@ mod tests;
 
 use std::{sync::Arc, time::SystemTime};
 
-use hermod_sdk::{ConnectorError, ErrorKind};
+use hermod_sdk::{ConnectorError, ErrorKind, internal::Opaque};
 use reqsign_core::{Context, OsEnv};
 
 use crate::{proxy::ProxySettings, web::IssuedSecrets};
@@ -60,7 +60,7 @@ pub struct Expiring<T> {
 
 /// An opened identity. Clones share their credentials.
 #[derive(Clone)]
-pub struct Identity(Arc<IdentityState>);
+pub struct Identity(Arc<Opaque<IdentityState>>);
 
 struct IdentityState {
     settings: IdentitySettings,
@@ -72,6 +72,10 @@ struct IdentityState {
     aws: CredentialCache<AwsCredentials>,
     issued: IssuedSecrets,
 }
+
+/// A trait object for the reason given at [`Opaque`].
+type CredentialFetch<'a, T> =
+    std::pin::Pin<Box<dyn Future<Output = Result<Expiring<T>, ConnectorError>> + Send + 'a>>;
 
 /// Omits credentials (I10).
 impl std::fmt::Debug for Identity {
@@ -102,7 +106,7 @@ impl IdentitySettings {
     }
 
     fn open_with(&self, target: IdentityTarget, host: &str, context: Context) -> Identity {
-        Identity(Arc::new(IdentityState {
+        Identity(Arc::new(Opaque::new(IdentityState {
             settings: self.clone(),
             target,
             host: host.to_ascii_lowercase(),
@@ -110,7 +114,7 @@ impl IdentitySettings {
             token: CredentialCache::default(),
             aws: CredentialCache::default(),
             issued: IssuedSecrets::default(),
-        }))
+        })))
     }
 }
 
@@ -141,7 +145,8 @@ impl Identity {
             state.issued.add(&token.value);
             Ok(token)
         };
-        state.token.get(Box::pin(fetch)).await
+        let fetch: CredentialFetch<'_, _> = Box::pin(fetch);
+        state.token.get(fetch).await
     }
 
     /// Returns valid AWS credentials.
@@ -158,7 +163,8 @@ impl Identity {
             }
             Ok(credentials)
         };
-        state.aws.get(Box::pin(fetch)).await
+        let fetch: CredentialFetch<'_, _> = Box::pin(fetch);
+        state.aws.get(fetch).await
     }
 
     /// Returns the AWS region: the configured one, the one in the host name, or the node's.

@@ -17,13 +17,12 @@ use hermod_api::{
     poll_local_stream,
 };
 use hermod_engine::{Engine, Ingress, Workflow, WorkflowRunState};
-use hermod_sdk::{PushProtocol, PushRequest};
+use hermod_sdk::{PushProtocol, PushRequest, internal::Opaque};
 use hermod_wal::Log;
 use prometheus::Registry;
 use tokio::time::Instant;
 
 use super::GrpcIngress;
-use crate::opaque::Opaque;
 
 /// The server's view of other nodes, on a node that has a metadata store.
 #[async_trait]

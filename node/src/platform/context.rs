@@ -10,6 +10,7 @@ use std::{
 use hermod_api::platform::{ConnectorDirection, DocumentDiagnostic};
 use hermod_engine::internal::apply_connection;
 use hermod_engine::{Engine, TaskGroup};
+use hermod_sdk::internal::Opaque;
 use hermod_storage::{
     Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Store, StoreKey,
     internal::{connection_key, connection_of, object_name},
@@ -25,15 +26,12 @@ use super::{
     documents::{catalog, compatibility::ClusterCompatibility, paths::EndpointDirectory},
     metadata::{NodeMetadata, leases::LeaseKeeper},
 };
-use crate::{
-    admin::dead_letters::{self, LocalDeadLetters},
-    opaque::Opaque,
-};
+use crate::admin::dead_letters::{self, LocalDeadLetters};
 
 pub(super) use hermod_storage::registry::workflow_lease_name;
 
 /// The shared state of a node with a metadata store.
-pub(super) type PlatformContext = Opaque<PlatformState>;
+pub(super) struct PlatformContext(Opaque<PlatformState>);
 
 /// The contents of a [`PlatformContext`].
 pub(super) struct PlatformState {
@@ -105,8 +103,20 @@ impl NodeMode {
     }
 }
 
+impl std::ops::Deref for PlatformContext {
+    type Target = PlatformState;
+
+    fn deref(&self) -> &PlatformState {
+        &self.0
+    }
+}
+
 impl PlatformContext {
-    pub(super) fn registry(&self) -> &MetadataRegistry {
+    pub(super) fn new(state: PlatformState) -> Self {
+        Self(Opaque::new(state))
+    }
+
+    pub(crate) fn registry(&self) -> &MetadataRegistry {
         &self.metadata.registry
     }
 

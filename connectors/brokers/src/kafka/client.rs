@@ -3,7 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use hermod_sdk::{ConnectorError, ErrorKind};
+use futures_util::future::BoxFuture;
+use hermod_sdk::{ConnectorError, ErrorKind, internal::Opaque};
 use krafka::{
     CloseOptions, Compression, Kafka, KrafkaError,
     producer::{Producer, ProducerBuilder, TransactionalProducer},
@@ -69,15 +70,18 @@ impl ProducerBatching {
 }
 
 /// Produces records independently; the cluster deduplicates the library's retries.
-pub(crate) struct KafkaIdempotentProducer(Producer);
+pub(crate) struct KafkaIdempotentProducer(Opaque<Producer>);
 
 impl KafkaIdempotentProducer {
-    pub(crate) async fn open(
+    pub(crate) fn open(
         kafka: &Kafka,
         batching: ProducerBatching,
-    ) -> Result<Self, ConnectorError> {
-        let producer = batching.producer(kafka).build().await;
-        Ok(Self(producer.map_err(|error| connector_error(&error))?))
+    ) -> BoxFuture<'_, Result<Self, ConnectorError>> {
+        Box::pin(async move {
+            let producer = batching.producer(kafka).build().await;
+            let producer = producer.map_err(|error| connector_error(&error))?;
+            Ok(Self(Opaque::new(producer)))
+        })
     }
 }
 
@@ -127,27 +131,32 @@ impl KafkaProducer for KafkaIdempotentProducer {
 }
 
 /// Produces all records atomically in one transaction.
-pub(crate) struct KafkaTransactionalProducer(TransactionalProducer);
+pub(crate) struct KafkaTransactionalProducer(Opaque<TransactionalProducer>);
 
 impl KafkaTransactionalProducer {
     /// Fences any earlier producer with the same transactional ID and aborts its open transaction.
-    pub(crate) async fn open(
-        kafka: &Kafka,
+    pub(crate) fn open<'a>(
+        kafka: &'a Kafka,
         batching: ProducerBatching,
-        id: &str,
-    ) -> Result<Self, ConnectorError> {
-        let producer = batching.producer(kafka).build_transactional(id).await;
-        let producer = producer.map_err(|error| fenced_as_retryable(connector_error(&error)))?;
-        Ok(Self(producer))
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<Self, ConnectorError>> {
+        Box::pin(async move {
+            let producer = batching.producer(kafka).build_transactional(id).await;
+            let producer =
+                producer.map_err(|error| fenced_as_retryable(connector_error(&error)))?;
+            Ok(Self(Opaque::new(producer)))
+        })
     }
 
-    async fn commit(&self, records: Vec<TopicRecord>) -> Result<(), KrafkaError> {
-        self.0.begin()?;
-        for record in records {
-            // The commit waits for all records and fails if any of them did.
-            drop(self.0.enqueue(to_library_record(record)).await?);
-        }
-        self.0.commit().await
+    fn commit(&self, records: Vec<TopicRecord>) -> BoxFuture<'_, Result<(), KrafkaError>> {
+        Box::pin(async move {
+            self.0.begin()?;
+            for record in records {
+                // The commit waits for all records and fails if any of them did.
+                drop(self.0.enqueue(to_library_record(record)).await?);
+            }
+            self.0.commit().await
+        })
     }
 }
 

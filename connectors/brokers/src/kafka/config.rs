@@ -1,12 +1,13 @@
 //! Cluster connection settings: brokers, TLS and authentication.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
+use futures_util::future::BoxFuture;
 use hermod_connectors_kit::connection::{
     access::{TlsSettings, check_transport},
     identity::{IdentitySettings, IdentityTarget},
 };
-use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret, internal::Opaque};
 use krafka::{
     Kafka,
     auth::{AuthConfig, TlsConfig},
@@ -96,7 +97,7 @@ impl KafkaConnectionConfig<'_> {
     }
 
     /// Connects and fetches the cluster's broker list.
-    pub(crate) async fn connect(&self) -> Result<Kafka, ConnectorError> {
+    pub(crate) async fn connect(&self) -> Result<Arc<Opaque<Kafka>>, ConnectorError> {
         let builder = Kafka::builder(self.brokers.join(","))
             .client_id("hermod")
             .connect_timeout(CONNECT_TIMEOUT)
@@ -105,7 +106,8 @@ impl KafkaConnectionConfig<'_> {
             // outlive us by a minute.
             .connections_max_idle(None)
             .security(self.security().await?);
-        builder.connect().await.map_err(|error| {
+        let connecting: BoxFuture<'_, _> = Box::pin(builder.connect());
+        let kafka = connecting.await.map_err(|error| {
             let error = connector_error(&error);
             let brokers = self.brokers.join("`, `");
             // The library lists the brokers again before it gives the cause.
@@ -124,7 +126,8 @@ impl KafkaConnectionConfig<'_> {
                 (Some(_), _) => "check that a broker is listening at that address and uses TLS; if it does not, remove `tls`",
             };
             error.reworded(message).with_remedy(hint)
-        })
+        })?;
+        Ok(Arc::new(Opaque::new(kafka)))
     }
 
     async fn security(&self) -> Result<AuthConfig, ConnectorError> {

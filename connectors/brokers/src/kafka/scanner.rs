@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_sdk::{ConnectorError, TargetScan};
+use futures_util::future::BoxFuture;
+use hermod_sdk::{ConnectorError, TargetScan, internal::Opaque};
 use krafka::{
     ConsumerRecord, Kafka, KrafkaError,
     admin::{ListOffsetsOptions, ListedOffset, OffsetSpec, TopicPartition},
@@ -18,54 +19,56 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Reads a topic up to the end offsets it had when the scan started.
 pub(crate) struct KafkaTopicScanner {
-    consumer: Consumer,
+    consumer: Opaque<Consumer>,
     topic: String,
     end_offsets: Vec<(i32, i64)>,
 }
 
 impl KafkaTopicScanner {
     /// Starts a scan that returns at most `count` records at a time.
-    pub(crate) async fn open(
-        kafka: &Kafka,
-        topic: &str,
+    pub(crate) fn open<'a>(
+        kafka: &'a Kafka,
+        topic: &'a str,
         count: usize,
-    ) -> Result<Self, ConnectorError> {
-        Self::open_from(kafka, topic, count, 0).await
+    ) -> BoxFuture<'a, Result<Self, ConnectorError>> {
+        Box::pin(async move { Self::open_from(kafka, topic, count, 0).await })
     }
 
     /// Starts a scan at an offset of the first partition, or at the oldest record after it.
-    pub(crate) async fn open_from(
-        kafka: &Kafka,
-        topic: &str,
+    pub(crate) fn open_from<'a>(
+        kafka: &'a Kafka,
+        topic: &'a str,
         count: usize,
         from: i64,
-    ) -> Result<Self, ConnectorError> {
-        let convert_error = |error| connector_error(&error);
-        let partitions = describe(kafka, topic).await?.partitions;
-        let consumer = kafka
-            .consumer_without_group()
-            .isolation_level(IsolationLevel::ReadCommitted)
-            .auto_offset_reset(AutoOffsetReset::Earliest)
-            .max_poll_records(i32::try_from(count).unwrap_or(i32::MAX).max(1))
-            .metrics_push(false)
-            .build()
-            .await
-            .map_err(convert_error)?;
-        let partitions: Vec<i32> = partitions.iter().map(|info| info.partition).collect();
-        let ends_by_partition = end_offsets(kafka, topic, &partitions, true)
-            .await
-            .map_err(convert_error)?;
-        consumer
-            .assign(topic, partitions)
-            .await
-            .map_err(convert_error)?;
-        if from > 0 {
-            consumer.seek(topic, 0, from).await.map_err(convert_error)?;
-        }
-        Ok(Self {
-            consumer,
-            topic: topic.to_owned(),
-            end_offsets: ends_by_partition,
+    ) -> BoxFuture<'a, Result<Self, ConnectorError>> {
+        Box::pin(async move {
+            let convert_error = |error| connector_error(&error);
+            let partitions = describe(kafka, topic).await?.partitions;
+            let consumer = kafka
+                .consumer_without_group()
+                .isolation_level(IsolationLevel::ReadCommitted)
+                .auto_offset_reset(AutoOffsetReset::Earliest)
+                .max_poll_records(i32::try_from(count).unwrap_or(i32::MAX).max(1))
+                .metrics_push(false)
+                .build()
+                .await
+                .map_err(convert_error)?;
+            let partitions: Vec<i32> = partitions.iter().map(|info| info.partition).collect();
+            let ends_by_partition = end_offsets(kafka, topic, &partitions, true)
+                .await
+                .map_err(convert_error)?;
+            consumer
+                .assign(topic, partitions)
+                .await
+                .map_err(convert_error)?;
+            if from > 0 {
+                consumer.seek(topic, 0, from).await.map_err(convert_error)?;
+            }
+            Ok(Self {
+                consumer: Opaque::new(consumer),
+                topic: topic.to_owned(),
+                end_offsets: ends_by_partition,
+            })
         })
     }
 
@@ -96,15 +99,17 @@ impl KafkaTopicScanner {
     }
 
     /// Waits for the next records. Returns an empty list at the end.
-    pub(crate) async fn records(&self) -> Result<Vec<ConsumerRecord>, ConnectorError> {
-        while !self.is_finished().await {
-            let records = self.consumer.poll(POLL_TIMEOUT).await;
-            let records = records.map_err(|error| connector_error(&error))?;
-            if !records.is_empty() {
-                return Ok(records.into_iter().collect());
+    pub(crate) fn records(&self) -> BoxFuture<'_, Result<Vec<ConsumerRecord>, ConnectorError>> {
+        Box::pin(async move {
+            while !self.is_finished().await {
+                let records = self.consumer.poll(POLL_TIMEOUT).await;
+                let records = records.map_err(|error| connector_error(&error))?;
+                if !records.is_empty() {
+                    return Ok(records.into_iter().collect());
+                }
             }
-        }
-        Ok(Vec::new())
+            Ok(Vec::new())
+        })
     }
 
     pub(crate) async fn close(&self) -> Result<(), ConnectorError> {

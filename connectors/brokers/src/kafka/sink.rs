@@ -200,6 +200,7 @@ impl SinkConnector for KafkaSink {
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        preflight::discover(&config.access().connect().await?).await
+        let kafka = config.access().connect().await?;
+        preflight::discover(&kafka).await
     }
 }

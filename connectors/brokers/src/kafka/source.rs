@@ -25,7 +25,7 @@ use hermod_sdk::{
     DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
     SinkDurability, Source, SourceBatch, SourceCapabilities, SourceConnector, SourceContext,
     SourceReport, Text,
-    internal::{InputLocator, OwnOutput},
+    internal::{InputLocator, Opaque, OwnOutput},
 };
 use krafka::consumer::Consumer;
 use tokio::{
@@ -58,7 +58,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Reads Apache Kafka topics as a member of a consumer group.
 pub struct KafkaSource {
-    consumer: Arc<Consumer>,
+    consumer: Arc<Opaque<Consumer>>,
     fetched: Receiver<KafkaFetchResult>,
     ready: VecDeque<PartitionRecords>,
     partitions: Arc<KafkaPartitionTracker>,
@@ -255,7 +255,8 @@ impl SourceConnector for KafkaSource {
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        preflight::discover(&config.access().connect().await?).await
+        let kafka = config.access().connect().await?;
+        preflight::discover(&kafka).await
     }
 
     async fn sample(

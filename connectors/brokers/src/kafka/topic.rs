@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use hermod_sdk::{ConnectorError, ErrorCause, ErrorKind};
 use krafka::{
     Kafka, KrafkaError,
@@ -45,23 +46,28 @@ impl Default for KafkaTopicLimits {
 impl KafkaTopicLimits {
     /// Fetches the settings from the cluster. Falls back to Kafka's defaults if Hermod is not
     /// authorized to read them.
-    pub(crate) async fn fetch(kafka: &Kafka, topic: &str) -> Result<Self, ConnectorError> {
-        let admin = kafka.admin();
-        let resource = ConfigResource::topic(topic);
-        let options = DescribeConfigsOptions::default();
-        let described = admin.describe_configs([resource], options).await;
-        let entries = described
-            .map(|mut results| results.drain().next().map(|(_, entries)| entries))
-            .map_err(|error| connector_error(&error))?;
-        match entries {
-            Some(Ok(entries)) => Ok(Self::from_config(&entries)),
-            None
-            | Some(Err(KrafkaError::Broker {
-                code: ErrorCode::TopicAuthorizationFailed,
-                ..
-            })) => Ok(Self::default()),
-            Some(Err(error)) => Err(connector_error(&error)),
-        }
+    pub(crate) fn fetch<'a>(
+        kafka: &'a Kafka,
+        topic: &'a str,
+    ) -> BoxFuture<'a, Result<Self, ConnectorError>> {
+        Box::pin(async move {
+            let admin = kafka.admin();
+            let resource = ConfigResource::topic(topic);
+            let options = DescribeConfigsOptions::default();
+            let described = admin.describe_configs([resource], options).await;
+            let entries = described
+                .map(|mut results| results.drain().next().map(|(_, entries)| entries))
+                .map_err(|error| connector_error(&error))?;
+            match entries {
+                Some(Ok(entries)) => Ok(Self::from_config(&entries)),
+                None
+                | Some(Err(KrafkaError::Broker {
+                    code: ErrorCode::TopicAuthorizationFailed,
+                    ..
+                })) => Ok(Self::default()),
+                Some(Err(error)) => Err(connector_error(&error)),
+            }
+        })
     }
 
     fn from_config(entries: &[ConfigEntry]) -> Self {

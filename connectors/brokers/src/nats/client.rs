@@ -18,6 +18,7 @@ use async_nats::{
 };
 use bytes::Bytes;
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use hermod_sdk::{ConnectorError, ErrorKind};
 use tokio::sync::watch;
 
@@ -43,44 +44,48 @@ pub(crate) struct NatsConnection {
 
 impl NatsConnection {
     /// Connects.
-    pub(crate) async fn open(config: &NatsConnectionConfig) -> Result<Self, ConnectorError> {
-        let internal_error = |message| ConnectorError::new(ErrorKind::Internal, message);
-        let servers = config.servers().map_err(internal_error)?;
-        let (fault_sender, fault) = watch::channel(None);
-        let (fault_sender, dropped) = (Arc::new(fault_sender), Arc::new(AtomicU64::new(0)));
-        let drop_counter = Arc::clone(&dropped);
-        let (guard, released) = watch::channel(());
-        let options = config
-            .options()?
-            .name("hermod")
-            // Counted since the last successful connection. Once this connection is dropped, one
-            // round of attempts ends the library's task.
-            .max_reconnects(servers.len());
-        let options = disable_reconnect(options, Arc::clone(&fault_sender), released);
-        let options = options.event_callback(move |event| {
-            match event {
-                Event::ServerError(ServerError::Other(text)) => {
-                    fault_sender.send_if_modified(|fault| {
-                        let is_first = fault.is_none();
-                        fault.get_or_insert(NatsConnectionFault::ServerError(text));
-                        is_first
-                    });
+    pub(crate) fn open(
+        config: &NatsConnectionConfig,
+    ) -> BoxFuture<'_, Result<Self, ConnectorError>> {
+        Box::pin(async move {
+            let internal_error = |message| ConnectorError::new(ErrorKind::Internal, message);
+            let servers = config.servers().map_err(internal_error)?;
+            let (fault_sender, fault) = watch::channel(None);
+            let (fault_sender, dropped) = (Arc::new(fault_sender), Arc::new(AtomicU64::new(0)));
+            let drop_counter = Arc::clone(&dropped);
+            let (guard, released) = watch::channel(());
+            let options = config
+                .options()?
+                .name("hermod")
+                // Counted since the last successful connection. Once this connection is dropped, one
+                // round of attempts ends the library's task.
+                .max_reconnects(servers.len());
+            let options = disable_reconnect(options, Arc::clone(&fault_sender), released);
+            let options = options.event_callback(move |event| {
+                match event {
+                    Event::ServerError(ServerError::Other(text)) => {
+                        fault_sender.send_if_modified(|fault| {
+                            let is_first = fault.is_none();
+                            fault.get_or_insert(NatsConnectionFault::ServerError(text));
+                            is_first
+                        });
+                    }
+                    Event::SlowConsumer(_) => {
+                        drop_counter.fetch_add(1, Ordering::Relaxed);
+                    }
+                    _ => {}
                 }
-                Event::SlowConsumer(_) => {
-                    drop_counter.fetch_add(1, Ordering::Relaxed);
-                }
-                _ => {}
-            }
-            std::future::ready(())
-        });
-        let result = options.connect(&servers[..]).await;
-        let client = result.map_err(|error| error::connect_error(&config.url, &error))?;
-        Ok(Self {
-            client,
-            servers: config.url.clone(),
-            fault,
-            dropped,
-            _reconnect_guard: guard,
+                std::future::ready(())
+            });
+            let result = options.connect(&servers[..]).await;
+            let client = result.map_err(|error| error::connect_error(&config.url, &error))?;
+            Ok(Self {
+                client,
+                servers: config.url.clone(),
+                fault,
+                dropped,
+                _reconnect_guard: guard,
+            })
         })
     }
 

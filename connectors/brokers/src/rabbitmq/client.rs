@@ -1,7 +1,6 @@
 //! An AMQP connection. Hermod opens the socket, the client library runs the protocol, and it is
 //! never reconnected.
 
-pub(crate) mod erased;
 mod runtime;
 pub(crate) mod sanitizer;
 
@@ -15,7 +14,7 @@ use std::{
 use async_compat::Compat;
 use futures_util::future::BoxFuture;
 use hermod_connectors_kit::connection::transport::{self, TransportOptions, TransportStream};
-use hermod_sdk::{ConnectorError, ErrorKind, Secret};
+use hermod_sdk::{ConnectorError, ErrorKind, Secret, internal::Opaque};
 use lapin::{
     AsyncTcpStream, Channel, Connection, ConnectionProperties,
     uri::{AMQPAuthority, AMQPQueryString, AMQPScheme, AMQPUri, AMQPUserInfo},
@@ -27,7 +26,6 @@ use super::{
     config::{AmqpEndpoint, RabbitmqAccess},
     error,
 };
-use erased::TypeErased;
 use runtime::runtime;
 use sanitizer::{DefectLog, SanitizedStream};
 
@@ -40,7 +38,7 @@ const NO_TLS_HINT: &str = "; if the server does not use TLS on this port, use `a
 
 /// A connection that is closed when this value is dropped.
 pub(crate) struct AmqpClient {
-    connection: TypeErased<Connection>,
+    connection: Opaque<Connection>,
     timeout: Duration,
     server: Arc<str>,
     socket: Socket,
@@ -126,7 +124,7 @@ impl AmqpClient {
             let connection =
                 connection.map_err(|error| error::login_error(&error, server, hint))?;
             Ok(Self {
-                connection: TypeErased::new(connection),
+                connection: Opaque::new(connection),
                 timeout: access.timeout(),
                 server: server.into(),
                 socket,
@@ -137,11 +135,11 @@ impl AmqpClient {
     }
 
     /// Opens a channel. A channel error closes only that channel.
-    pub(crate) async fn channel(&self) -> Result<TypeErased<Channel>, ConnectorError> {
+    pub(crate) async fn channel(&self) -> Result<Opaque<Channel>, ConnectorError> {
         let open = self.connection.create_channel();
         self.request("opening a channel", open)
             .await
-            .map(TypeErased::new)
+            .map(Opaque::new)
     }
 
     /// Waits for the server's response, with a timeout.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream::BoxStream};
-use hermod_sdk::{ConnectorError, ErrorKind, fingerprint};
+use hermod_sdk::{ConnectorError, ErrorKind, fingerprint, internal::Opaque};
 use lapin::{
     BasicProperties, Channel, message,
     options::{BasicAckOptions, BasicConsumeOptions, BasicQosOptions},
@@ -14,7 +14,6 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::{
     client::{
         AmqpClient,
-        erased::TypeErased,
         sanitizer::{DeliveryDefect, MESSAGE_ID},
     },
     error,
@@ -77,7 +76,7 @@ impl AmqpDelivery {
 
 /// A consumer on a dedicated channel.
 pub(crate) struct AmqpConsumer {
-    channel: TypeErased<Channel>,
+    channel: Opaque<Channel>,
     consumer: BoxStream<'static, lapin::Result<AmqpDelivery>>,
     queue: ShortString,
     /// Time of the next connection check. It is stored here because read futures are frequently

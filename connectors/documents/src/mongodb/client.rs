@@ -10,7 +10,8 @@ mod tunnel;
 use std::{sync::Arc, time::Duration};
 
 use bson::{RawDocument, RawDocumentBuf, rawdoc};
-use hermod_sdk::{ConnectorError, ErrorKind};
+use futures_util::future::BoxFuture;
+use hermod_sdk::{ConnectorError, ErrorKind, internal::Opaque};
 use mongodb::{
     error::{Error as DriverError, ErrorKind as DriverErrorKind},
     options::{ReadPreference, SelectionCriteria},
@@ -56,7 +57,7 @@ pub(crate) enum MongodbMembers {
 /// A client of one database. Clones share its connections.
 #[derive(Clone)]
 pub(crate) struct MongodbClient {
-    driver: Arc<MongodbDriver>,
+    driver: Arc<Opaque<MongodbDriver>>,
     members: SelectionCriteria,
     pub(crate) server_info: MongodbServerInfo,
     pub(crate) database: String,
@@ -67,25 +68,27 @@ pub(crate) struct MongodbClient {
 
 impl MongodbClient {
     /// Discovers the deployment, waits for a suitable member and authenticates.
-    pub(crate) async fn open(
+    pub(crate) fn open(
         options: &MongodbConnectOptions,
         members: MongodbMembers,
-    ) -> Result<Self, ConnectorError> {
-        let mut client = Self::new(options, members, None).await?;
-        let Err(mut error) = client.handshake(options).await else {
-            return Ok(client);
-        };
-        // Behind a port mapping or an SSH tunnel, the members' own addresses are unreachable.
-        let seeds = options.address.seeds().iter();
-        for seed in seeds.filter(|seed| client.driver.topology.is_unlisted(seed)) {
-            let mut direct = Self::new(options, members, Some(seed)).await?;
-            match direct.handshake(options).await {
-                Ok(()) if direct.server_info.is_primary => return Ok(direct),
-                Err(refusal) if refusal.kind() != ErrorKind::Unavailable => error = refusal,
-                _ => {}
+    ) -> BoxFuture<'_, Result<Self, ConnectorError>> {
+        Box::pin(async move {
+            let mut client = Self::new(options, members, None).await?;
+            let Err(mut error) = client.handshake(options).await else {
+                return Ok(client);
+            };
+            // Behind a port mapping or an SSH tunnel, the members' own addresses are unreachable.
+            let seeds = options.address.seeds().iter();
+            for seed in seeds.filter(|seed| client.driver.topology.is_unlisted(seed)) {
+                let mut direct = Self::new(options, members, Some(seed)).await?;
+                match direct.handshake(options).await {
+                    Ok(()) if direct.server_info.is_primary => return Ok(direct),
+                    Err(refusal) if refusal.kind() != ErrorKind::Unavailable => error = refusal,
+                    _ => {}
+                }
             }
-        }
-        Err(error)
+            Err(error)
+        })
     }
 
     async fn new(
@@ -97,7 +100,7 @@ impl MongodbClient {
         let preferred = driver.read_preference.clone();
         let preferred = preferred.filter(|_| members == MongodbMembers::Preferred);
         Ok(Self {
-            driver: Arc::new(driver),
+            driver: Arc::new(Opaque::new(driver)),
             members: preferred.unwrap_or(ReadPreference::Primary.into()),
             server_info: MongodbServerInfo::default(),
             database: options.database.clone(),
@@ -162,16 +165,18 @@ impl MongodbClient {
 
     /// Runs a command in the given database. The response must not contain users' documents, which
     /// may be invalid UTF-8; those are read with a cursor.
-    pub(crate) async fn run_command_in(
-        &self,
-        database: &str,
+    pub(crate) fn run_command_in<'a>(
+        &'a self,
+        database: &'a str,
         command: RawDocumentBuf,
-    ) -> Result<RawDocumentBuf, MongodbCommandError> {
-        let database = self.driver.client.database(database);
-        let command = database.run_raw_command(command);
-        let command = command.selection_criteria(self.members.clone());
-        let response = self.within_deadline(command.into_future()).await?;
-        RawDocumentBuf::try_from(response).map_err(|error| self.classify(error.into()))
+    ) -> BoxFuture<'a, Result<RawDocumentBuf, MongodbCommandError>> {
+        Box::pin(async move {
+            let database = self.driver.client.database(database);
+            let command = database.run_raw_command(command);
+            let command = command.selection_criteria(self.members.clone());
+            let response = self.within_deadline(command.into_future()).await?;
+            RawDocumentBuf::try_from(response).map_err(|error| self.classify(error.into()))
+        })
     }
 
     async fn within_deadline<T>(

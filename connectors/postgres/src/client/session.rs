@@ -6,6 +6,7 @@
 
 use std::ops::{Deref, DerefMut};
 
+use hermod_sdk::internal::Opaque;
 use tokio::sync::watch;
 use tokio_postgres::{Client, Error, SimpleQueryMessage};
 
@@ -13,7 +14,7 @@ use crate::quote::literal;
 
 /// A client whose settings apply to all its statements.
 pub(crate) struct PgClient {
-    client: Client,
+    client: Opaque<Client>,
     /// Behind a pooler, the `SET LOCAL` statements with which the relay starts each transaction.
     local_settings: Option<watch::Sender<String>>,
 }
@@ -21,14 +22,14 @@ pub(crate) struct PgClient {
 impl PgClient {
     pub(super) fn direct(client: Client) -> Self {
         Self {
-            client,
+            client: Opaque::new(client),
             local_settings: None,
         }
     }
 
     pub(super) fn pooled(client: Client, local_settings: watch::Sender<String>) -> Self {
         Self {
-            client,
+            client: Opaque::new(client),
             local_settings: Some(local_settings),
         }
     }

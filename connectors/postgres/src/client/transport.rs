@@ -7,6 +7,7 @@ use std::{
     task::{Context, Poll},
 };
 
+use futures_util::future::BoxFuture;
 use hermod_connectors_kit::connection::proxy::dial;
 use hermod_sdk::{ConnectorError, ErrorKind};
 use postgres_protocol::message::frontend;
@@ -37,49 +38,52 @@ pub(crate) enum PgTransport {
 
 impl PgTransport {
     /// Connects to a server, and negotiates TLS as `mode` says.
-    pub(crate) async fn open(
-        settings: &PgConnectSettings,
-        server: &PgHost,
+    pub(crate) fn open<'a>(
+        settings: &'a PgConnectSettings,
+        server: &'a PgHost,
         mode: SslMode,
-    ) -> Result<Self, ConnectorError> {
-        let to_error = |error| connect_error(server, error);
-        if server.is_unix_socket() {
-            let socket = Path::new(&server.host).join(format!(".s.PGSQL.{}", server.port));
-            let stream = UnixStream::connect(socket).await.map_err(to_error)?;
-            return Ok(Self::Unix(stream));
-        }
-        let address = server.address.map(|ip| ip.to_string());
-        let host = address.as_deref().unwrap_or(&server.host);
-        let stream = dial(settings.proxy.as_ref(), host, server.port).await;
-        let mut stream = stream.map_err(to_error)?;
-        stream.set_nodelay(true).map_err(to_error)?;
-        settings.set_keepalive(&stream).map_err(to_error)?;
-        if mode == SslMode::Disable {
-            return Ok(Self::Plain(stream));
-        }
-        let sends_ssl_request = settings.options.get_ssl_negotiation() == SslNegotiation::Postgres;
-        if sends_ssl_request && !offers_tls(&mut stream).await.map_err(to_error)? {
-            if mode == SslMode::Prefer {
+    ) -> BoxFuture<'a, Result<Self, ConnectorError>> {
+        Box::pin(async move {
+            let to_error = |error| connect_error(server, error);
+            if server.is_unix_socket() {
+                let socket = Path::new(&server.host).join(format!(".s.PGSQL.{}", server.port));
+                let stream = UnixStream::connect(socket).await.map_err(to_error)?;
+                return Ok(Self::Unix(stream));
+            }
+            let address = server.address.map(|ip| ip.to_string());
+            let host = address.as_deref().unwrap_or(&server.host);
+            let stream = dial(settings.proxy.as_ref(), host, server.port).await;
+            let mut stream = stream.map_err(to_error)?;
+            stream.set_nodelay(true).map_err(to_error)?;
+            settings.set_keepalive(&stream).map_err(to_error)?;
+            if mode == SslMode::Disable {
                 return Ok(Self::Plain(stream));
             }
-            return Err(hints::tls_unsupported(&server.display_name()));
-        }
-        let mut tls = settings.tls.clone();
-        // Reuse the driver's TLS connector, which holds the configured roots and client
-        // certificate.
-        let driver = MakeTlsConnect::<TcpStream>::make_tls_connect(&mut tls, &server.host);
-        let Ok(driver) = driver;
-        let name = ServerName::try_from(server.host.clone()).map_err(|error| {
-            let message = format!("`{}` is not a valid TLS server name", server.host);
-            ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_source(error)
-        })?;
-        let stream = driver
-            .0
-            .connector
-            .connect(name, stream)
-            .await
-            .map_err(to_error)?;
-        Ok(Self::Tls(Box::new(stream)))
+            let sends_ssl_request =
+                settings.options.get_ssl_negotiation() == SslNegotiation::Postgres;
+            if sends_ssl_request && !offers_tls(&mut stream).await.map_err(to_error)? {
+                if mode == SslMode::Prefer {
+                    return Ok(Self::Plain(stream));
+                }
+                return Err(hints::tls_unsupported(&server.display_name()));
+            }
+            let mut tls = settings.tls.clone();
+            // Reuse the driver's TLS connector, which holds the configured roots and client
+            // certificate.
+            let driver = MakeTlsConnect::<TcpStream>::make_tls_connect(&mut tls, &server.host);
+            let Ok(driver) = driver;
+            let name = ServerName::try_from(server.host.clone()).map_err(|error| {
+                let message = format!("`{}` is not a valid TLS server name", server.host);
+                ConnectorError::new(ErrorKind::ACTION_REQUIRED, message).with_source(error)
+            })?;
+            let stream = driver
+                .0
+                .connector
+                .connect(name, stream)
+                .await
+                .map_err(to_error)?;
+            Ok(Self::Tls(Box::new(stream)))
+        })
     }
 
     /// Returns the channel binding data: a hash of the server's certificate.

@@ -7,10 +7,13 @@
 
 mod reader;
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_sdk::{
     ConnectorError, ErrorKind, RemoteLog, RemoteLogDurability, RemoteLogName, RemoteLogReader,
+    internal::Opaque,
 };
 use krafka::{
     Compression, ConsumerRecord, Kafka,
@@ -36,7 +39,7 @@ const OVERHEAD_BYTES: usize = 1 << 10;
 
 /// A remote buffer stored in a Kafka topic.
 pub(crate) struct KafkaRemoteBuffer {
-    kafka: Kafka,
+    kafka: Arc<Opaque<Kafka>>,
     config: KafkaSinkConfig,
     topic: std::sync::Arc<str>,
     batching: ProducerBatching,

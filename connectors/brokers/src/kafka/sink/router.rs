@@ -2,8 +2,9 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use futures_util::future::BoxFuture;
 use hermod_connectors_kit::text::template::TopicNameTemplate;
-use hermod_sdk::{ConnectorError, ErrorKind, Message};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, internal::Opaque};
 use krafka::{Kafka, KrafkaError, admin::NewTopic, error::ErrorCode};
 use tokio::time::Instant;
 
@@ -37,7 +38,7 @@ pub(super) struct RoutedTopic {
 pub(super) type Route = Result<Arc<RoutedTopic>, String>;
 
 pub(crate) struct KafkaTopicRouter {
-    kafka: Kafka,
+    kafka: Arc<Opaque<Kafka>>,
     template: TopicNameTemplate,
     offset_topic: String,
     creates_topics: bool,
@@ -59,7 +60,10 @@ pub(super) fn invalid_name_reason(name: &str) -> Option<String> {
 }
 
 impl KafkaTopicRouter {
-    pub(super) fn new(kafka: Kafka, config: &KafkaSinkConfig) -> Result<Self, ConnectorError> {
+    pub(super) fn new(
+        kafka: Arc<Opaque<Kafka>>,
+        config: &KafkaSinkConfig,
+    ) -> Result<Self, ConnectorError> {
         let template = TopicNameTemplate::parse(&config.topic);
         Ok(Self {
             kafka,
@@ -145,31 +149,33 @@ impl KafkaTopicRouter {
         Ok(route)
     }
 
-    async fn load(&self, name: &str) -> Result<Route, ConnectorError> {
-        if find(&self.kafka, name).await?.is_none() {
-            if !self.creates_topics {
-                return Ok(Err(format!(
-                    "the topic `{name}` does not exist; create it, or set `create_topics`"
-                )));
-            }
-            let topic = NewTopic::new(name, -1, -1).map_err(|error| connector_error(&error))?;
-            match try_create_topic(&self.kafka, topic).await {
-                // For example, a name that differs from an existing one only in `.` and `_`.
-                Err(
-                    error @ KrafkaError::Broker {
-                        code: ErrorCode::InvalidTopic,
-                        ..
-                    },
-                ) => {
-                    return Ok(Err(format!("cannot create the topic `{name}`: {error}")));
+    fn load<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Route, ConnectorError>> {
+        Box::pin(async move {
+            if find(&self.kafka, name).await?.is_none() {
+                if !self.creates_topics {
+                    return Ok(Err(format!(
+                        "the topic `{name}` does not exist; create it, or set `create_topics`"
+                    )));
                 }
-                created => created.map_err(|error| connector_error(&error))?,
+                let topic = NewTopic::new(name, -1, -1).map_err(|error| connector_error(&error))?;
+                match try_create_topic(&self.kafka, topic).await {
+                    // For example, a name that differs from an existing one only in `.` and `_`.
+                    Err(
+                        error @ KrafkaError::Broker {
+                            code: ErrorCode::InvalidTopic,
+                            ..
+                        },
+                    ) => {
+                        return Ok(Err(format!("cannot create the topic `{name}`: {error}")));
+                    }
+                    created => created.map_err(|error| connector_error(&error))?,
+                }
+                describe_created(&self.kafka, name).await?;
             }
-            describe_created(&self.kafka, name).await?;
-        }
-        Ok(Ok(Arc::new(RoutedTopic {
-            name: name.into(),
-            limits: KafkaTopicLimits::fetch(&self.kafka, name).await?,
-        })))
+            Ok(Ok(Arc::new(RoutedTopic {
+                name: name.into(),
+                limits: KafkaTopicLimits::fetch(&self.kafka, name).await?,
+            })))
+        })
     }
 }

@@ -5,6 +5,7 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
+use futures_util::future::BoxFuture;
 use hermod_connectors_kit::{
     offset::LockedSqlOffset,
     outcome::{
@@ -13,7 +14,7 @@ use hermod_connectors_kit::{
 };
 use hermod_sdk::{
     Batch, CommittedOffset, ConnectorError, ErrorKind, Message, OutputFormat, RecordOutcome,
-    SinkContext, SinkOwnership, SinkWriteResult,
+    SinkContext, SinkOwnership, SinkWriteResult, internal::Opaque,
 };
 use krafka::{Kafka, consumer::IsolationLevel};
 use tokio::time::timeout;
@@ -37,7 +38,7 @@ const FAST_READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Settings that are fixed while the sink is open.
 pub(crate) struct KafkaSinkTarget {
-    pub(crate) kafka: Kafka,
+    pub(crate) kafka: Arc<Opaque<Kafka>>,
     router: KafkaTopicRouter,
     pub(crate) offset_topic: Arc<str>,
     pub(crate) format: OutputFormat,
@@ -47,7 +48,7 @@ pub(crate) struct KafkaSinkTarget {
 
 impl KafkaSinkTarget {
     pub(crate) fn new(
-        kafka: Kafka,
+        kafka: Arc<Opaque<Kafka>>,
         config: &KafkaSinkConfig,
         cx: SinkContext,
     ) -> Result<Self, ConnectorError> {
@@ -145,14 +146,16 @@ pub(crate) struct KafkaSinkSession {
 
 impl KafkaSinkSession {
     /// Opens an at-least-once session.
-    pub(crate) async fn open_at_least_once(
+    pub(crate) fn open_at_least_once(
         target: &mut KafkaSinkTarget,
-    ) -> Result<Self, ConnectorError> {
-        let batching = target.batching().await?;
-        let writer = KafkaIdempotentProducer::open(&target.kafka, batching).await?;
-        Ok(Self {
-            writer: Box::new(writer),
-            committed: None,
+    ) -> BoxFuture<'_, Result<Self, ConnectorError>> {
+        Box::pin(async move {
+            let batching = target.batching().await?;
+            let writer = KafkaIdempotentProducer::open(&target.kafka, batching).await?;
+            Ok(Self {
+                writer: Box::new(writer),
+                committed: None,
+            })
         })
     }
 
@@ -161,54 +164,58 @@ impl KafkaSinkSession {
     /// I5: the fence is raised before taking over the IDs of other streams, and is checked again
     /// after taking our own. Whatever a stale owner does concurrently, it either sees the fence or
     /// loses its ID.
-    pub(crate) async fn open_exactly_once(
+    pub(crate) fn open_exactly_once(
         target: &mut KafkaSinkTarget,
-    ) -> Result<(Self, Vec<CommittedOffset>), ConnectorError> {
-        let batching = target.batching().await?;
-        let target = &*target;
-        let (kafka, cx) = (&target.kafka, &target.cx);
-        if cx.stream.is_empty() {
-            let message =
-                "the stream name must not be empty, because that name is reserved for the fence";
-            return Err(ConnectorError::new(ErrorKind::Internal, message));
-        }
-
-        let entries = target.read_initial_offsets(batching).await?;
-        entries.check_epoch(cx)?;
-        let is_raised = entries.get("").is_some_and(|fence| fence.epoch >= cx.epoch);
-        if cx.tenure == SinkOwnership::Owner && !is_raised {
-            let fence =
-                KafkaTransactionalProducer::open(kafka, batching, &target.transactional_id(""))
-                    .await?;
-            let raise_fence = async {
-                // An owner that got there first is visible only once our producer is initialized.
-                target.read_offsets().await?.check_epoch(cx)?;
-                let record = KafkaOffsetEntry::new(cx.epoch, None, None).to_record(cx, "")?;
-                let result = fence
-                    .write(vec![topic_record(&target.offset_topic, record)])
-                    .await;
-                result.map_err(fenced_as_retryable)
-            };
-            let raise_fence = raise_fence.await;
-            fence.close().await;
-            raise_fence?;
-        }
-        let writer =
-            KafkaTransactionalProducer::open(kafka, batching, &target.transactional_id(&cx.stream))
-                .await?;
-        let entries = match claim_stream(target, batching, &writer).await {
-            Ok(entries) => entries,
-            Err(error) => {
-                writer.close().await;
-                return Err(error);
+    ) -> BoxFuture<'_, Result<(Self, Vec<CommittedOffset>), ConnectorError>> {
+        Box::pin(async move {
+            let batching = target.batching().await?;
+            let target = &*target;
+            let (kafka, cx) = (&target.kafka, &target.cx);
+            if cx.stream.is_empty() {
+                let message = "the stream name must not be empty, because that name is reserved for the fence";
+                return Err(ConnectorError::new(ErrorKind::Internal, message));
             }
-        };
-        let last = entries.get(&cx.stream).and_then(|entry| entry.last);
-        let session = Self {
-            writer: Box::new(writer),
-            committed: Some(LockedSqlOffset { last }),
-        };
-        Ok((session, entries.committed()?))
+
+            let entries = target.read_initial_offsets(batching).await?;
+            entries.check_epoch(cx)?;
+            let is_raised = entries.get("").is_some_and(|fence| fence.epoch >= cx.epoch);
+            if cx.tenure == SinkOwnership::Owner && !is_raised {
+                let fence =
+                    KafkaTransactionalProducer::open(kafka, batching, &target.transactional_id(""))
+                        .await?;
+                let raise_fence = async {
+                    // An owner that got there first is visible only once our producer is initialized.
+                    target.read_offsets().await?.check_epoch(cx)?;
+                    let record = KafkaOffsetEntry::new(cx.epoch, None, None).to_record(cx, "")?;
+                    let result = fence
+                        .write(vec![topic_record(&target.offset_topic, record)])
+                        .await;
+                    result.map_err(fenced_as_retryable)
+                };
+                let raise_fence = raise_fence.await;
+                fence.close().await;
+                raise_fence?;
+            }
+            let writer = KafkaTransactionalProducer::open(
+                kafka,
+                batching,
+                &target.transactional_id(&cx.stream),
+            )
+            .await?;
+            let entries = match claim_stream(target, batching, &writer).await {
+                Ok(entries) => entries,
+                Err(error) => {
+                    writer.close().await;
+                    return Err(error);
+                }
+            };
+            let last = entries.get(&cx.stream).and_then(|entry| entry.last);
+            let session = Self {
+                writer: Box::new(writer),
+                committed: Some(LockedSqlOffset { last }),
+            };
+            Ok((session, entries.committed()?))
+        })
     }
 
     pub(crate) async fn write(
@@ -280,20 +287,22 @@ impl KafkaSinkSession {
     }
 
     /// Resets the stream's committed offset to an earlier sequence number.
-    pub(crate) async fn rewind(
-        &mut self,
-        target: &KafkaSinkTarget,
+    pub(crate) fn rewind<'a>(
+        &'a mut self,
+        target: &'a KafkaSinkTarget,
         last: Option<u64>,
-    ) -> Result<(), ConnectorError> {
-        if self.committed.is_some() {
-            let entry = KafkaOffsetEntry::new(target.cx.epoch, last, None);
-            let record = entry.to_record(&target.cx, &target.cx.stream)?;
-            self.writer
-                .write(vec![topic_record(&target.offset_topic, record)])
-                .await?;
-            self.committed = Some(LockedSqlOffset { last });
-        }
-        Ok(())
+    ) -> BoxFuture<'a, Result<(), ConnectorError>> {
+        Box::pin(async move {
+            if self.committed.is_some() {
+                let entry = KafkaOffsetEntry::new(target.cx.epoch, last, None);
+                let record = entry.to_record(&target.cx, &target.cx.stream)?;
+                self.writer
+                    .write(vec![topic_record(&target.offset_topic, record)])
+                    .await?;
+                self.committed = Some(LockedSqlOffset { last });
+            }
+            Ok(())
+        })
     }
 
     pub(crate) async fn close(&self) {

@@ -6,7 +6,8 @@ use std::{
     time::Duration,
 };
 
-use hermod_sdk::{ConnectorError, ErrorKind, SourceContext};
+use futures_util::future::BoxFuture;
+use hermod_sdk::{ConnectorError, ErrorKind, SourceContext, internal::Opaque};
 use krafka::{
     Kafka, KrafkaError,
     admin::{
@@ -43,13 +44,13 @@ const MAX_POLL_RECORDS: i32 = 4096;
 pub(crate) struct KafkaGroupMember(Arc<GroupMemberInner>);
 
 struct GroupMemberInner {
-    kafka: Kafka,
+    kafka: Arc<Opaque<Kafka>>,
     group: String,
     /// Metadata that identifies our offset commits.
     commit_metadata: String,
     start: KafkaStart,
     partitions: Arc<KafkaPartitionTracker>,
-    consumer: Mutex<Weak<Consumer>>,
+    consumer: Mutex<Weak<Opaque<Consumer>>>,
     /// The member ID under which the current partitions were assigned.
     member_id: Mutex<Option<String>>,
     failure: Mutex<Option<ConnectorError>>,
@@ -57,7 +58,7 @@ struct GroupMemberInner {
 
 impl KafkaGroupMember {
     pub(crate) fn new(
-        kafka: Kafka,
+        kafka: Arc<Opaque<Kafka>>,
         config: &KafkaSourceConfig,
         cx: &SourceContext,
         partitions: Arc<KafkaPartitionTracker>,
@@ -77,43 +78,45 @@ impl KafkaGroupMember {
     /// Joins the group as a static member named after the source. A restarted consumer therefore
     /// replaces a crashed one immediately, and if two run at the same time, the older one is
     /// fenced.
-    pub(crate) async fn join(
-        &self,
-        topics: impl Iterator<Item = &String>,
-        cx: &SourceContext,
-    ) -> Result<Arc<Consumer>, ConnectorError> {
-        let consumer = self
-            .0
-            .kafka
-            .consumer(&*self.0.group)
-            .group_instance_id(sanitize_name(&format!(
-                "hermod.{}.{}",
-                cx.workflow, cx.source
-            )))
-            // The group uses the first assignor that all of its members support.
-            .partition_assignment_strategies([
-                PartitionAssignmentStrategy::CooperativeSticky,
-                PartitionAssignmentStrategy::Range,
-                PartitionAssignmentStrategy::RoundRobin,
-            ])
-            .enable_auto_commit(false)
-            .auto_offset_reset(AutoOffsetReset::None)
-            .isolation_level(IsolationLevel::ReadCommitted)
-            .session_timeout(SESSION_TIMEOUT)
-            .heartbeat_interval(HEARTBEAT_INTERVAL)
-            .fetch_max_bytes(FETCH_BYTES)
-            .max_partition_fetch_bytes(PARTITION_BYTES)
-            .max_poll_records(MAX_POLL_RECORDS)
-            .metrics_push(false)
-            .rebalance_listener(self.clone())
-            .build()
-            .await
-            .map_err(|error| connector_error(&error))?;
-        let consumer = Arc::new(consumer);
-        *lock(&self.0.consumer) = Arc::downgrade(&consumer);
-        let subscribed = consumer.subscribe(topics).await;
-        subscribed.map_err(|error| connector_error(&error))?;
-        Ok(consumer)
+    pub(crate) fn join<'a>(
+        &'a self,
+        topics: impl Iterator<Item = &'a String> + Send + 'a,
+        cx: &'a SourceContext,
+    ) -> BoxFuture<'a, Result<Arc<Opaque<Consumer>>, ConnectorError>> {
+        Box::pin(async move {
+            let consumer = self
+                .0
+                .kafka
+                .consumer(&*self.0.group)
+                .group_instance_id(sanitize_name(&format!(
+                    "hermod.{}.{}",
+                    cx.workflow, cx.source
+                )))
+                // The group uses the first assignor that all of its members support.
+                .partition_assignment_strategies([
+                    PartitionAssignmentStrategy::CooperativeSticky,
+                    PartitionAssignmentStrategy::Range,
+                    PartitionAssignmentStrategy::RoundRobin,
+                ])
+                .enable_auto_commit(false)
+                .auto_offset_reset(AutoOffsetReset::None)
+                .isolation_level(IsolationLevel::ReadCommitted)
+                .session_timeout(SESSION_TIMEOUT)
+                .heartbeat_interval(HEARTBEAT_INTERVAL)
+                .fetch_max_bytes(FETCH_BYTES)
+                .max_partition_fetch_bytes(PARTITION_BYTES)
+                .max_poll_records(MAX_POLL_RECORDS)
+                .metrics_push(false)
+                .rebalance_listener(self.clone())
+                .build()
+                .await
+                .map_err(|error| connector_error(&error))?;
+            let consumer = Arc::new(Opaque::new(consumer));
+            *lock(&self.0.consumer) = Arc::downgrade(&consumer);
+            let subscribed = consumer.subscribe(topics).await;
+            subscribed.map_err(|error| connector_error(&error))?;
+            Ok(consumer)
+        })
     }
 
     pub(crate) fn partitions(&self) -> &KafkaPartitionTracker {

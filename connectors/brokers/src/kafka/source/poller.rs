@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_sdk::{ConnectorError, ErrorKind, SourceGauge, SourceReport};
+use hermod_sdk::{ConnectorError, ErrorKind, SourceGauge, SourceReport, internal::Opaque};
 use krafka::{
     CloseOptions, ConsumerRecord, GroupMembershipOperation, KrafkaError, consumer::Consumer,
 };
@@ -47,7 +47,7 @@ pub(crate) struct PartitionRecords {
 pub(crate) type KafkaFetchResult = Result<Vec<PartitionRecords>, ConnectorError>;
 
 pub(crate) struct KafkaPollTask {
-    consumer: Arc<Consumer>,
+    consumer: Arc<Opaque<Consumer>>,
     member: KafkaGroupMember,
     subscription: KafkaSubscription,
     sender: Sender<KafkaFetchResult>,
@@ -60,7 +60,7 @@ pub(crate) struct KafkaPollTask {
 
 impl KafkaPollTask {
     pub(crate) fn new(
-        consumer: Arc<Consumer>,
+        consumer: Arc<Opaque<Consumer>>,
         member: KafkaGroupMember,
         subscription: KafkaSubscription,
         sender: Sender<KafkaFetchResult>,

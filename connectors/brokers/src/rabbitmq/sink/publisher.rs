@@ -11,6 +11,7 @@ use std::collections::{HashMap, VecDeque};
 use futures_util::future::BoxFuture;
 use hermod_sdk::{
     Batch, ConnectorError, ErrorKind, Message, OutputFormat, RecordOutcome, SinkWriteResult,
+    internal::Opaque,
 };
 use lapin::{
     Channel, Confirmation,
@@ -19,7 +20,7 @@ use lapin::{
 };
 
 use crate::rabbitmq::{
-    client::{AmqpClient, erased::TypeErased},
+    client::AmqpClient,
     config::RabbitmqAccess,
     properties,
     target::{self, AmqpQueueKind, short_string},
@@ -111,7 +112,7 @@ pub(crate) struct RabbitmqPublisher {
 
 struct PublisherSession {
     connection: AmqpClient,
-    channel: TypeErased<Channel>,
+    channel: Opaque<Channel>,
 }
 
 /// Resolves to the broker's ack or nack for one message.

@@ -3,12 +3,9 @@
 use std::time::Duration;
 
 use bson::{RawDocument, RawDocumentBuf, Timestamp, rawdoc};
-use futures_util::TryStreamExt as _;
+use futures_util::{StreamExt as _, TryStreamExt as _, future::BoxFuture, stream::BoxStream};
 use hermod_sdk::{ConnectorError, ErrorKind};
-use mongodb::{
-    options::RunCursorCommandOptions,
-    raw_batch_cursor::{RawBatch, RawBatchCursor},
-};
+use mongodb::{options::RunCursorCommandOptions, raw_batch_cursor::RawBatch};
 use tokio::time::timeout;
 
 use super::MongodbClient;
@@ -28,7 +25,7 @@ pub(crate) struct MongodbFetchOptions {
 
 /// An open cursor. Dropping it closes it on the server.
 pub(crate) struct MongodbCursor {
-    batches: RawBatchCursor,
+    batches: BoxStream<'static, mongodb::error::Result<RawBatch>>,
     client: MongodbClient,
 }
 
@@ -64,42 +61,50 @@ impl MongodbCursorBatch {
 
 impl MongodbCursor {
     /// Returns the next batch, which may be empty, or `None` after the last one.
-    pub(crate) async fn next(&mut self) -> Result<Option<MongodbCursorBatch>, MongodbCommandError> {
-        let batch = self.client.within_deadline(self.batches.try_next()).await?;
-        Ok(batch.map(MongodbCursorBatch))
+    pub(crate) fn next(
+        &mut self,
+    ) -> BoxFuture<'_, Result<Option<MongodbCursorBatch>, MongodbCommandError>> {
+        Box::pin(async move {
+            let batch = self.client.within_deadline(self.batches.try_next()).await?;
+            Ok(batch.map(MongodbCursorBatch))
+        })
     }
 
     /// Like [`next`](Self::next), but keeps waiting while the deployment responds to other commands.
-    pub(crate) async fn next_slow(
+    pub(crate) fn next_slow(
         &mut self,
-    ) -> Result<Option<MongodbCursorBatch>, MongodbCommandError> {
-        let patient = self.client.with_timeout(SLOW_BATCH_TIMEOUT);
-        let mut batch = Box::pin(patient.within_deadline(self.batches.try_next()));
-        loop {
-            if let Ok(result) = timeout(self.client.command_timeout, &mut batch).await {
-                return Ok(result?.map(MongodbCursorBatch));
+    ) -> BoxFuture<'_, Result<Option<MongodbCursorBatch>, MongodbCommandError>> {
+        Box::pin(async move {
+            let patient = self.client.with_timeout(SLOW_BATCH_TIMEOUT);
+            let mut batch = Box::pin(patient.within_deadline(self.batches.try_next()));
+            loop {
+                if let Ok(result) = timeout(self.client.command_timeout, &mut batch).await {
+                    return Ok(result?.map(MongodbCursorBatch));
+                }
+                self.client.run_command(rawdoc! {"ping": 1}).await?;
             }
-            self.client.run_command(rawdoc! {"ping": 1}).await?;
-        }
+        })
     }
 }
 
 impl MongodbClient {
     /// Runs a query.
-    pub(crate) async fn open_cursor(
+    pub(crate) fn open_cursor(
         &self,
         command: RawDocumentBuf,
         fetch: MongodbFetchOptions,
-    ) -> Result<MongodbCursor, MongodbCommandError> {
-        let mut options = RunCursorCommandOptions::default();
-        options.selection_criteria = Some(self.members.clone());
-        (options.batch_size, options.max_time) = (fetch.batch_size, fetch.await_time);
-        let database = self.driver.client.database(&self.database);
-        let command = database.run_raw_cursor_command(command);
-        let batches = command.with_options(options).batch();
-        Ok(MongodbCursor {
-            batches: self.within_deadline(Box::pin(batches)).await?,
-            client: self.clone(),
+    ) -> BoxFuture<'_, Result<MongodbCursor, MongodbCommandError>> {
+        Box::pin(async move {
+            let mut options = RunCursorCommandOptions::default();
+            options.selection_criteria = Some(self.members.clone());
+            (options.batch_size, options.max_time) = (fetch.batch_size, fetch.await_time);
+            let database = self.driver.client.database(&self.database);
+            let command = database.run_raw_cursor_command(command);
+            let batches = command.with_options(options).batch();
+            Ok(MongodbCursor {
+                batches: self.within_deadline(Box::pin(batches)).await?.boxed(),
+                client: self.clone(),
+            })
         })
     }
 

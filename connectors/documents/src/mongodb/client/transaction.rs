@@ -1,6 +1,8 @@
 //! Multi-document transactions, which a standalone server does not have.
 
 use bson::RawDocumentBuf;
+use futures_util::future::BoxFuture;
+use hermod_sdk::internal::Opaque;
 use mongodb::{
     ClientSession,
     options::{ReadPreference, SelectionCriteria, WriteConcern},
@@ -12,7 +14,7 @@ use crate::mongodb::error::MongodbCommandError;
 /// An open transaction. Dropping it or a failed write aborts it.
 pub(crate) struct MongodbTransaction<'a> {
     client: &'a MongodbClient,
-    session: ClientSession,
+    session: Opaque<ClientSession>,
 }
 
 impl MongodbClient {
@@ -21,35 +23,43 @@ impl MongodbClient {
     }
 
     /// Starts a transaction whose commit survives a crash and a failover.
-    pub(crate) async fn begin(&self) -> Result<MongodbTransaction<'_>, MongodbCommandError> {
-        let mut durable = WriteConcern::majority();
-        durable.journal = Some(true);
+    pub(crate) fn begin(
+        &self,
+    ) -> BoxFuture<'_, Result<MongodbTransaction<'_>, MongodbCommandError>> {
+        Box::pin(async move {
+            let mut durable = WriteConcern::majority();
+            durable.journal = Some(true);
 
-        let mut session = self
-            .within_deadline(self.driver.client.start_session().into_future())
-            .await?;
-        let start = session
-            .start_transaction()
-            .write_concern(durable)
-            .selection_criteria(SelectionCriteria::ReadPreference(ReadPreference::Primary));
-        self.within_deadline(start.into_future()).await?;
-        Ok(MongodbTransaction {
-            client: self,
-            session,
+            let mut session = self
+                .within_deadline(self.driver.client.start_session().into_future())
+                .await?;
+            let start = session
+                .start_transaction()
+                .write_concern(durable)
+                .selection_criteria(SelectionCriteria::ReadPreference(ReadPreference::Primary));
+            self.within_deadline(start.into_future()).await?;
+            Ok(MongodbTransaction {
+                client: self,
+                session: Opaque::new(session),
+            })
         })
     }
 }
 
 impl MongodbTransaction<'_> {
-    pub(crate) async fn run_command(
+    pub(crate) fn run_command(
         &mut self,
         command: RawDocumentBuf,
-    ) -> Result<RawDocumentBuf, MongodbCommandError> {
-        let client = self.client;
-        let database = client.driver.client.database(&client.database);
-        let command = database.run_raw_command(command).session(&mut self.session);
-        let response = client.within_deadline(command.into_future()).await?;
-        RawDocumentBuf::try_from(response).map_err(|error| client.classify(error.into()))
+    ) -> BoxFuture<'_, Result<RawDocumentBuf, MongodbCommandError>> {
+        Box::pin(async move {
+            let client = self.client;
+            let database = client.driver.client.database(&client.database);
+            let command = database
+                .run_raw_command(command)
+                .session(&mut *self.session);
+            let response = client.within_deadline(command.into_future()).await?;
+            RawDocumentBuf::try_from(response).map_err(|error| client.classify(error.into()))
+        })
     }
 
     pub(crate) async fn commit(mut self) -> Result<(), MongodbCommandError> {

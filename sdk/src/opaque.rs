@@ -1,16 +1,22 @@
 //! A box that keeps a large type out of the compiler's `Send` and `Sync` checks.
 //!
 //! To prove that a future is `Send`, rustc visits every type that the future can reach, and repeats
-//! that for each future. Most of the node's futures can reach the engine and Raft, so these checks
-//! would take longer than the rest of the binary's compilation. They stop at a trait object.
+//! that in each `async_trait` method (rust-lang/rust#157595). With a large client library, this can
+//! take longer than the rest of a crate's compilation. The proof stops at a trait object: at this
+//! box for a field, and at a `BoxFuture` for a function.
 
-use std::{borrow::Borrow, fmt, ops::Deref};
+use std::{
+    borrow::BorrowMut,
+    fmt,
+    ops::{Deref, DerefMut},
+};
 
 /// A boxed `T` that is checked for `Send` and `Sync` once, where it is created.
-pub(crate) struct Opaque<T>(Box<dyn Borrow<T> + Send + Sync>);
+pub struct Opaque<T>(Box<dyn BorrowMut<T> + Send + Sync>);
 
 impl<T: Send + Sync + 'static> Opaque<T> {
-    pub(crate) fn new(value: T) -> Self {
+    /// Boxes a value.
+    pub fn new(value: T) -> Self {
         Self(Box::new(value))
     }
 }
@@ -26,5 +32,11 @@ impl<T> Deref for Opaque<T> {
 impl<T: fmt::Debug> fmt::Debug for Opaque<T> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         T::fmt(self, formatter)
+    }
+}
+
+impl<T> DerefMut for Opaque<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        (*self.0).borrow_mut()
     }
 }
