@@ -108,12 +108,12 @@ const PACKAGE_RULES: &[PackageRule] = &[
     },
     PackageRule {
         package: "hermod-verify",
-        directory: "verify",
+        directory: "copy/verify",
         allowed_dependencies: &["hermod-engine", "hermod-sdk"],
     },
     PackageRule {
         package: "hermod-migration",
-        directory: "migration",
+        directory: "copy/migration",
         allowed_dependencies: &[],
     },
     PackageRule {
