@@ -52,9 +52,7 @@ use clap::{
     ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum,
 };
 use hermod_api::{ErrorCode, LogRing};
-use serde_json::Value;
-
-use crate::{
+use hermod_host::{
     client::ApiClient,
     config::{
         ConfigErrors, ConfigSources, NodeConfig, RawSettings, SettingOrigin,
@@ -66,6 +64,7 @@ use crate::{
     error::{CommandError, ProcessExit},
     process::reload::{HangupHandler, ReloadReceiver},
 };
+use serde_json::Value;
 
 const ABOUT: &str = "Moves data from sources to sinks without losing acknowledged messages.";
 
@@ -369,7 +368,7 @@ fn configure_node(
     let configured = settings(matches, file).and_then(|settings| {
         let configured = init(&settings)?;
         log_ignored_variables(&settings);
-        crate::process::protection::install(&configured.0, file);
+        hermod_host::process::protection::install(&configured.0, file);
         Ok((configured, settings))
     });
     let ((config, logs), settings) = configured
@@ -524,8 +523,9 @@ mod tests {
     fn commands_mentioned_in_messages_and_error_pages_exist() {
         let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
         let mut paths = vec![root.join("api/src/code.rs")];
-        collect_files(&root.join("node/src"), &mut paths);
-        collect_files(&root.join("docs/errors"), &mut paths);
+        for directory in ["docs/errors", "lib/host/src", "node/src", "platform/src"] {
+            collect_files(&root.join(directory), &mut paths);
+        }
         let mut count = 0;
         for path in paths {
             let text = std::fs::read_to_string(&path).unwrap();

@@ -1,23 +1,12 @@
 //! The `hermod` binary.
 //!
-//! [`cli`] parses the command line. It either calls a server through [`client`], works on a data
-//! directory, or starts a node: [`platform`] with a metadata store, [`single_workflow`] without.
+//! [`cli`] parses the command line, hands the work to a server or to one of the libraries, and
+//! prints the result.
 
-mod admin;
-mod bundle;
+mod allocator;
 mod cli;
-mod client;
-mod config;
-mod console;
-mod data_dir;
-mod data_log;
-mod error;
-mod node;
-mod platform;
-mod process;
-mod single_workflow;
 
 fn main() -> std::process::ExitCode {
-    process::allocator::configure();
+    allocator::configure();
     cli::main()
 }

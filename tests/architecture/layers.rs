@@ -83,12 +83,11 @@ fn rest_modules_form_no_cycles() {
 #[test]
 fn node_modules_depend_one_way() {
     assert_layered(
-        "node/src",
-        "error bundle data_dir config admin console data_log client node process single_workflow \
- platform cli",
+        "lib/host/src",
+        "error bundle data_dir config admin console data_log client node process single_workflow",
     );
     assert_layered(
-        "node/src/platform",
+        "platform/src",
         "base documents metadata cluster_buffer context cluster scheduler services server startup lifecycle",
     );
 }

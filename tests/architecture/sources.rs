@@ -115,7 +115,13 @@ fn metrics_in(text: &str, delimiter: char) -> BTreeSet<String> {
 #[test]
 fn documented_metrics_match_the_code() {
     let mut in_code = BTreeSet::new();
-    for directory in ["api/src", "engine/src", "node/src"] {
+    for directory in [
+        "api/src",
+        "engine/src",
+        "lib/host/src",
+        "node/src",
+        "platform/src",
+    ] {
         for path in find_files(&root().join(directory), "rs")
             .iter()
             .filter(|path| !is_test(path))

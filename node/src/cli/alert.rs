@@ -1,13 +1,13 @@
 //! `hermod alert`: lists, silences and tests alerts on a server.
 
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
-
-use super::ClientArgs;
-use crate::{
+use hermod_host::{
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use serde_json::{Value, json};
+
+use super::ClientArgs;
 
 const AFTER_HELP: &str = "\
 Examples:

@@ -7,13 +7,13 @@ mod versions;
 use std::path::PathBuf;
 
 use clap::Args;
-use serde_json::{Value, json};
-
-use super::ClientArgs;
-use crate::{
+use hermod_host::{
     console::output,
     error::{CommandError, ProcessExit},
 };
+use serde_json::{Value, json};
+
+use super::ClientArgs;
 use object::{ApplyEffect, ApplyOutcome};
 use plan::ApplyPlan;
 use versions::DeferredVersions;

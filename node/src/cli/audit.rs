@@ -3,14 +3,14 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use hermod_host::{
+    console::output::{self, cell, truncate},
+    error::{CommandError, ProcessExit},
+};
 use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::ClientArgs;
-use crate::{
-    console::output::{self, cell, truncate},
-    error::{CommandError, ProcessExit},
-};
 
 const AFTER_HELP: &str = "Entries are listed newest first. `--since` accepts a duration (`90s`, `2h`, `1d`), a date, or \
  a UTC timestamp.\n\n\

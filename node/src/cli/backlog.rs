@@ -2,16 +2,16 @@
 //! directory.
 
 use clap::{Args, Subcommand};
-use serde_json::Value;
-
-use super::{OutputArgs, cluster_buffer::ReportedGroups};
-use crate::{
+use hermod_host::{
     admin::control::{self, ControlRequest},
     config::NodeConfig,
     console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
-    platform::buffer_records::name_workflows,
 };
+use hermod_platform::buffer_records::name_workflows;
+use serde_json::Value;
+
+use super::{OutputArgs, cluster_buffer::ReportedGroups};
 
 const AFTER_HELP: &str = "When another node takes over a workflow, this node's `durable` buffer is orphaned. It is \
  drained automatically unless an\n\

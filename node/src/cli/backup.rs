@@ -12,18 +12,17 @@ use std::{
 
 use clap::Args;
 use hermod_api::ErrorCode;
-use hermod_storage::StoreArchive;
-use serde_json::Value;
-
-use super::cluster_buffer::{ReplicaSourceArgs, warn};
-use crate::{
+use hermod_host::{
     admin::control::{self, ControlRequest, ReplicaListing},
     config::{NodeConfig, database},
     console::{output, shell},
     data_dir::{self, DataDir, log_dir},
     error::{CommandError, ProcessExit},
-    platform,
 };
+use hermod_storage::StoreArchive;
+use serde_json::Value;
+
+use super::cluster_buffer::{ReplicaSourceArgs, warn};
 use sqlite_target::SqliteTarget;
 
 /// File name of the metadata store export in a backup.
@@ -324,7 +323,7 @@ fn restore_metadata(
     archive: &mut StoreArchive,
 ) -> Result<(), CommandError> {
     if !["raft", "sqlite"].contains(&&*config.db_type) {
-        if let Some(reason) = platform::buffer_records::database_blocker(&archive.state) {
+        if let Some(reason) = hermod_platform::buffer_records::database_blocker(&archive.state) {
             return Err(CommandError::new(ErrorCode::Configuration, reason)
                 .with_hint("restore without `db_type` and `db_conn`"));
         }
@@ -337,7 +336,7 @@ fn restore_metadata(
         config.db_conn = sqlite.staged_in(directory.path()).display().to_string();
     }
     let create_store = |archive: &mut StoreArchive| {
-        control::runtime()?.block_on(platform::create_store(&config, &directory, archive))
+        control::runtime()?.block_on(hermod_platform::create_store(&config, &directory, archive))
     };
     let directories = (&*arguments.from, directory.path());
     (arguments.replicas).carry_over(directories, &config.db_type, archive, create_store)?;

@@ -9,11 +9,7 @@ use hermod_api::{
     ErrorCode,
     platform::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus, ReplicaConflict},
 };
-use hermod_storage::{MetadataState, RaftRepairError, RaftStore, StoreArchive};
-use serde_json::Value;
-
-use super::{OutputArgs, cluster_buffer::ReplicaSourceArgs};
-use crate::{
+use hermod_host::{
     admin::control::{self, ControlRequest},
     config::NodeConfig,
     console::{
@@ -22,8 +18,11 @@ use crate::{
     },
     data_dir::{DataDir, DataDirError, file_failure, store_dir},
     error::{CommandError, ProcessExit},
-    platform,
 };
+use hermod_storage::{MetadataState, RaftRepairError, RaftStore, StoreArchive};
+use serde_json::Value;
+
+use super::{OutputArgs, cluster_buffer::ReplicaSourceArgs};
 
 const AFTER_HELP: &str = "Examples:\n  \
  hermod cluster status --data-dir /var/lib/hermod\n  \
@@ -141,7 +140,7 @@ fn recover(directory: &Path, replicas: &ReplicaSourceArgs) -> Result<ProcessExit
     let carried_over = carry_over_buffer(directory, replicas, &recovered_path, &final_path);
     fs::remove_dir_all(&recovered_path).map_err(|error| file_failure(&recovered_path, &error))?;
     carried_over?;
-    let previous_path = platform::replace_directory(&store, &final_path)?;
+    let previous_path = hermod_platform::replace_directory(&store, &final_path)?;
     for (from, until) in &recovered.lost {
         output::line(format!("lost: entries {from} to {}", until - 1));
     }
@@ -274,12 +273,12 @@ fn print_warnings(response: &Value) {
     }
 
     for (node, skew_ms) in response["clock_skew_ms"].as_object().into_iter().flatten() {
-        let skew = platform::describe_clock_skew(node, skew_ms.as_i64().unwrap_or(0));
+        let skew = hermod_platform::describe_clock_skew(node, skew_ms.as_i64().unwrap_or(0));
         output::line(format!("warning: {skew}"));
     }
 
     for (node, sync_ms) in response["slow_sync_ms"].as_object().into_iter().flatten() {
-        let slowness = platform::describe_slow_syncs(node, sync_ms.as_u64().unwrap_or(0));
+        let slowness = hermod_platform::describe_slow_syncs(node, sync_ms.as_u64().unwrap_or(0));
         output::line(format!("warning: {slowness}"));
     }
 
@@ -306,7 +305,7 @@ fn print_warnings(response: &Value) {
             "warning: the acknowledged messages of {} are on only one disk; replicating them takes \
              the cluster buffer (`hermod workflow migrate ID --buffer cluster`) and more than one \
              voter that runs workflows",
-            platform::buffer_records::name_workflows(&unreplicated)
+            hermod_platform::buffer_records::name_workflows(&unreplicated)
         ));
     }
 }

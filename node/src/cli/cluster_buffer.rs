@@ -7,21 +7,21 @@ use std::{
 
 use clap::Args;
 use hermod_api::{ErrorCode, platform::BufferGroupStatus};
+use hermod_host::{
+    admin::control::{self, ControlRequest},
+    console::output,
+    data_dir::CLUSTER_BUFFER_DIRECTORY,
+    error::CommandError,
+};
+use hermod_platform::{
+    buffer_rebuild::{self, ReplicaSources},
+    buffer_records::{name_workflows, placed_workflows},
+};
 use hermod_replication::RAFT_LOG_DIRECTORY;
 use hermod_storage::StoreArchive;
 use serde::Deserialize;
 
 use super::stored_metadata;
-use crate::{
-    admin::control::{self, ControlRequest},
-    console::output,
-    data_dir::CLUSTER_BUFFER_DIRECTORY,
-    error::CommandError,
-    platform::{
-        buffer_rebuild::{self, ReplicaSources},
-        buffer_records::{name_workflows, placed_workflows},
-    },
-};
 
 /// Options of the commands that create a new cluster.
 #[derive(Args)]

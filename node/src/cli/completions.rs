@@ -6,8 +6,7 @@ use std::{fs, io, path::PathBuf};
 use clap::{Args, Command};
 use clap_complete::Shell;
 use hermod_api::ErrorCode;
-
-use crate::{
+use hermod_host::{
     console::output,
     error::{CommandError, ProcessExit},
 };

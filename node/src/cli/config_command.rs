@@ -2,14 +2,14 @@
 
 use clap::Args;
 use hermod_api::ErrorCode;
-use serde_json::{Map, Value, json};
-
-use super::OutputArgs;
-use crate::{
+use hermod_host::{
     config::{NodeConfig, RawSettings, variable},
     console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
 };
+use serde_json::{Map, Value, json};
+
+use super::OutputArgs;
 
 const AFTER_HELP: &str = "Precedence, highest first: flags, environment variables, the configuration file, defaults.\n\n\
  Examples:\n  \

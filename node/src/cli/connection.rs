@@ -3,15 +3,15 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use reqwest::Method;
-use serde_json::{Value, json};
-
-use super::{ClientArgs, document, workflow};
-use crate::{
+use hermod_host::{
     client::{ApiClient, RequestBodyOrigin},
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{ClientArgs, document, workflow};
 
 pub(super) const SOURCE_HELP: &str = "FILE is a document {id, type, config} (*.json, *.yaml, *.yml, `-` for standard input). \
  `hermod connectors TYPE` lists the\n\

@@ -3,15 +3,15 @@
 use clap::{Args, Subcommand};
 use hermod_api::ErrorCode;
 use hermod_connectors::{SINKS, SOURCES};
+use hermod_host::{
+    console::output::{self, CliOutputFormat},
+    error::{CommandError, ProcessExit},
+};
 use hermod_sdk::{ConnectorSpec, ConnectorStability};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{OutputArgs, discover};
-use crate::{
-    console::output::{self, CliOutputFormat},
-    error::{CommandError, ProcessExit},
-};
 
 const AFTER_HELP: &str = "\
 Examples:

@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use hermod_api::ErrorCode;
 use hermod_engine::internal::{is_short_form, to_short_form};
-
-use crate::{
+use hermod_host::{
     bundle::{self, invalid},
     console::output,
     error::{CommandError, ProcessExit},

@@ -42,14 +42,14 @@ mod url;
 mod witness_keys;
 
 use clap::Arg;
-
-use crate::{
+use hermod_host::{
     bundle,
     config::NodeConfig,
     console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
     node,
 };
+
 use attempt::CopyAttempt;
 pub(super) use migration::{MigrateArgs, describe as describe_migrate};
 pub(super) use request::CopyArgs;

@@ -9,14 +9,14 @@ use hermod_api::{
     platform::{DatasetSampleRequest, DiscoveryResponse},
 };
 use hermod_connectors::{sink, source};
-use serde_json::{Map, Value, json};
-
-use super::{OutputArgs, document};
-use crate::{
+use hermod_host::{
     admin::discovery::{self, DiscoveryTarget},
     console::output::{self, CliOutputFormat, cell},
     error::{CommandError, ProcessExit},
 };
+use serde_json::{Map, Value, json};
+
+use super::{OutputArgs, document};
 
 const AFTER_HELP: &str = "KEY=VALUE sets a connector option, as listed by `hermod connectors TYPE`. No workflow or \
  Hermod server is required.\n\n\

@@ -11,14 +11,14 @@ mod view;
 
 use clap::{Args, Subcommand};
 use hermod_api::ErrorCode;
-
-use super::{OutputArgs, unasked_server};
-use crate::{
+use hermod_host::{
     client::{self, ApiClient, SavedLogin},
     config::{NodeConfig, variable::SERVER_VARIABLE},
     console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
 };
+
+use super::{OutputArgs, unasked_server};
 use operation::{DlqOperation, DlqSelection, DlqSeqRange};
 
 const AFTER_HELP: &str = "The target is the first of: `--server`, `--data-dir`, HERMOD_SERVER, the data directory if it \

@@ -3,12 +3,11 @@
 use std::path::Path;
 
 use hermod_api::ErrorCode;
-use serde_json::{Map, Value};
-
-use crate::{
+use hermod_host::{
     bundle::{self, FileFindingSeverity, ParsedDocument},
     error::{CommandError, ErrorDetail},
 };
+use serde_json::{Map, Value};
 
 /// Reads a file that contains an object.
 pub(super) fn read(file: &Path) -> Result<ParsedDocument, CommandError> {

@@ -2,8 +2,7 @@
 
 use clap::Args;
 use hermod_api::ErrorCode;
-
-use crate::{
+use hermod_host::{
     console::output,
     error::{CommandError, ProcessExit},
 };

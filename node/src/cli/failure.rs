@@ -4,13 +4,12 @@ use std::{path::Path, process::ExitCode};
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use hermod_api::ErrorCode;
-use serde_json::json;
-
-use crate::{
+use hermod_host::{
     config::variable,
     console::output,
     error::{CommandError, hide_passwords},
 };
+use serde_json::json;
 
 /// Returns whether the command line has `--output json`. It need not be valid otherwise.
 pub(super) fn is_json_requested() -> bool {
@@ -86,6 +85,6 @@ fn workflow_file_hint(error: &clap::Error) -> Option<String> {
     let Some(ContextValue::String(file)) = error.get(ContextKind::InvalidSubcommand) else {
         return None;
     };
-    crate::bundle::has_document_extension(Path::new(file))
+    hermod_host::bundle::has_document_extension(Path::new(file))
         .then(|| format!("\nTo run a workflow document, use `hermod run {file}`."))
 }

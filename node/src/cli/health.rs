@@ -4,14 +4,13 @@
 use std::{path::Path, time::Duration};
 
 use clap::Args;
-use tokio::time::{sleep, timeout};
-
-use crate::{
+use hermod_host::{
     admin::control::{self, ControlRequest},
     config::NodeConfig,
     console::output,
     error::{CommandError, ProcessExit},
 };
+use tokio::time::{sleep, timeout};
 
 const AFTER_HELP: &str = "Examples:\n  \
  hermod health --data-dir /var/lib/hermod\n  \

@@ -10,13 +10,12 @@ use std::{
 use clap::Args;
 use hermod_api::ErrorCode;
 use hermod_engine::{ImportRemarkKind, import};
-use serde_json::Value;
-
-use crate::{
+use hermod_host::{
     bundle::{self, FileFindingSeverity},
     console::output,
     error::{CommandError, ErrorDetail, ProcessExit},
 };
+use serde_json::Value;
 
 const AFTER_HELP: &str = "FILE is output from the Go version of Hermod: a workflow export \
  (`GET /api/workflows/ID/export`), a backup\n\

@@ -9,13 +9,12 @@ use std::{
 use clap::Args;
 use hermod_api::ErrorCode;
 use hermod_engine::internal::workflow_schema;
-use serde_json::json;
-
-use crate::{
+use hermod_host::{
     bundle,
     console::output,
     error::{CommandError, ProcessExit},
 };
+use serde_json::json;
 
 /// The template that runs without any setup.
 const DEFAULT_TEMPLATE: &str = "starter";

@@ -4,11 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use hermod_api::ErrorCode;
-use reqwest::Method;
-use serde_json::{Value, json};
-
-use super::{ClientArgs, RoleArg};
-use crate::{
+use hermod_host::{
     client::{
         self, ApiClient, ClientSecret, PasswordPrompt, PasswordSession, SavedLogin, ServerAddress,
     },
@@ -16,6 +12,10 @@ use crate::{
     console::output,
     error::{CommandError, ProcessExit},
 };
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{ClientArgs, RoleArg};
 
 const AFTER_HELP: &str = "The password is read from the terminal without echo, or from the first line of a file or \
  standard input. It is not\n\

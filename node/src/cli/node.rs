@@ -3,13 +3,12 @@
 use std::{path::Path, process::Command};
 
 use hermod_api::{ErrorCode, LogRing, Ui};
-
-use crate::{
+use hermod_host::{
     config::NodeConfig,
     error::{CommandError, ProcessExit},
-    platform::{self, FrontendResources},
     process::reload::ReloadReceiver,
 };
+use hermod_platform::FrontendResources;
 
 pub(super) fn run(
     config: &NodeConfig,
@@ -23,7 +22,7 @@ pub(super) fn run(
         Ui::BuiltIn
     };
     let logs = logs.clone();
-    platform::serve(config, FrontendResources { ui, logs }, reloads)
+    hermod_platform::serve(config, FrontendResources { ui, logs }, reloads)
 }
 
 /// Builds the web UI of the source checkout that contains the working directory.

@@ -9,8 +9,7 @@ use hermod_chaos::{
     cluster::{self, ClusterTestOptions, FaultKind},
     prove::{self, CrashTestOptions},
 };
-
-use crate::{
+use hermod_host::{
     console::output,
     error::{CommandError, ProcessExit},
 };

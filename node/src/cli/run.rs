@@ -5,8 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use clap::Args;
 use hermod_api::ErrorCode;
 use hermod_engine::{WorkflowPlan, internal::RepeatScope};
-
-use crate::{
+use hermod_host::{
     bundle,
     config::NodeConfig,
     console::output,

@@ -4,15 +4,15 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, ValueEnum};
 use hermod_api::ErrorCode;
-use reqwest::Method;
-use serde_json::{Value, json};
-
-use super::ClientArgs;
-use crate::{
+use hermod_host::{
     client::ApiClient,
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::ClientArgs;
 
 const AFTER_HELP: &str = "FILE contains the schema: *.avsc is Avro, *.proto is Protobuf, and anything else is JSON \
  Schema unless `--type` is given.\n\
@@ -103,7 +103,7 @@ enum SchemaTypeArg {
 
 impl SchemaTypeArg {
     fn from_extension(file: &Path) -> Self {
-        match crate::bundle::extension(file).as_deref() {
+        match hermod_host::bundle::extension(file).as_deref() {
             Some("avsc") => Self::Avro,
             Some("proto") => Self::Protobuf,
             _ => Self::Json,

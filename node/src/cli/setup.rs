@@ -4,10 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use hermod_api::{ErrorCode, FirstAdministratorError};
-use hermod_sdk::Secret;
-use hermod_storage::registry::User;
-
-use crate::{
+use hermod_host::{
     admin::{
         audit_log,
         control::{self, ControlRequest, PendingRecovery},
@@ -17,8 +14,9 @@ use crate::{
     console::output,
     data_dir::{DataDir, DataDirError},
     error::{CommandError, ProcessExit},
-    platform,
 };
+use hermod_sdk::Secret;
+use hermod_storage::registry::User;
 
 /// Name of the first administrator unless `--user` is given.
 const DEFAULT_USER: &str = "admin";
@@ -122,7 +120,7 @@ fn recover_at_next_start(
     let password = password.map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
     let hash = hermod_api::hash_password(user, &password);
     let hash = hash.map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
-    let (path, key) = (directory.path(), platform::store_key(config)?);
+    let (path, key) = (directory.path(), hermod_platform::store_key(config)?);
     let saved = PendingRecovery::new(path, user, hash).save(path, &key);
     saved.map_err(|error| {
         let message = format!("cannot write to `{}`: {error}", path.display());

@@ -9,18 +9,18 @@ use std::{
 
 use clap::{Args, Subcommand};
 use hermod_api::ErrorCode;
-use hermod_storage::{StoreArchive, StoreKey};
-use serde::Deserialize;
-
-use super::cluster_buffer::{ReplicaSourceArgs, warn};
-use crate::{
+use hermod_host::{
     admin::control::{self, ControlRequest},
     config::{NodeConfig, database},
     console::output,
     data_dir::{self, DataDir, DataDirError},
     error::{CommandError, ProcessExit},
-    platform::{self, PendingStoreKey, buffer_records},
 };
+use hermod_platform::{PendingStoreKey, buffer_records};
+use hermod_storage::{StoreArchive, StoreKey};
+use serde::Deserialize;
+
+use super::cluster_buffer::{ReplicaSourceArgs, warn};
 
 const AFTER_HELP: &str = "To migrate a store:\n  \
  hermod store export metadata.ndjson --hold          blocks metadata changes; workflows keep \
@@ -188,13 +188,13 @@ fn import(
         archive.settle();
         let directories = (directory.path(), directory.path());
         replicas.carry_over(directories, &config.db_type, archive, |archive| {
-            control::runtime()?.block_on(platform::create_store(config, &directory, archive))
+            control::runtime()?.block_on(hermod_platform::create_store(config, &directory, archive))
         })
     };
     if new_key {
-        let old_key = platform::store_key(config)?;
+        let old_key = hermod_platform::store_key(config)?;
         with_new_key(directory.path(), |replacement_key| {
-            let counts = platform::rekey(&mut archive, &old_key, replacement_key);
+            let counts = hermod_platform::rekey(&mut archive, &old_key, replacement_key);
             let counts = counts.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
             create_store(&mut archive).map(|()| counts)
         })?;
@@ -203,7 +203,7 @@ fn import(
     }
     output::line(format!(
         "imported the store into {}; start the nodes with `db_type = {}`",
-        platform::store_location(config),
+        hermod_platform::store_location(config),
         config.db_type
     ));
     Ok(())
@@ -229,7 +229,7 @@ fn rekey_store(config: &NodeConfig) -> Result<(), CommandError> {
         return Err(CommandError::new(ErrorCode::Configuration, message).with_hint(hint));
     }
     with_new_key(directory.path(), |new_key| {
-        control::runtime()?.block_on(platform::rekey_store(config, &directory, new_key))
+        control::runtime()?.block_on(hermod_platform::rekey_store(config, &directory, new_key))
     })
 }
 

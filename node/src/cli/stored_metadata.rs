@@ -6,9 +6,8 @@ use std::{
     path::Path,
 };
 
+use hermod_host::{admin::control, console::shell, data_dir::store_dir};
 use hermod_storage::{MetadataState, RaftStore, StoreArchive};
-
-use crate::{admin::control, console::shell, data_dir::store_dir};
 
 /// The name of the metadata archive in a backup.
 pub(super) const BACKUP_ARCHIVE: &str = "store.ndjson";

@@ -9,15 +9,15 @@ use std::{
 
 use clap::Args;
 use hermod_api::ErrorCode;
-use reqwest::Method;
-use serde_json::Value;
-
-use super::ClientArgs;
-use crate::{
+use hermod_host::{
     client::ApiClient,
     console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
 };
+use reqwest::Method;
+use serde_json::Value;
+
+use super::ClientArgs;
 
 /// Maximum number of messages that wait to be printed (I9).
 const QUEUE_LENGTH: usize = 64;

@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use clap::Args;
 use hermod_api::ErrorCode;
 use hermod_engine::TestOutcome;
-use serde_json::json;
-
-use super::OutputArgs;
-use crate::{
+use hermod_host::{
     bundle::{self, FileFindingSeverity},
     console::output::{self, CliOutputFormat},
     error::{CommandError, ErrorDetail, ProcessExit},
 };
+use serde_json::json;
+
+use super::OutputArgs;
 
 const AFTER_HELP: &str = "Tests are defined in a workflow's `tests` key: input messages, and the output expected at each \
  sink. Running them\n\

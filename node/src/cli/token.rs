@@ -3,15 +3,15 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use reqwest::Method;
-use serde_json::{Value, json};
-
-use super::{ClientArgs, RoleArg, login};
-use crate::{
+use hermod_host::{
     client,
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{ClientArgs, RoleArg, login};
 
 const AFTER_HELP: &str = "A token cannot create other tokens, so `create` prompts for your password. The new token is \
  shown only once; the server\n\

@@ -2,13 +2,14 @@
 
 use std::path::Path;
 
-use super::failure::is_json_requested;
-use crate::{
+use hermod_host::{
     client::{self, SavedLogin},
     config::variable::SERVER_VARIABLE,
     console::output,
     error::CommandError,
 };
+
+use super::failure::is_json_requested;
 
 /// Runs a command on a data directory. If the user has a server, says that it is not asked, and
 /// gives `advice`, in which `{server}` stands for its URL.

@@ -3,15 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use reqwest::Method;
-use serde_json::{Value, json};
-
-use super::{ClientArgs, RoleArg};
-use crate::{
+use hermod_host::{
     client::{self, PasswordPrompt},
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{ClientArgs, RoleArg};
 
 const AFTER_HELP: &str = "Passwords are read from the terminal without echo, or from the first line of a file or \
  standard input.\n\n\

@@ -4,15 +4,15 @@ use std::path::PathBuf;
 
 use clap::Args;
 use hermod_engine::internal::workflow_schema;
-use hermod_sdk::SourceOpener;
-use serde_json::json;
-
-use super::OutputArgs;
-use crate::{
+use hermod_host::{
     bundle::{self, BundleValidationReport, FileFindingSeverity, ValidatedBundle, edition},
     console::output::{self, CliOutputFormat},
     error::ProcessExit,
 };
+use hermod_sdk::SourceOpener;
+use serde_json::json;
+
+use super::OutputArgs;
 
 const AFTER_HELP: &str = "Each line has the form FILE:LINE: POINTER: MESSAGE. No secrets are read and no connections are \
  made. Files that a source\n\

@@ -8,12 +8,7 @@ use std::{path::Path, time::Duration};
 
 use clap::Args;
 use hermod_api::ErrorCode;
-use hermod_verify::{Verification, VerificationOptions, VerificationOutcome, VerificationState};
-use reqwest::Method;
-use serde_json::{Value, json};
-
-use super::{ClientArgs, unasked_server};
-use crate::{
+use hermod_host::{
     client,
     config::NodeConfig,
     console::{
@@ -22,6 +17,11 @@ use crate::{
     },
     error::{CommandError, ProcessExit},
 };
+use hermod_verify::{Verification, VerificationOptions, VerificationOutcome, VerificationState};
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{ClientArgs, unasked_server};
 pub(super) use file::compare;
 pub(super) use print::report as print_report;
 

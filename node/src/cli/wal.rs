@@ -9,17 +9,17 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use hermod_api::ErrorCode;
-use hermod_wal::{LogDamage, LogInspection, LogOpenError, LogVerification};
-use serde_json::{Value, json};
-
-use super::OutputArgs;
-use crate::{
+use hermod_host::{
     config::NodeConfig,
     console::output::{self, CliOutputFormat},
     data_dir::{self, log_dir},
     data_log::damage,
     error::{CommandError, ErrorDetail, ProcessExit},
 };
+use hermod_wal::{LogDamage, LogInspection, LogOpenError, LogVerification};
+use serde_json::{Value, json};
+
+use super::OutputArgs;
 
 const AFTER_HELP: &str = "None of these commands modifies the log. While a node is running, the output may not be a \
  consistent snapshot. `repair`\n\

@@ -1,13 +1,13 @@
 //! `hermod worker`: manages the nodes that run workflows.
 
 use clap::{Args, Subcommand};
-use serde_json::Value;
-
-use super::ClientArgs;
-use crate::{
+use hermod_host::{
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use serde_json::Value;
+
+use super::ClientArgs;
 
 const AFTER_HELP: &str = "A draining worker hands its workflows over to other workers and accepts no new ones. Drain a \
  worker before you shut\n\

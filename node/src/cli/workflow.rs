@@ -14,13 +14,13 @@ pub(super) use change::{base_etag, validate_bundle as validate};
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
-
-use super::ClientArgs;
-use crate::{
+use hermod_host::{
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use serde_json::{Value, json};
+
+use super::ClientArgs;
 
 const AFTER_HELP: &str = "FILE is a workflow, or a bundle with its sources and sinks (*.json, *.yaml, *.yml, `-` for \
  standard input). The output\n\

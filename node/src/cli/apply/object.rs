@@ -4,18 +4,18 @@ use std::fmt;
 
 use hermod_api::ErrorCode;
 use hermod_engine::internal::Edition;
+use hermod_host::{
+    bundle::ParsedDocument,
+    client::{self, ApiClient, ClientResponse, DocumentChange, RequestBodyOrigin},
+    console::output::truncate,
+    error::CommandError,
+};
 use reqwest::Method;
 use serde_json::{Map, Value, json};
 
 use super::{
     ApplyArgs,
     versions::{DEFER_HEADER, DeferredVersions},
-};
-use crate::{
-    bundle::ParsedDocument,
-    client::{self, ApiClient, ClientResponse, DocumentChange, RequestBodyOrigin},
-    console::output::truncate,
-    error::CommandError,
 };
 
 /// Fields that the API adds and that are not part of the desired state.

@@ -6,6 +6,12 @@ use std::{
 };
 
 use hermod_api::ErrorCode;
+use hermod_host::{
+    bundle::{self, FileFindingSeverity, ParsedDocument},
+    client::{ApiClient, RequestBodyOrigin},
+    console::output,
+    error::{CommandError, ErrorDetail},
+};
 use hermod_storage::registry::{auxiliary_sinks, lookup_sources, members_of};
 use serde_json::{Map, Value};
 
@@ -13,12 +19,6 @@ use super::{
     super::{document, workflow},
     object::{ApplyObject, ApplyObjectKind},
     text,
-};
-use crate::{
-    bundle::{self, FileFindingSeverity, ParsedDocument},
-    client::{ApiClient, RequestBodyOrigin},
-    console::output,
-    error::{CommandError, ErrorDetail},
 };
 
 /// Reads the given files and the bundles in the given directories.

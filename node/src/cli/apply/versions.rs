@@ -5,13 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hermod_host::client::ApiClient;
 use serde_json::Value;
 
 use super::{
     object::{ApplyObject, ApplyObjectKind},
     plan::ApplyPlan,
 };
-use crate::client::ApiClient;
 
 /// The header that lists those workflows.
 pub(super) const DEFER_HEADER: &str = "x-defer-versions";

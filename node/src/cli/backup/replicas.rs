@@ -4,16 +4,16 @@ use std::{fs::File, path::Path};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use hermod_api::ErrorCode;
+use hermod_host::{
+    admin::control::{self, ControlRequest, MissingReplica, ReplicaListing},
+    data_dir::CLUSTER_BUFFER_DIRECTORY,
+    error::{CommandError, ErrorDetail},
+};
 use hermod_replication::RAFT_LOG_DIRECTORY;
 use serde_json::json;
 
 use super::{copy, copy_log, create_directory, io_failure, sync_directory};
-use crate::{
-    admin::control::{self, ControlRequest, MissingReplica, ReplicaListing},
-    cli::cluster_buffer::warn,
-    data_dir::CLUSTER_BUFFER_DIRECTORY,
-    error::{CommandError, ErrorDetail},
-};
+use crate::cli::cluster_buffer::warn;
 
 /// Fails if the backup would lack a buffer group, unless that is allowed.
 pub(super) fn ensure_complete(

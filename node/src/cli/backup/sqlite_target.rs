@@ -6,10 +6,10 @@ use std::{
 };
 
 use hermod_api::ErrorCode;
+use hermod_host::{config::NodeConfig, console::shell, data_dir, error::CommandError};
 use hermod_storage::SqliteStoreOptions;
 
 use super::io_failure;
-use crate::{config::NodeConfig, console::shell, data_dir, error::CommandError};
 
 /// Suffixes of a SQLite database and its sidecar files. A leftover write-ahead log belongs to the
 /// previous database.

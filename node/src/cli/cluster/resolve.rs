@@ -4,13 +4,13 @@ use std::path::Path;
 
 use clap::{ArgGroup, Args};
 use hermod_api::ErrorCode;
-
-use super::text;
-use crate::{
+use hermod_host::{
     admin::control::{self, ControlRequest},
     console::output,
     error::{CommandError, ProcessExit},
 };
+
+use super::text;
 
 #[derive(Args)]
 #[command(group(ArgGroup::new("resolution").required(true)))]

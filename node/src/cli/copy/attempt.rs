@@ -5,6 +5,13 @@ mod schema;
 use std::{fs, path::Path, sync::Arc};
 
 use hermod_engine::WorkflowPlan;
+use hermod_host::{
+    config::NodeConfig,
+    console::progress::note,
+    data_dir::file_failure,
+    error::{CommandError, ProcessExit},
+    single_workflow::RunSummary,
+};
 use hermod_migration::ObjectRemark;
 use hermod_sdk::Message;
 
@@ -25,13 +32,6 @@ use super::{
     target::{self, OccupiedTable},
     transfer,
     url::ServerKind,
-};
-use crate::{
-    config::NodeConfig,
-    console::progress::note,
-    data_dir::file_failure,
-    error::{CommandError, ProcessExit},
-    single_workflow::RunSummary,
 };
 
 /// A copy whose target is ready.

@@ -3,10 +3,10 @@
 use std::fmt;
 
 use hermod_connectors::internal::exchange::BucketFiles;
+use hermod_host::error::CommandError;
 use serde_json::{Value, json};
 
 use super::{document::with_options, error::refused};
-use crate::error::CommandError;
 
 /// The options that concern the bucket, and not the files in it.
 const OPTIONS: [&str; 13] = [

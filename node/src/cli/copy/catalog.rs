@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use hermod_connectors::internal::{
     SqlSession, SqlSessionError, mysql_session, postgres_session, sqlite_session,
 };
+use hermod_host::error::CommandError;
 use hermod_migration::{
     DatabaseEngine, DatabaseSchema, MigrationError, SchemaSession, StatementError, TableName,
     TextRows, read_schema,
@@ -21,7 +22,6 @@ use super::{
     request::CopyRequest,
     url::{DatabaseUrl, ServerKind},
 };
-use crate::error::CommandError;
 
 /// A connection to one side.
 pub(super) struct CatalogSession {

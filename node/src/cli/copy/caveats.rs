@@ -1,6 +1,7 @@
 //! Tells the user what a copy leaves out or alters.
 
 use hermod_engine::WorkflowPlan;
+use hermod_host::{console::progress::note, error::CommandError};
 use hermod_migration::{ObjectRemark, copy_omissions};
 use hermod_sdk::Message;
 
@@ -12,7 +13,6 @@ use super::{
     request::CopyRequest,
     url::ServerKind,
 };
-use crate::{console::progress::note, error::CommandError};
 
 /// Prints the caveats that follow from the arguments.
 pub(super) fn print(request: &CopyRequest) {

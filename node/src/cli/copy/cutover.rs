@@ -6,6 +6,11 @@ use hermod_engine::{
     Workflow,
     internal::{CutoverError, wait_for_cutover, wait_for_sources},
 };
+use hermod_host::{
+    console::progress::{REFRESH_INTERVAL, count, note},
+    error::CommandError,
+    single_workflow::{RunSummary, is_being_copied},
+};
 use tokio::{
     sync::watch,
     time::{sleep, timeout},
@@ -18,11 +23,6 @@ use super::{
     readable::read_to_end,
     report::{self, CopyCheck},
     stall::OUTAGE_MAX,
-};
-use crate::{
-    console::progress::{REFRESH_INTERVAL, count, note},
-    error::CommandError,
-    single_workflow::{RunSummary, is_being_copied},
 };
 
 /// How long a copy that has to stop may take to confirm that nothing is left at the source.

@@ -7,6 +7,7 @@ use hermod_connectors::{
     internal::{COPY_SINK_ID, OFFSET_TABLE},
 };
 use hermod_engine::{WorkflowPlan, internal::DEFAULTS_VERSION};
+use hermod_host::{bundle, error::CommandError};
 use hermod_sdk::{
     ConnectorError, ErrorKind, SourceContext, SourceFactory, SourceOpener, schema_of, validate,
 };
@@ -19,7 +20,6 @@ use super::{
     request::CopyRequest,
     url::{DatabaseUrl, ServerKind},
 };
-use crate::{bundle, error::CommandError};
 
 /// The options with which one table of a SQLite file is read by the `sql_query` source.
 const QUERY_OPTIONS: [&str; 3] = ["query=", "key=", "incremental_column="];

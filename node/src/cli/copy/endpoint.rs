@@ -6,13 +6,14 @@ use std::{
     sync::Arc,
 };
 
+use hermod_host::{bundle::extension, error::CommandError};
+
 use super::{
     error::refused,
     export::ExportTarget,
     input::folder_pattern,
     url::{DatabaseUrl, ServerKind},
 };
-use crate::{bundle::extension, error::CommandError};
 
 /// Which side of a copy an endpoint is.
 #[derive(Clone, Copy, PartialEq, Eq)]

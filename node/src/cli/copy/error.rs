@@ -3,9 +3,8 @@
 use std::{borrow::Cow, fmt::Display};
 
 use hermod_api::ErrorCode;
+use hermod_host::error::{CommandError, ErrorDetail};
 use hermod_sdk::ConnectorError;
-
-use crate::error::{CommandError, ErrorDetail};
 
 /// What to do about a target table that has somebody else's rows.
 pub(super) const FOREIGN_ROWS_HINT: &str = "rename or empty that table and run the command again, \

@@ -14,6 +14,11 @@ use std::{
 
 use hermod_connectors::internal::exchange::TableExport;
 use hermod_engine::WorkflowPlan;
+use hermod_host::{
+    console::progress::note,
+    data_dir::{file_failure, sync_parent},
+    error::CommandError,
+};
 use hermod_sdk::Message;
 
 use super::{
@@ -21,11 +26,6 @@ use super::{
     report::count_written_file,
     request::CopyRequest,
     state,
-};
-use crate::{
-    console::progress::note,
-    data_dir::{file_failure, sync_parent},
-    error::CommandError,
 };
 use target::ExportFolder;
 pub(super) use target::ExportTarget;

@@ -4,12 +4,12 @@
 //! user's. If there are any, the source's rows are merged into the target's by their key.
 
 use hermod_engine::WorkflowPlan;
+use hermod_host::{console::progress::note, error::CommandError};
 use hermod_sdk::{Message, internal::ExtensionTable};
 
 use super::{
     document::source_of, error::ConnectorResult, request::CopyRequest, target, url::ServerKind,
 };
-use crate::{console::progress::note, error::CommandError};
 
 /// Removes those tables from `tables`, and excludes them from the request.
 pub(super) async fn leave_out_tables(

@@ -1,13 +1,13 @@
 //! Checks the target's foreign keys after a load that has bypassed them (I12).
 
 use hermod_engine::WorkflowPlan;
+use hermod_host::{console::progress::count, error::CommandError};
 use hermod_sdk::{Message, internal::BrokenForeignKey};
 
 use super::{
     error::{ConnectorResult, details, failed},
     target,
 };
-use crate::{console::progress::count, error::CommandError};
 
 /// Fails if a foreign key from or to the target of one of `tables` is violated.
 pub(super) async fn check(plan: &WorkflowPlan, tables: &[Message]) -> Result<(), CommandError> {

@@ -10,6 +10,7 @@ use std::{
 use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use hermod_engine::WorkflowPlan;
+use hermod_host::error::CommandError;
 use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ConnectorSpec,
     DeliveryGuarantee, ErrorKind, ErrorPolicy, PreflightFinding, RecordOutcome, Sink,
@@ -29,7 +30,6 @@ use super::{
     ownership::{OwnershipError, TableOwnership},
     table_write::{SnapshotSpan, TableWrite, part_of, snapshot_spans},
 };
-use crate::error::CommandError;
 
 /// Interval at which claims are renewed that a busy copy had no time for.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);

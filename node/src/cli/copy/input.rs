@@ -10,6 +10,7 @@ use std::{
 };
 
 use hermod_connectors::internal::exchange::matches_pattern;
+use hermod_host::{console::progress::note, data_dir::file_failure, error::CommandError};
 use tempfile::TempDir;
 
 use super::{
@@ -18,7 +19,6 @@ use super::{
     error::{ConnectorResult, refused},
     request::CopyRequest,
 };
-use crate::{console::progress::note, data_dir::file_failure, error::CommandError};
 
 /// A source that must be saved before it can be copied.
 pub(super) enum RemoteInput {

@@ -10,6 +10,10 @@ mod report;
 use std::time::{Duration, Instant};
 
 use hermod_engine::{WorkflowPlan, internal::advance_sequences};
+use hermod_host::{
+    console::progress::{count, note},
+    error::CommandError,
+};
 use hermod_migration::{
     DatabaseEngine, MigrationPlan, MigrationStage, ObjectName, ObjectRemark, PgDump, StageOutcome,
     TranslationOptions, apply_stage, compare_schemas, plan_mysql, removal_plan, translate,
@@ -24,10 +28,6 @@ use super::{
     preflight,
     report::print_sequences,
     request::CopyRequest,
-};
-use crate::{
-    console::progress::{count, note},
-    error::CommandError,
 };
 pub(super) use arguments::SchemaRequest;
 pub(in crate::cli) use arguments::{MigrateArgs, describe};

@@ -7,6 +7,11 @@ use std::{
 };
 
 use hermod_engine::WorkflowPlan;
+use hermod_host::{
+    client::{PasswordPrompt, read_password},
+    console::progress,
+    error::CommandError,
+};
 use hermod_sdk::{
     ConnectorError, ErrorKind, FindingSeverity, Message, Payload, ReadLimit, ReadOutcome,
     SourceContext, Text,
@@ -20,11 +25,6 @@ use super::{
     request::CopyRequest,
     target,
     url::{DatabaseUrl, ServerKind},
-};
-use crate::{
-    client::{PasswordPrompt, read_password},
-    console::progress,
-    error::CommandError,
 };
 
 /// Tests the connection to one side, and prompts for a password if it needs one.

@@ -4,6 +4,7 @@ use std::{path::Path, time::Duration};
 
 use hermod_connectors::internal::exchange::ensure_whole_file;
 use hermod_engine::WorkflowPlan;
+use hermod_host::error::CommandError;
 use hermod_sdk::{
     ConnectorError, ErrorKind, Position, ReadLimit, ReadOutcome, Source, SourceContext,
     SourceFactory,
@@ -17,7 +18,6 @@ use super::{
     request::CopyRequest,
     target::{self, OccupiedTable},
 };
-use crate::error::CommandError;
 
 const READ_LIMIT: ReadLimit = ReadLimit {
     messages: 4096,

@@ -3,6 +3,15 @@
 use std::path::Path;
 
 use hermod_engine::{DivergenceCause, WorkflowPlan};
+use hermod_host::{
+    console::{
+        output::{self, CliOutputFormat},
+        progress::{count, note},
+        shell,
+    },
+    error::{CommandError, ProcessExit},
+    single_workflow::RunSummary,
+};
 use hermod_sdk::{ConnectorError, Message, SourceFactory};
 use hermod_verify::{VerificationOptions, VerificationOutcome};
 use serde_json::{Value, json};
@@ -16,16 +25,7 @@ use super::{
     state::CopyRecord,
     target,
 };
-use crate::{
-    cli::verify,
-    console::{
-        output::{self, CliOutputFormat},
-        progress::{count, note},
-        shell,
-    },
-    error::{CommandError, ProcessExit},
-    single_workflow::RunSummary,
-};
+use crate::cli::verify;
 
 /// Maximum number of differing rows that are listed as text for each table.
 const DIFFERENCES_SHOWN_MAX: usize = 10;

@@ -4,6 +4,7 @@ use std::{os::unix::fs::MetadataExt, sync::Arc};
 
 use clap::Args;
 use hermod_engine::internal::Edition;
+use hermod_host::{console::output::CliOutputFormat, error::CommandError};
 use hermod_sdk::fingerprint;
 use serde_json::json;
 
@@ -15,7 +16,7 @@ use super::{
     migration::SchemaRequest,
     url::ServerKind,
 };
-use crate::{cli::OutputArgs, console::output::CliOutputFormat, error::CommandError};
+use crate::cli::OutputArgs;
 
 const AFTER_HELP: &str = "Examples:\n  \
  hermod copy orders.csv shop.db\n  \

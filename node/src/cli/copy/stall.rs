@@ -3,12 +3,12 @@
 use std::time::{Duration, Instant};
 
 use hermod_engine::Workflow;
-
-use super::{endpoint::CopyEndpoint, error::failed, request::CopyRequest};
-use crate::{
+use hermod_host::{
     error::CommandError,
     single_workflow::{SingleWorkflowNode, is_being_copied},
 };
+
+use super::{endpoint::CopyEndpoint, error::failed, request::CopyRequest};
 
 /// How long a copy may fail without progress before it gives up.
 pub(super) const OUTAGE_MAX: Duration = Duration::from_mins(1);

@@ -5,14 +5,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use hermod_migration::ObjectRemark;
-use serde::{Deserialize, Serialize};
-use serde_json::json;
-
-use crate::{
+use hermod_host::{
     data_dir::{DataDir, file_failure, write_line},
     error::CommandError,
 };
+use hermod_migration::ObjectRemark;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 const RECORD_FILE: &str = "copy.json";
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use hermod_engine::WorkflowPlan;
+use hermod_host::error::CommandError;
 use hermod_sdk::{
     Column, ColumnKind, ConnectorError, ErrorKind, Message,
     scan::{KeyRange, ScannedRow, TableScan, TableTarget, TargetRequest, TargetTable},
@@ -13,7 +14,6 @@ use super::{
     document::source_of,
     error::{ConnectorResult, details, failed, refused},
 };
-use crate::error::CommandError;
 
 /// Number of keys that one statement reads while rows are counted.
 const COUNT_STEP: usize = 20_000;

@@ -3,6 +3,14 @@
 use std::{future::pending, sync::Arc, time::Duration};
 
 use hermod_engine::{Workflow, WorkflowOutcome};
+use hermod_host::{
+    config::NodeConfig,
+    console::progress::note,
+    data_dir::DataDir,
+    error::{CommandError, ProcessExit},
+    process::signals::{ShutdownSignal, SignalListener},
+    single_workflow::{RunSummary, SingleWorkflowNode, is_being_copied},
+};
 
 use super::{
     cutover,
@@ -13,14 +21,6 @@ use super::{
     migration,
     report::{CopyCheck, CopyVerdict},
     stall::StallWatch,
-};
-use crate::{
-    config::NodeConfig,
-    console::progress::note,
-    data_dir::DataDir,
-    error::{CommandError, ProcessExit},
-    process::signals::{ShutdownSignal, SignalListener},
-    single_workflow::{RunSummary, SingleWorkflowNode, is_being_copied},
 };
 
 /// How long a copy keeps delivering once it stops, unless SIGTERM stops one that follows changes.

@@ -7,10 +7,10 @@ mod clickhouse;
 
 use std::fmt;
 
+use hermod_host::{client::ClientSecret, error::CommandError};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::error::refused;
-use crate::{client::ClientSecret, error::CommandError};
 
 /// A kind of database server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,17 +6,17 @@ use hermod_api::{
     ErrorCode,
     platform::{JobAction, JobState, extended::ExtendedDeadLetterJob},
 };
+use hermod_host::{
+    client::ApiClient,
+    console::output::{self, CliOutputFormat},
+    error::CommandError,
+};
 use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{
     remote::invalid_response,
     replay_outcome::{self, ReplayWatch},
-};
-use crate::{
-    client::ApiClient,
-    console::output::{self, CliOutputFormat},
-    error::CommandError,
 };
 
 /// Interval between job status polls.

@@ -10,6 +10,19 @@ use hermod_api::{
         extended::{ExtendedDeadLetter, ExtendedDeadLetterGroups},
     },
 };
+use hermod_host::{
+    admin::{
+        audit_log::LocalAuditLog,
+        control,
+        dead_letters::{
+            self, LocalDeadLetterRequest, LocalDeadLetters, NodeCauseGroups, NodeDeadLetterPage,
+        },
+    },
+    data_dir::{DataDir, DataDirError, log_dir},
+    data_log,
+    error::CommandError,
+};
+use hermod_platform::buffer_records::name_workflows;
 use hermod_wal::Log;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -19,20 +32,7 @@ use super::{
     operation::{DlqOperation, DlqPageRequest, DlqSelection, expand_ranges},
     view::{DlqListEntry, DlqListPage, DlqWorkflowCount},
 };
-use crate::{
-    admin::{
-        audit_log::LocalAuditLog,
-        control,
-        dead_letters::{
-            self, LocalDeadLetterRequest, LocalDeadLetters, NodeCauseGroups, NodeDeadLetterPage,
-        },
-    },
-    cli::cluster_buffer::{ReportedGroups, replica_directories, warn},
-    data_dir::{DataDir, DataDirError, log_dir},
-    data_log,
-    error::CommandError,
-    platform::buffer_records::name_workflows,
-};
+use crate::cli::cluster_buffer::{ReportedGroups, replica_directories, warn};
 
 /// Maximum number of sequence numbers per command.
 const SEQS_MAX: usize = 1_000_000;

@@ -3,8 +3,7 @@
 use std::{fmt, str::FromStr};
 
 use hermod_api::ErrorCode;
-
-use crate::error::CommandError;
+use hermod_host::error::CommandError;
 
 /// Selects one page of a workflow's dead letters.
 #[derive(Clone, Copy)]

@@ -1,10 +1,10 @@
 //! Prints local dead letters as tables.
 
 use hermod_api::{ErrorCode, platform::extended::ExtendedDeadLetterGroups};
+use hermod_host::{admin::dead_letters::ChangeSummary, console::output, error::CommandError};
 use serde_json::Value;
 
 use super::{operation::DlqOperation, replay_outcome, view::DlqListPage};
-use crate::{admin::dead_letters::ChangeSummary, console::output, error::CommandError};
 
 /// Prints the result of an operation.
 pub(super) fn result(operation: &DlqOperation, response: &Value) -> Result<(), CommandError> {

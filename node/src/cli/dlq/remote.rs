@@ -7,6 +7,11 @@ use hermod_api::{
         extended::{ExtendedDeadLetter, ExtendedDeadLetterGroups, ExtendedDeadLetterPage},
     },
 };
+use hermod_host::{
+    client::ApiClient,
+    console::output::{self, CliOutputFormat, truncate},
+    error::CommandError,
+};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -15,11 +20,6 @@ use super::{
     operation::{DlqOperation, DlqPageRequest, DlqSelection, expand_ranges},
     print,
     replay_outcome::{self, ReplayWatch},
-};
-use crate::{
-    client::ApiClient,
-    console::output::{self, CliOutputFormat, truncate},
-    error::CommandError,
 };
 
 /// Maximum number of dead letters that the API lists per node and request.

@@ -6,16 +6,16 @@ use hermod_api::platform::{
     WorkflowState,
     extended::{ExtendedDeadLetter, ExtendedDeadLetterPage},
 };
-use reqwest::Method;
-use serde_json::{Value, json};
-
-use super::remote::{LIMIT_MAX, invalid_response};
-use crate::{
+use hermod_host::{
     admin::dead_letters::{RepeatedFailures, ReplayOutcome, ReplayProgress, SETTLE_TIMEOUT},
     client::ApiClient,
     console::output,
     error::CommandError,
 };
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::remote::{LIMIT_MAX, invalid_response};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

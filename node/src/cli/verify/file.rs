@@ -9,14 +9,7 @@ use std::{
 use async_trait::async_trait;
 use hermod_api::ErrorCode;
 use hermod_engine::WorkflowPlan;
-use hermod_sdk::SourceCommand;
-use hermod_verify::{
-    Pipeline, PipelineStatus, SharedVerification, Verification, VerificationOptions,
-};
-use tokio::time::timeout;
-
-use super::progress;
-use crate::{
+use hermod_host::{
     admin::control::{ControlRequest, send_request},
     bundle,
     config::NodeConfig,
@@ -24,6 +17,13 @@ use crate::{
     error::{CommandError, ProcessExit},
     node,
 };
+use hermod_sdk::SourceCommand;
+use hermod_verify::{
+    Pipeline, PipelineStatus, SharedVerification, Verification, VerificationOptions,
+};
+use tokio::time::timeout;
+
+use super::progress;
 
 pub(super) fn run(
     config: &NodeConfig,

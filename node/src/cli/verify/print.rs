@@ -1,10 +1,9 @@
 //! Prints a verification as text.
 
+use hermod_host::console::output;
 use hermod_verify::{RowDifference, TableComparison, Verification, VerificationOutcome};
 use serde::Serialize;
 use serde_json::json;
-
-use crate::console::output;
 
 /// Returns the name that a variant has in JSON.
 fn name(variant: &impl Serialize) -> String {

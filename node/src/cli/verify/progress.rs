@@ -1,8 +1,7 @@
 //! Shows the progress of a verification.
 
+use hermod_host::console::progress::{ProgressDisplay, ProgressUnit, TaskProgress, count, note};
 use hermod_verify::{TableOutcome, Verification};
-
-use crate::console::progress::{ProgressDisplay, ProgressUnit, TaskProgress, count, note};
 
 pub(super) fn show(display: &mut ProgressDisplay, verification: &Verification) {
     let tables = &verification.tables;

@@ -5,14 +5,14 @@ use std::{ops::ControlFlow, path::Path};
 use clap::Args;
 use hermod_api::platform::{EncodedPayload, MessageView};
 use hermod_engine::{MessagePreview, WireError};
-use hermod_wal::{LogOpenError, LogStreamRecord, Seq, StreamDumpItem};
-use serde_json::{Value, json};
-
-use crate::{
-    cli::OutputArgs,
+use hermod_host::{
     console::output::{self, CliOutputFormat, truncate},
     error::ErrorDetail,
 };
+use hermod_wal::{LogOpenError, LogStreamRecord, Seq, StreamDumpItem};
+use serde_json::{Value, json};
+
+use crate::cli::OutputArgs;
 
 /// Name prefix of the streams whose records are messages.
 const BUFFER_PREFIX: &str = "buf/";

@@ -4,11 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use hermod_api::ErrorCode;
-use hermod_wal::{LogOpenError, LogRepairError, LogRepairReport};
-use serde_json::json;
-
-use crate::{
-    cli::OutputArgs,
+use hermod_host::{
     console::{
         output::{self, CliOutputFormat},
         shell,
@@ -16,6 +12,10 @@ use crate::{
     data_dir,
     error::CommandError,
 };
+use hermod_wal::{LogOpenError, LogRepairError, LogRepairReport};
+use serde_json::json;
+
+use crate::cli::OutputArgs;
 
 #[derive(Args)]
 pub(super) struct WalRepairArgs {

@@ -3,18 +3,18 @@
 use std::path::{Path, PathBuf};
 
 use hermod_api::ErrorCode;
-use hermod_replication::RAFT_LOG_DIRECTORY;
-use hermod_wal::LogVerification;
-use serde_json::Value;
-
-use super::{open_failure, verification_json};
-use crate::{
-    cli::cluster_buffer::replica_directories,
+use hermod_host::{
     console::{output, shell},
     data_dir::CLUSTER_BUFFER_DIRECTORY,
     data_log::damage,
     error::CommandError,
 };
+use hermod_replication::RAFT_LOG_DIRECTORY;
+use hermod_wal::LogVerification;
+use serde_json::Value;
+
+use super::{open_failure, verification_json};
+use crate::cli::cluster_buffer::replica_directories;
 
 const REBUILD_HINT: &str = "a running node repairs its replicas from the others if `hermod cluster status` shows that \
      they are healthy; otherwise restore a backup";

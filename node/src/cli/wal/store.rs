@@ -3,11 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use hermod_api::ErrorCode;
-use hermod_storage::{RaftRepairError, RaftRepairReport, RaftStore};
-use serde_json::json;
-
-use super::repair::{WalRepairArgs, print_swap_command};
-use crate::{
+use hermod_host::{
     admin::control,
     config::NodeConfig,
     console::{
@@ -17,6 +13,10 @@ use crate::{
     data_dir::{DataDir, DataDirError, store_dir, store_log_dir},
     error::CommandError,
 };
+use hermod_storage::{RaftRepairError, RaftRepairReport, RaftStore};
+use serde_json::json;
+
+use super::repair::{WalRepairArgs, print_swap_command};
 
 /// Returns the directory of the store's log.
 pub(super) fn log(config: &NodeConfig) -> Result<PathBuf, CommandError> {

@@ -2,16 +2,16 @@
 
 use clap::Args;
 use hermod_api::{ErrorCode, platform::DocumentDiagnostic};
-use reqwest::Method;
-use serde_json::{Value, json};
-
-use super::{super::document, ClientArgs, WorkflowFileArg};
-use crate::{
+use hermod_host::{
     bundle::{FileFindingSeverity, ParsedDocument, edition},
     client::{ApiClient, RequestBodyOrigin},
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{super::document, ClientArgs, WorkflowFileArg};
 
 #[derive(Args)]
 pub(super) struct WorkflowCreateArgs {

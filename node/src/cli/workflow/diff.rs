@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use serde::Serialize;
-use serde_json::{Value, json};
-
-use super::{ClientArgs, WorkflowIdArg};
-use crate::{
+use hermod_host::{
     client::{ApiClient, diff_documents},
     console::output,
     error::CommandError,
 };
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::{ClientArgs, WorkflowIdArg};
 
 #[derive(Args)]
 pub(super) struct WorkflowDiffArgs {

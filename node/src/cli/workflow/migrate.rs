@@ -7,15 +7,15 @@ use std::{
 
 use clap::Args;
 use hermod_api::ErrorCode;
-use reqwest::Method;
-use serde_json::{Value, json};
-
-use super::{ClientArgs, WorkflowIdArg};
-use crate::{
+use hermod_host::{
     client::ApiClient,
     console::output::{self, cell},
     error::CommandError,
 };
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{ClientArgs, WorkflowIdArg};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 

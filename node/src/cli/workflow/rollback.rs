@@ -7,15 +7,15 @@ use std::{
 
 use clap::Args;
 use hermod_api::ErrorCode;
-use reqwest::Method;
-use serde_json::{Map, Value, json};
-
-use super::{ClientArgs, WorkflowIdArg, diff};
-use crate::{
+use hermod_host::{
     client::{ApiClient, PasswordPrompt, read_password},
     console::output,
     error::CommandError,
 };
+use reqwest::Method;
+use serde_json::{Map, Value, json};
+
+use super::{ClientArgs, WorkflowIdArg, diff};
 
 #[derive(Args)]
 pub(super) struct WorkflowRollbackArgs {

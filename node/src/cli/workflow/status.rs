@@ -3,15 +3,15 @@
 use std::{iter::once, ops::ControlFlow};
 
 use hermod_api::platform::WorkflowStatus;
-use reqwest::Method;
-use serde_json::{Value, json};
-
-use super::{ClientArgs, tables};
-use crate::{
+use hermod_host::{
     client::{ApiClient, ServerSentEvent},
     console::output::{self, CliOutputFormat, cell, truncate},
     error::CommandError,
 };
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{ClientArgs, tables};
 
 const HEADERS: [&str; 8] = [
     "WORKFLOW",

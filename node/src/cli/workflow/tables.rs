@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use clap::Args;
 use hermod_alerts::CompactDuration;
-use reqwest::Method;
-use serde_json::{Value, json};
-
-use super::{ClientArgs, WorkflowIdArg};
-use crate::{
+use hermod_host::{
     client::ApiClient,
     console::output::{self, cell, truncate},
     error::CommandError,
 };
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{ClientArgs, WorkflowIdArg};
 
 /// Number of tables per request.
 const PAGE_SIZE: usize = 250;

@@ -1,11 +1,11 @@
 //! `hermod workflow unblock`: sends the message that blocks a sink to the dead-letter queue.
 
 use clap::Args;
+use hermod_host::{client::ApiClient, console::output, error::CommandError};
 use reqwest::Method;
 use serde_json::json;
 
 use super::{ClientArgs, WorkflowIdArg};
-use crate::{client::ApiClient, console::output, error::CommandError};
 
 #[derive(Args)]
 pub(super) struct WorkflowUnblockArgs {

@@ -8,15 +8,15 @@ use std::{
 
 use clap::Args;
 use hermod_api::ErrorCode;
-use reqwest::Method;
-use serde_json::{Value, json};
-
-use super::{ClientArgs, WorkflowIdArg, migrate::parse_timeout};
-use crate::{
+use hermod_host::{
     client::ApiClient,
     console::output::{self, truncate},
     error::{CommandError, ErrorDetail},
 };
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{ClientArgs, WorkflowIdArg, migrate::parse_timeout};
 
 /// Pause between requests. The server holds each for a while if the workflow is running.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

@@ -1,19 +1,19 @@
 //! The parts of an attempt that differ for a migration.
 
-use serde_json::json;
-
-use super::{CopyAttempt, release_source};
-use crate::{
-    cli::copy::{
-        extensions,
-        migration::{self, Migration},
-        report::{self, CopyVerdict},
-        state::CopyRecord,
-        transfer::{self, TransferOutcome},
-    },
+use hermod_host::{
     console::progress::note,
     error::{CommandError, ProcessExit},
     single_workflow::RunSummary,
+};
+use serde_json::json;
+
+use super::{CopyAttempt, release_source};
+use crate::cli::copy::{
+    extensions,
+    migration::{self, Migration},
+    report::{self, CopyVerdict},
+    state::CopyRecord,
+    transfer::{self, TransferOutcome},
 };
 
 impl CopyAttempt {

@@ -7,12 +7,10 @@ use std::{
 };
 
 use hermod_connectors::internal::exchange::{ExportCompression, ExportFormat};
+use hermod_host::error::CommandError;
 use hermod_sdk::Message;
 
-use crate::{
-    cli::copy::{bucket::BucketFolder, endpoint::FileLayout, error::refused},
-    error::CommandError,
-};
+use crate::cli::copy::{bucket::BucketFolder, endpoint::FileLayout, error::refused};
 
 /// Stands for the table in a file's name. `*` means the same.
 const TABLE: &str = "{table}";
@@ -179,7 +177,7 @@ fn split_local(text: &str) -> Option<(PathBuf, &str)> {
     }
 
     let name = path.file_name()?.to_str()?;
-    let extension = crate::bundle::extension(path).unwrap_or_default();
+    let extension = hermod_host::bundle::extension(path).unwrap_or_default();
     let is_export = matches!(&*extension, "parquet" | "gz" | "zst")
         || name.contains('*')
         || name.contains(TABLE);

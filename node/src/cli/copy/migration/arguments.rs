@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Command};
+use hermod_host::error::CommandError;
 use hermod_migration::{DatabaseEngine, TableName, TypeCast};
 
 use super::super::{
@@ -10,7 +11,6 @@ use super::super::{
     error::refused,
     request::{CopyArgs, CopyRequest},
 };
-use crate::error::CommandError;
 
 const ABOUT: &str = "Move a database with its schema, and verify the result";
 

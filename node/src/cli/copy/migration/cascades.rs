@@ -2,10 +2,11 @@
 //! target has no foreign keys yet that could repeat them (I12).
 
 use hermod_engine::{DivergenceCause, TableVerification, VerificationVerdict, Workflow};
+use hermod_host::{console::progress::note, error::CommandError};
 use hermod_verify::{TableOutcome, VerificationOptions};
 
 use super::super::{cutover, guard::TargetGuard, report::CopyCheck};
-use crate::{cli::verify, console::progress::note, error::CommandError};
+use crate::cli::verify;
 
 /// More are needed only if the application keeps writing.
 const ROUNDS_MAX: usize = 3;

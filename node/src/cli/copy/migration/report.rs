@@ -1,5 +1,9 @@
 //! Prints the plan of a migration, and how its schema has turned out.
 
+use hermod_host::{
+    console::{output, progress::count},
+    error::{CommandError, ProcessExit},
+};
 use hermod_migration::{MigrationPlan, ObjectRemark, SchemaComparison, StepFailure};
 use serde_json::{Value, json};
 
@@ -7,10 +11,6 @@ use super::super::{
     error::{details, failed},
     report::prints_text,
     request::CopyRequest,
-};
-use crate::{
-    console::{output, progress::count},
-    error::{CommandError, ProcessExit},
 };
 
 /// The schema of a target whose last stage has run.

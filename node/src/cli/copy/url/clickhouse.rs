@@ -1,10 +1,11 @@
 //! Converts a `clickhouse://` URL to the options of the sink, which takes an HTTP URL.
 
+use hermod_host::error::CommandError;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
 use super::DatabaseUrl;
-use crate::{cli::copy::error::refused, error::CommandError};
+use crate::cli::copy::error::refused;
 
 const HTTP_PORT: &str = "8123";
 const HTTPS_PORT: &str = "8443";

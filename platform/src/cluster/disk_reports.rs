@@ -1,0 +1,81 @@
+//! The backlogs that each node reports for its own disk.
+
+use hermod_storage::{ObjectKind, ReadConsistency, registry::RegistryError};
+use serde::{Deserialize, Serialize};
+
+use super::tombstones;
+use crate::{base::node_id::hex, context::PlatformContext};
+
+/// A backlog on a node's disk, as recorded in the store.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReportedBacklog {
+    pub workflow: String,
+    pub stream: String,
+    pub epoch: u64,
+    pub cursor: u64,
+    pub end: u64,
+    /// Whether it was orphaned by a newer owner, as far as its node knows.
+    #[serde(rename = "set_aside")]
+    pub is_orphaned: bool,
+}
+
+impl ReportedBacklog {
+    /// Returns whether it was discarded with its workflow, which its node may not know yet.
+    pub(crate) async fn is_discarded(&self, context: &PlatformContext) -> bool {
+        let Ok(tombstone) = tombstones::read(context, &self.workflow, ReadConsistency::Local).await
+        else {
+            return false;
+        };
+        let may_be_reused = tombstone.has_older_members && self.epoch > tombstone.epoch;
+        tombstone.discards_stream(&self.stream) && !may_be_reused
+    }
+}
+
+/// The backlogs that a node last reported.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReportedDisk {
+    /// The node's name.
+    pub name: String,
+    pub reported_ms: u64,
+    pub streams: Vec<ReportedBacklog>,
+}
+
+/// Undelivered messages that only one member has, outside their workflow's current buffer.
+pub(super) struct OrphanedBacklog {
+    pub(super) node_id: u64,
+    pub(super) node_name: String,
+    pub(super) workflow: String,
+}
+
+/// Lists the orphaned backlogs that the members of a Raft cluster last reported.
+pub(super) async fn orphaned_backlogs(
+    context: &PlatformContext,
+) -> Result<Vec<OrphanedBacklog>, RegistryError> {
+    let Some(raft) = &context.metadata.raft else {
+        return Ok(Vec::new());
+    };
+
+    let mut backlogs = Vec::new();
+    for member in raft.status().members {
+        let reports = context
+            .registry()
+            .list_by_prefix(ObjectKind::Backlog, &hex(member.id), ReadConsistency::Local)
+            .await?;
+        let orphaned: Vec<_> = reports
+            .iter()
+            .filter_map(|report| serde_json::from_slice::<ReportedDisk>(&report.document).ok())
+            .flat_map(|disk| disk.streams)
+            .filter(|stream| stream.is_orphaned && stream.end > stream.cursor)
+            .collect();
+        for stream in orphaned {
+            if !stream.is_discarded(context).await {
+                backlogs.push(OrphanedBacklog {
+                    node_id: member.id,
+                    node_name: member.name.clone(),
+                    workflow: stream.workflow,
+                });
+            }
+        }
+    }
+    Ok(backlogs)
+}

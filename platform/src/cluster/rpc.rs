@@ -1,0 +1,219 @@
+//! Requests that nodes send each other about their local data.
+
+pub(crate) mod buffer;
+pub(crate) mod job;
+
+use hermod_api::internal::{OutcomeQuery, ResendCommand};
+use hermod_api::platform::{
+    DeadLetterActionResult, MessageQuery, PlatformError, PlatformErrorKind, ResendMessagesRequest,
+    SinkControlCommand, TableQuery, TapQuery,
+};
+use hermod_engine::TableVerification;
+use hermod_host::admin::dead_letters;
+use hermod_sdk::SourceCommand;
+use hermod_storage::channel::{RpcError, RpcTopic};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use super::peers::{self, PeerNode, REQUEST_TIMEOUT};
+use crate::context::{PlatformContext, history_store::NodeHistoryRequest};
+
+/// A request about a node's local data.
+#[derive(Clone, Debug, Serialize)]
+#[serde(untagged)]
+pub(crate) enum NodeRequest {
+    /// A request about the dead letters on its disk. CLI commands send these too.
+    DeadLetters(dead_letters::LocalDeadLetterRequest),
+    /// A request about its running workflows and state.
+    Work(NodeRuntimeRequest),
+}
+
+/// A request about a node's running workflows and state.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NodeRuntimeRequest {
+    /// Returns the node's view of the cluster.
+    Cluster,
+    /// Returns its metrics in the Prometheus text format.
+    Metrics,
+    /// Returns the status of a workflow running on the node.
+    Status { workflow: String },
+    /// Returns live tap samples from an edge of a workflow running on the node.
+    Tap { workflow: String, query: TapQuery },
+    /// Sends a command to the source of a workflow running on the node.
+    Source {
+        workflow: String,
+        command: SourceCommand,
+    },
+    /// Reads or changes the status of the tables of a workflow running on the node.
+    Tables {
+        workflow: String,
+        request: NodeTableRequest,
+    },
+    /// Starts or continues a wait for the sinks of a workflow running on the node.
+    Wait {
+        workflow: String,
+        wait_id: Option<String>,
+    },
+    /// Sends a command to a sink of a workflow running on the node.
+    Sink {
+        workflow: String,
+        sink: String,
+        #[serde(rename = "order")]
+        command: SinkControlCommand,
+    },
+    /// Lists the messages in a workflow's buffer on the node.
+    Messages {
+        workflow: String,
+        query: MessageQuery,
+    },
+    /// Resends retained messages of a workflow running on the node.
+    SendAgain {
+        workflow: String,
+        #[serde(rename = "which")]
+        selection: ResendMessagesRequest,
+    },
+    /// Returns the outcomes of messages in a workflow's buffer on the node.
+    Outcomes {
+        workflow: String,
+        query: OutcomeQuery,
+    },
+    /// Reads, starts or cancels the resend job of a workflow's buffer on the node.
+    ResendJob {
+        workflow: String,
+        command: ResendCommand,
+    },
+    /// A job request.
+    Job(job::NodeJobRequest),
+    /// A history query.
+    History(NodeHistoryRequest),
+    /// Returns the node's view of the buffer groups.
+    BufferGroups,
+    /// Hands over the buffer groups that the node leads.
+    HandOverGroups,
+    /// A step of moving a workflow into or out of the cluster buffer.
+    BufferMigration(buffer::BufferMigrationRequest),
+}
+
+/// A request about a workflow's tables.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NodeTableRequest {
+    List(TableQuery),
+    RecordVerifications(Vec<(String, TableVerification)>),
+    MarkRepaired(Vec<String>),
+}
+
+impl NodeRequest {
+    /// Parses a request from another node.
+    pub(crate) fn parse(body: &[u8]) -> serde_json::Result<Self> {
+        // Avoids serde's untagged representation, which cannot preserve our JSON numbers.
+        match serde_json::from_slice(body) {
+            Ok(request) => Ok(Self::DeadLetters(request)),
+            Err(_) => serde_json::from_slice(body).map(Self::Work),
+        }
+    }
+}
+
+impl From<dead_letters::LocalDeadLetterRequest> for NodeRequest {
+    fn from(request: dead_letters::LocalDeadLetterRequest) -> Self {
+        Self::DeadLetters(request)
+    }
+}
+
+impl From<NodeRuntimeRequest> for NodeRequest {
+    fn from(request: NodeRuntimeRequest) -> Self {
+        Self::Work(request)
+    }
+}
+
+/// An error response from another node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct NodeErrorResponse {
+    kind: String,
+    message: String,
+}
+
+impl From<PlatformError> for NodeErrorResponse {
+    fn from(error: PlatformError) -> Self {
+        Self {
+            kind: format!("{:?}", error.kind).to_lowercase(),
+            message: error.message,
+        }
+    }
+}
+
+/// Sends a request to another node.
+pub(crate) async fn call_peer<T: DeserializeOwned>(
+    context: &PlatformContext,
+    peer: &PeerNode,
+    request: impl Into<NodeRequest>,
+) -> Result<T, PlatformError> {
+    let body = serde_json::to_vec(&request.into())
+        .map_err(|error| PlatformError::new(PlatformErrorKind::Invalid, error.to_string()))?;
+    let call = peers::call(context, peer, RpcTopic::Question, body.into());
+    let channel = &context.metadata.channel;
+    let response = channel.call(&peer.address, call, REQUEST_TIMEOUT).await;
+    let body = response.map_err(|error| {
+        let kind = match error {
+            RpcError::Unknown { .. } => PlatformErrorKind::Unknown,
+            RpcError::Unreachable { .. } | RpcError::Refused { .. } => {
+                PlatformErrorKind::Unavailable
+            }
+        };
+        PlatformError::new(kind, format!("node `{}` did not respond", peer.name))
+    })?;
+    let invalid_response = |error: serde_json::Error| {
+        let message = format!("invalid response from node `{}`: {error}", peer.name);
+        PlatformError::new(PlatformErrorKind::Unavailable, message)
+    };
+    let response: Result<serde_json::Value, NodeErrorResponse> =
+        serde_json::from_slice(&body).map_err(invalid_response)?;
+    match response {
+        Ok(value) => serde_json::from_value(value).map_err(invalid_response),
+        Err(remote_error) => {
+            let kind = match remote_error.kind.as_str() {
+                "missing" => PlatformErrorKind::Missing,
+                "conflict" => PlatformErrorKind::Conflict,
+                "invalid" => PlatformErrorKind::Invalid,
+                "unknown" => PlatformErrorKind::Unknown,
+                _ => PlatformErrorKind::Unavailable,
+            };
+            Err(PlatformError::new(kind, remote_error.message))
+        }
+    }
+}
+
+/// Adds one node's change counts to the total.
+pub(crate) fn add_counts(total: &mut DeadLetterActionResult, part: &DeadLetterActionResult) {
+    total.changed += part.changed;
+    total.skipped += part.skipped;
+    total.failed += part.failed;
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn wire_format_is_compatible_with_earlier_versions() {
+        let query = json!({
+            "node": null, "sink": "file", "kind": null, "message": null, "origin": null, "reason": null,
+            "closed": false, "from": 7, "limit": 100,
+        });
+        for encoded in [
+            json!("cluster"),
+            json!({"status": {"workflow": "orders"}}),
+            json!({"dead_letters": {"workflow": "orders", "query": query}}),
+            json!({"dead_letter": {"workflow": "orders", "seq": 17}}),
+            json!({"discard": {"workflow": "orders", "which": {"seqs": [17], "all": false}}}),
+            json!({"groups": {"workflow": null}}),
+            json!({"replay_one": {"workflow": "orders", "seq": 17, "payload": "eA=="}}),
+            json!({"job": {"cancel": {"job": "j"}}}),
+        ] {
+            let request = NodeRequest::parse(encoded.to_string().as_bytes()).unwrap();
+            assert_eq!(json!(request), encoded);
+        }
+    }
+}

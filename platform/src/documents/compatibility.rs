@@ -1,0 +1,249 @@
+//! Compatibility levels for rolling upgrades: nothing is written that a member that is not yet
+//! upgraded cannot read.
+//!
+//! Every feature of shared data has a level. Each member publishes the level it supports in the
+//! store, and the lowest applies to the whole cluster. A member that publishes none runs the first
+//! release.
+//!
+//! | level | adds | first written by |
+//! |---|---|---|
+//! | 1 | | `8c10f7e` |
+//! | 2 | source, sink and condition keys missing from level 1, message formats, per-file positions for glob patterns | 0.2.0 |
+//! | 3 | schemas | 0.2.0 |
+//! | 4 | VRL programs, error outputs, workflow tests, `rate_limit`, sink lanes, and all step types other than `condition`, `filter` and `mapping` | 0.2.0 |
+//! | 5 | `keep` | 0.2.0 |
+//! | 6 | `allowed_domains` and `ignore_unverified_email` in the `oidc` setting; the `file_buffer` buffer type | `333a044` |
+//! | 7 | the cluster buffer, `idempotency`, `buffer.failover`, `verify`, the `outbox` step, table status, `envelope`, `include_schema`, and the source, sink and format keys missing from `f3fb254` | `333a044` |
+//! | 8 | Kafka topic templates, snapshot blocks, and the keys missing from `333a044` | 0.3.0 |
+//! | 9 | `edition`, tombstones of deleted workflows, compacted dead-letter queues, and the keys missing from `1c3eaaa` | 0.4.0 |
+
+mod checks;
+
+use std::{
+    collections::HashMap,
+    sync::{Mutex, MutexGuard, PoisonError, RwLock},
+    time::Duration,
+};
+
+use tokio::time::{Instant, sleep};
+
+/// How long a new member may take to report its level before it counts as outdated.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Interval between checks of whether a new member has reported.
+pub(crate) const REPORT_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The level of this build.
+pub(crate) const NEWEST: u32 = 9;
+
+/// First level that supports `edition`, and the connector keys that came with it.
+const EDITIONS: u32 = 9;
+
+/// First level that supports the current source, sink and condition keys.
+pub(crate) const CONNECTORS: u32 = 2;
+
+/// First level that supports version 2 of the defaults, which adds the SQL sinks' `apply_as`.
+const REPLICA_DEFAULTS: u32 = 8;
+
+/// First level that supports schemas.
+const SCHEMAS: u32 = 3;
+
+/// First level that supports VRL programs and step types other than `condition`, `filter` and
+/// `mapping`.
+const STEPS: u32 = 4;
+
+/// First level that supports retention of delivered messages, source and sink tags, and notes.
+const RETENTION: u32 = 5;
+
+/// First level that supports the OpenID Connect email restrictions.
+const OIDC_EMAIL_RULES: u32 = 6;
+
+/// First level that accepts `file_buffer` as an alias of the `file` buffer type.
+const FILE_BUFFER_ALIAS: u32 = 6;
+
+/// First level that hosts replicas of the cluster buffer.
+pub(crate) const CLUSTER_BUFFER: u32 = 7;
+
+/// First level that knows the alert and the timeline events about tables.
+pub(crate) const TABLE_STATUS: u32 = 7;
+
+/// First level that continues a resend job after a failover.
+pub(crate) const RESEND_JOBS: u32 = 8;
+
+/// The alerts `clock_skew` and `replica_conflict`.
+pub(crate) const INTEGRITY_ALERTS: u32 = 8;
+
+/// First level that supports the connector and format keys for managed services.
+const MANAGED_SERVICES: u32 = 8;
+
+/// The level that added named connections.
+const NAMED_CONNECTIONS: u32 = 8;
+
+/// First level that has window time zones and offsets, Excel dates, and `unnest` that splits messages.
+const STEP_SETTINGS: u32 = 8;
+
+/// First level that reads blocks of snapshot rows in a buffer.
+pub(crate) const BLOCKS: u32 = 8;
+
+/// First level that finds the open dead letters of a compacted queue.
+pub(crate) const KEPT_DEAD_LETTERS: u32 = 9;
+
+/// First level that marks the end of a snapshot, and then applies the truncate that preceded it.
+pub(crate) const SNAPSHOT_ENDS: u32 = 9;
+
+/// First level that applies the tombstones of deleted workflows.
+pub(crate) const TOMBSTONES: u32 = 9;
+
+/// First level that has the alert `slow_disk`, and takes over the workflows of a straggler.
+pub(crate) const SLOW_DISKS: u32 = 9;
+
+/// First level that knows the timeline event about dead letters.
+pub(crate) const DEAD_LETTER_EVENTS: u32 = 9;
+
+/// The level of a member that publishes none.
+pub(crate) const FIRST: u32 = 1;
+
+/// A member that cannot read everything this build writes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct OutdatedMember {
+    pub name: String,
+    pub level: u32,
+    pub version: Option<String>,
+}
+
+/// The compatibility levels of all members, as known to this node.
+#[derive(Debug, Default)]
+pub(crate) struct ClusterCompatibility {
+    /// `None` until the first refresh.
+    outdated: RwLock<Option<Vec<OutdatedMember>>>,
+    /// When each member whose version is unknown was first seen, by name.
+    unreported: Mutex<HashMap<String, Instant>>,
+    /// The outdated members that were last logged.
+    logged: Mutex<Vec<OutdatedMember>>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl ClusterCompatibility {
+    /// Returns whether a member has just joined or started, and is about to report its level.
+    /// Decisions that depend on the level should wait.
+    pub(crate) fn is_awaiting_report(&self) -> bool {
+        let unreported = lock(&self.unreported);
+        (unreported.values()).any(|since| since.elapsed() < REPORT_TIMEOUT)
+    }
+
+    /// Waits until no member is about to report its level.
+    pub(crate) async fn wait_for_reports(&self) {
+        let deadline = Instant::now() + REPORT_TIMEOUT;
+        while self.is_awaiting_report() && Instant::now() < deadline {
+            sleep(REPORT_POLL_INTERVAL).await;
+        }
+    }
+
+    /// Returns whether all members are known to support a level.
+    pub(crate) fn all_support(&self, level: u32) -> bool {
+        let outdated = self.outdated.read().unwrap_or_else(PoisonError::into_inner);
+        let outdated = outdated.as_ref().map(|outdated| outdated.iter());
+        outdated.is_some_and(|mut outdated| outdated.all(|member| member.level >= level))
+    }
+
+    /// Returns the newest version of the defaults for new sources and sinks that all members support.
+    pub(crate) fn defaults_version(&self) -> u8 {
+        if self.all_support(REPLICA_DEFAULTS) {
+            2
+        } else {
+            u8::from(self.all_support(CONNECTORS))
+        }
+    }
+
+    /// Returns whether a member is known not to support a level.
+    pub(crate) fn is_below(&self, name: &str, level: u32) -> bool {
+        let outdated = self.outdated.read().unwrap_or_else(PoisonError::into_inner);
+        outdated
+            .iter()
+            .flatten()
+            .any(|member| member.name == name && member.level < level)
+    }
+
+    /// Returns the member with the lowest level, if that is known to be below `level`.
+    fn member_below(&self, level: u32) -> Option<OutdatedMember> {
+        let outdated = self.outdated.read().unwrap_or_else(PoisonError::into_inner);
+        let outdated = outdated.as_ref()?.iter();
+        let lowest = outdated.min_by_key(|outdated| outdated.level);
+        lowest.filter(|outdated| outdated.level < level).cloned()
+    }
+
+    /// Updates the outdated members, and logs any change.
+    pub(crate) fn update(&self, found: Vec<OutdatedMember>) {
+        // Held throughout, so that nobody sees an unreported member without waiting for it.
+        let mut unreported = lock(&self.unreported);
+        let unknown = found
+            .iter()
+            .filter(|member| member.level == FIRST && member.version.is_none());
+        let unknown = unknown.map(|member| {
+            let since = unreported.get(&member.name).copied();
+            (member.name.clone(), since.unwrap_or_else(Instant::now))
+        });
+        *unreported = unknown.collect();
+        let is_settled = |member: &&OutdatedMember| {
+            let since = unreported.get(&member.name);
+            since.is_none_or(|since| since.elapsed() >= REPORT_TIMEOUT)
+        };
+        self.log_change(found.iter().filter(is_settled).cloned().collect());
+        let outdated = self.outdated.write();
+        *outdated.unwrap_or_else(PoisonError::into_inner) = Some(found);
+    }
+
+    fn log_change(&self, outdated: Vec<OutdatedMember>) {
+        let mut logged = lock(&self.logged);
+        if *logged == outdated {
+            return;
+        }
+        if let Some(first) = outdated.first() {
+            tracing::info!(
+                member = first.name,
+                version = first.version,
+                members = outdated.len(),
+                "a member runs an older version; features that it does not support are disabled \
+                 until it is upgraded"
+            );
+        } else {
+            tracing::info!("all members support the features of this version");
+        }
+        *logged = outdated;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_level_is_supported_until_members_are_known() {
+        let compatibility = ClusterCompatibility::default();
+        assert!(!compatibility.all_support(FIRST));
+        compatibility.update(Vec::new());
+        assert!(compatibility.all_support(NEWEST));
+    }
+
+    #[test]
+    fn waits_for_an_unreported_member_once_and_never_for_an_old_one() {
+        let member = |version: Option<&str>| OutdatedMember {
+            name: "n3".to_owned(),
+            level: FIRST,
+            version: version.map(str::to_owned),
+        };
+        let compatibility = ClusterCompatibility::default();
+        compatibility.update(vec![member(Some("0.1.0"))]);
+        assert!(!compatibility.is_awaiting_report());
+        compatibility.update(vec![member(None)]);
+        assert!(compatibility.is_awaiting_report() && !compatibility.all_support(NEWEST));
+        for since in lock(&compatibility.unreported).values_mut() {
+            *since -= REPORT_TIMEOUT;
+        }
+        compatibility.update(vec![member(None)]);
+        assert!(!compatibility.is_awaiting_report());
+    }
+}

@@ -1,0 +1,179 @@
+//! The endpoints of all stored sources and sinks, and the workflows that use them.
+
+use std::{
+    collections::{BTreeSet, HashMap, HashSet},
+    fmt,
+};
+
+use hermod_sdk::PushProtocol;
+use hermod_storage::{
+    ObjectKey, ObjectKind, Revision,
+    registry::{self, ConnectorReferences, MetadataRegistry, RegistryEntity},
+};
+use serde_json::{Map, Value};
+
+use crate::documents::catalog;
+
+/// An external endpoint of a workflow. At most one workflow holds it at a time.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum WorkflowEndpoint {
+    /// The path of a push source.
+    Path(PushProtocol, String),
+    /// A stream that a sink publishes to subscribers.
+    Stream(String),
+}
+
+impl fmt::Display for WorkflowEndpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Path(_, path) => write!(f, "path `{path}`"),
+            Self::Stream(name) => write!(f, "stream `{name}`"),
+        }
+    }
+}
+
+/// The index entry of a source or sink.
+pub(super) struct IndexedConnector {
+    pub(super) endpoint: Option<WorkflowEndpoint>,
+    /// The member sinks that a sink writes through.
+    pub(super) members: BTreeSet<ObjectKey>,
+    /// Whether it is a source that cannot provide its messages again.
+    is_read_once: bool,
+}
+
+impl IndexedConnector {
+    pub(super) fn from_document(kind: ObjectKind, document: &Map<String, Value>) -> Self {
+        if kind == ObjectKind::Sink {
+            return Self {
+                endpoint: catalog::stream(document).map(WorkflowEndpoint::Stream),
+                members: registry::members_of(document),
+                is_read_once: false,
+            };
+        }
+        let path = catalog::push_path(document);
+        Self {
+            endpoint: path.map(|(protocol, path)| WorkflowEndpoint::Path(protocol, path)),
+            members: BTreeSet::new(),
+            is_read_once: !catalog::is_rereadable(document),
+        }
+    }
+}
+
+/// The index entry of a workflow: the sources and sinks that it references.
+pub(super) struct IndexedWorkflow {
+    pub(super) is_active: bool,
+    /// Whether it acknowledges pushed messages only once its sinks have them.
+    pub(super) awaits_delivery: bool,
+    /// Whether it acknowledges from a file or cluster buffer; `None` if its sources decide.
+    is_durable: Option<bool>,
+    pub(super) keys: Vec<ObjectKey>,
+}
+
+impl IndexedWorkflow {
+    pub(super) fn from_document(document: &Map<String, Value>) -> Self {
+        let is = |value: Option<&Value>, name| {
+            let text = value.and_then(Value::as_str);
+            text.is_some_and(|text| text.eq_ignore_ascii_case(name))
+        };
+        let buffer_type = document.get("buffer").and_then(|buffer| buffer.get("type"));
+        let level = document.get("acknowledge");
+        let awaits_delivery = is(level, "delivered") || is(buffer_type, "ring");
+        let is_elsewhere = ["ring_buffer", "nats", "kafka"]
+            .into_iter()
+            .any(|name| is(buffer_type, name));
+        let is_durable = if awaits_delivery || is_elsewhere {
+            Some(false)
+        } else {
+            (is(level, "durable") || is(level, "replicated")).then_some(true)
+        };
+
+        Self {
+            is_active: document.get("active") == Some(&Value::Bool(true)),
+            awaits_delivery,
+            is_durable,
+            keys: ConnectorReferences::of(document).keys(),
+        }
+    }
+
+    /// Returns the workflow's endpoints, each with the key of its source or sink.
+    pub(super) fn endpoints<'a>(
+        &'a self,
+        part: impl Fn(&ObjectKey) -> Option<&'a IndexedConnector>,
+    ) -> Vec<(&'a ObjectKey, &'a WorkflowEndpoint)> {
+        let connectors = self.keys.iter().filter_map(&part);
+        let keys = self
+            .keys
+            .iter()
+            .chain(connectors.flat_map(|part| &part.members));
+        keys.filter_map(|key| Some((key, part(key)?.endpoint.as_ref()?)))
+            .collect()
+    }
+}
+
+/// An incremental index of endpoints. Each object is parsed once per revision.
+#[derive(Default)]
+pub(super) struct EndpointIndex {
+    revisions: HashMap<ObjectKey, Revision>,
+    connectors: HashMap<ObjectKey, IndexedConnector>,
+    pub(super) workflows: HashMap<String, IndexedWorkflow>,
+}
+
+impl EndpointIndex {
+    pub(super) fn connector(&self, key: &ObjectKey) -> Option<&IndexedConnector> {
+        self.connectors.get(key)
+    }
+
+    /// Returns whether a workflow acknowledges messages once a file or cluster buffer has them.
+    pub(super) fn is_durable(&self, workflow: &IndexedWorkflow) -> bool {
+        workflow.is_durable.unwrap_or_else(|| {
+            workflow
+                .keys
+                .iter()
+                .filter_map(|key| self.connector(key))
+                .any(|connector| connector.is_read_once)
+        })
+    }
+
+    /// Updates the index from this node's replica of the store.
+    pub(super) async fn refresh(
+        &mut self,
+        registry: &MetadataRegistry,
+    ) -> Result<(), registry::RegistryError> {
+        let mut present = HashSet::with_capacity(self.revisions.len());
+        // Read workflows first, so that all of their sources are visible afterward.
+        for kind in [ObjectKind::Workflow, ObjectKind::Source, ObjectKind::Sink] {
+            for object in registry.all(kind).await? {
+                if self.revisions.get(&object.key) != Some(&object.version) {
+                    // Parsing many documents without yielding would starve the store's tasks.
+                    tokio::task::yield_now().await;
+                    // The worker reports corrupt objects; one must not hide the endpoints of the
+                    // others.
+                    let entity = RegistryEntity::read(&object);
+                    let document = entity.map(|entity| entity.document).unwrap_or_default();
+                    self.insert(&object.key, &document);
+                    self.revisions.insert(object.key.clone(), object.version);
+                }
+                present.insert(object.key);
+            }
+        }
+        let removed = self.revisions.extract_if(|key, _| !present.contains(key));
+        for (key, _) in removed {
+            if key.kind == ObjectKind::Workflow {
+                self.workflows.remove(&*key.id);
+            } else {
+                self.connectors.remove(&key);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn insert(&mut self, key: &ObjectKey, document: &Map<String, Value>) {
+        if key.kind == ObjectKind::Workflow {
+            let workflow = IndexedWorkflow::from_document(document);
+            self.workflows.insert(key.id.to_string(), workflow);
+        } else {
+            let connector = IndexedConnector::from_document(key.kind, document);
+            self.connectors.insert(key.clone(), connector);
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Decides for each workflow whether it runs on the cluster buffer.
+
+use std::collections::HashMap;
+
+use hermod_storage::registry::RegistryError;
+
+use crate::{
+    base::{assignment::ShardingStrategy, worker_record},
+    cluster_buffer::{
+        Topology,
+        placement::{self, PlacementRecord, RequestedBuffer},
+    },
+    context::{NodeMode, PlatformContext},
+    documents::compatibility::CLUSTER_BUFFER,
+};
+
+/// The facts about a workflow that determine its buffer.
+pub(super) struct BufferCandidate<'a> {
+    pub(super) id: &'a str,
+    pub(super) requested: RequestedBuffer,
+    pub(super) is_pinned: bool,
+    /// Whether it has a push source and has never run.
+    pub(super) is_new_push_workflow: bool,
+}
+
+/// The cluster-wide facts that determine a workflow's buffer.
+pub(super) struct BufferChooser {
+    placed: HashMap<String, PlacementRecord>,
+    /// Whether new push workflows get the cluster buffer; `None` until a new member has reported
+    /// whether it supports it.
+    is_default: Option<bool>,
+}
+
+impl BufferChooser {
+    pub(super) async fn read(context: &PlatformContext) -> Result<Self, RegistryError> {
+        let has_host = has_replica_host(context).await?;
+        let compatibility = &context.compatibility;
+        // Checked on both sides, because a member may join or report in between.
+        let was_awaiting = compatibility.is_awaiting_report();
+        let is_default = compatibility.all_support(CLUSTER_BUFFER)
+            && context.sharding == ShardingStrategy::Live
+            && has_host;
+        let is_known = !was_awaiting && !compatibility.is_awaiting_report();
+        Ok(Self {
+            placed: placement::records(context.registry()).await?,
+            is_default: (is_known || !context.metadata.has_raft_store()).then_some(is_default),
+        })
+    }
+
+    /// Returns whether a workflow should run on the cluster buffer, or `None` if it must not start
+    /// yet.
+    pub(super) fn chooses_cluster(&self, workflow: &BufferCandidate<'_>) -> Option<bool> {
+        let placed = self.placed.get(workflow.id);
+        if placed.is_some_and(|record| record.is_deleted) {
+            // It must not get the data of the deleted workflow that had its ID.
+            return None;
+        }
+        match workflow.requested {
+            RequestedBuffer::Cluster => Some(true),
+            RequestedBuffer::Unspecified if !workflow.is_pinned && placed.is_some() => Some(true),
+            RequestedBuffer::Unspecified
+                if !workflow.is_pinned && workflow.is_new_push_workflow =>
+            {
+                self.is_default
+            }
+            RequestedBuffer::Unspecified | RequestedBuffer::Other => Some(false),
+        }
+    }
+}
+
+/// Returns whether this is a cluster in which some node can host replicas. Their number does not
+/// matter: the choice of a buffer is permanent, and a group gains replicas as nodes join.
+async fn has_replica_host(context: &PlatformContext) -> Result<bool, RegistryError> {
+    let metadata = &context.metadata;
+    if !metadata.has_peers() || !metadata.has_raft_store() {
+        return Ok(false);
+    }
+    if !metadata.is_remote() {
+        return Ok(Topology::read(&context.cluster_buffer).await?.has_hosts());
+    }
+
+    // A remote worker does not know the membership, but must not claim a workflow that the members
+    // put in the cluster buffer. A standalone node with a cluster address is always a host.
+    let workers = context.registry().workers().await?;
+    Ok(workers.iter().any(|(_, worker)| {
+        let mode = worker.more.get("mode");
+        mode.is_some_and(|mode| mode == NodeMode::Standalone.as_str())
+            && worker.more.contains_key("address")
+            && !worker_record::is_remote(worker)
+    }))
+}

@@ -1,0 +1,188 @@
+//! Shows orphaned backlogs in the status and metrics of their workflows, including those that keep
+//! a workflow's owner from delivering.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use hermod_api::platform::{ConnectorOutageStatus, extended::ExtendedWorkflowStatus};
+use hermod_storage::ObjectKind;
+use prometheus::IntGaugeVec;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::moved_backlog;
+use crate::{
+    context::PlatformContext,
+    scheduler::{backlogs, handover},
+};
+
+/// Interval between counts of the orphaned messages.
+const COUNT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Interval between checks of whether an older backlog has been delivered.
+const WAIT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Numbers of orphaned messages, by node name.
+type StrandedCounts = BTreeMap<String, u64>;
+
+/// What this worker knows about orphaned backlogs, by workflow.
+pub(super) struct BacklogStatus {
+    stranded: Mutex<HashMap<String, StrandedCounts>>,
+    /// The node that a workflow is waiting for, and since when.
+    waits: Mutex<HashMap<String, (String, u64)>>,
+    gauge: IntGaugeVec,
+}
+
+/// Removes a workflow's wait from its status when dropped.
+struct WaitGuard<'a>(&'a BacklogStatus, &'a str);
+
+impl Drop for WaitGuard<'_> {
+    fn drop(&mut self) {
+        lock(&self.0.waits).remove(self.1);
+    }
+}
+
+impl BacklogStatus {
+    pub(super) fn new(gauge: IntGaugeVec) -> Self {
+        Self {
+            stranded: Mutex::default(),
+            waits: Mutex::default(),
+            gauge,
+        }
+    }
+
+    /// Waits until all backlogs that precede a workflow's `stream` have been delivered (I4).
+    pub(super) async fn wait_for_older(
+        &self,
+        context: &PlatformContext,
+        workflow: &str,
+        stream: &str,
+    ) {
+        let (_guard, since_ms) = (WaitGuard(self, workflow), context.store().now_ms());
+        if let Err(error) = moved_backlog::forget(context, workflow, stream).await {
+            tracing::debug!(workflow, %error, "cannot clear the record of a migrated backlog");
+        }
+        loop {
+            match handover::older_backlog(context, workflow, stream).await {
+                Ok(None) => return,
+                Ok(Some(older)) => {
+                    let wait = (older.node_name.clone(), since_ms);
+                    if lock(&self.waits)
+                        .insert(workflow.to_owned(), wait)
+                        .is_none()
+                    {
+                        let (node, stream) = (older.node_name, older.stream);
+                        tracing::info!(
+                            workflow,
+                            node,
+                            stream,
+                            "waiting for the previous owner to deliver its backlog"
+                        );
+                    }
+                }
+                Err(error) => {
+                    tracing::debug!(workflow, %error, "cannot read older backlogs; retrying");
+                }
+            }
+            sleep(WAIT_INTERVAL).await;
+        }
+    }
+
+    /// Marks the sinks of a workflow as blocked if it is waiting for an older backlog.
+    pub(super) fn explain_wait(&self, status: &mut ExtendedWorkflowStatus) {
+        let Some((node, since_ms)) = lock(&self.waits).get(&status.workflow).cloned() else {
+            return;
+        };
+        let outage = ConnectorOutageStatus {
+            blocked: format!(
+                "node `{node}` must deliver its older messages first, which needs both that node \
+                 and the sink to be up; if the node will not return, declare its backlog lost"
+            ),
+            blocked_since_ms: since_ms,
+            blocked_latest_ms: since_ms,
+            failures: 0,
+        };
+        for sink in &mut status.sinks {
+            sink.trouble.get_or_insert_with(|| outage.clone());
+        }
+    }
+
+    /// Returns the number of a workflow's orphaned messages, if it has any.
+    pub(super) fn orphaned_messages(&self, workflow: &str) -> Option<u64> {
+        let total: u64 = lock(&self.stranded).get(workflow)?.values().sum();
+        (total > 0).then_some(total)
+    }
+
+    /// Returns a warning if a workflow has orphaned messages.
+    pub(super) fn stranded_warning(&self, workflow: &str) -> Option<String> {
+        let stranded = lock(&self.stranded);
+        let counts = stranded.get(workflow).filter(|counts| !counts.is_empty())?;
+        let counts = counts
+            .iter()
+            .map(|(node, count)| format!("{count} on node `{node}`"));
+        Some(format!(
+            "Acknowledged messages are stranded in orphaned backlogs until their nodes deliver them: {}",
+            counts.collect::<Vec<_>>().join(", ")
+        ))
+    }
+
+    /// Keeps the counts up to date until `stop` is cancelled.
+    pub(super) async fn follow(
+        self: Arc<Self>,
+        context: Arc<PlatformContext>,
+        stop: CancellationToken,
+    ) {
+        let follow = async {
+            loop {
+                if let Some(counts) = count_stranded(&context).await {
+                    self.set_stranded(counts);
+                }
+                sleep(COUNT_INTERVAL).await;
+            }
+        };
+        let _: Option<()> = stop.run_until_cancelled(follow).await;
+    }
+
+    fn set_stranded(&self, current: HashMap<String, StrandedCounts>) {
+        let mut stranded = lock(&self.stranded);
+        for workflow in stranded.keys().filter(|id| !current.contains_key(*id)) {
+            // This fails only if the series does not exist.
+            drop(self.gauge.remove_label_values(&[workflow]));
+        }
+        for (workflow, counts) in &current {
+            let total: u64 = counts.values().sum();
+            let gauge = self.gauge.with_label_values(&[workflow]);
+            gauge.set(total.cast_signed());
+        }
+        *stranded = current;
+    }
+}
+
+/// Counts the orphaned messages of active workflows that have not been declared lost. A workflow
+/// that runs on this node is listed even if it has none. Returns `None` if the store cannot be read.
+async fn count_stranded(context: &PlatformContext) -> Option<HashMap<String, StrandedCounts>> {
+    let running = context.engine.workflows().into_iter();
+    let running = running.map(|workflow| (workflow.id().to_string(), StrandedCounts::new()));
+    let mut stranded: HashMap<_, _> = running.collect();
+    for backlog in backlogs::all(context).await.ok()? {
+        let messages = backlog.messages.unwrap_or(0);
+        if !backlog.stranded || backlog.barred || messages == 0 {
+            continue;
+        }
+        let workflow = context
+            .registry()
+            .find(ObjectKind::Workflow, &backlog.workflow);
+        if matches!(workflow.await, Ok(Some(workflow)) if workflow.is("active")) {
+            let counts = stranded.entry(backlog.workflow).or_default();
+            *counts.entry(backlog.node).or_default() += messages;
+        }
+    }
+    Some(stranded)
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

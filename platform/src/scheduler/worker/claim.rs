@@ -1,0 +1,179 @@
+//! Ensures that only one node uses each worker ID. Two nodes would each treat the other's workflows
+//! as their own.
+
+use std::time::Duration;
+
+use hermod_api::ErrorCode;
+use hermod_host::error::CommandError;
+use hermod_storage::{ObjectKind, ReadConsistency, StoreError, StoreErrorKind, registry};
+use serde_json::Value;
+
+use crate::{
+    base::{
+        duration::CoarseDuration,
+        worker_record::{LAST_SEEN, UP_SINCE, worker_lease},
+    },
+    context::PlatformContext,
+    metadata::leases::AcquiredLease,
+};
+
+/// Interval between checks of whether the current holder of the ID is alive.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Hint for a node whose worker ID is already in use.
+const HINT: &str = "start this node with a unique `--worker-guid`, or stop the other one; a crashed node's claim \
+ expires after `--lease-ttl`";
+
+/// This process's claim on its worker ID.
+pub(crate) struct WorkerIdClaim {
+    lease: AcquiredLease,
+    /// Whether another node has taken the ID, which has already been logged.
+    is_lost: bool,
+}
+
+/// The node that uses a worker ID, according to the store.
+#[derive(Clone)]
+struct WorkerIdHolder {
+    name: String,
+    since_ms: Option<u64>,
+    /// The last heartbeat and the lease expiry. They advance as long as the node is alive.
+    liveness: [u64; 2],
+}
+
+impl WorkerIdHolder {
+    fn has_advanced_since(&self, first: &Self) -> bool {
+        let mut liveness = first.liveness.iter().zip(self.liveness);
+        liveness.any(|(before, now)| now > *before)
+    }
+}
+
+/// Ignores errors from an unreachable store, so that the caller retries.
+fn ignore_unavailable(error: StoreError) -> Result<(), CommandError> {
+    match error.kind() {
+        StoreErrorKind::Unavailable | StoreErrorKind::Unknown => Ok(()),
+        _ => Err(CommandError::new(ErrorCode::Store, error)),
+    }
+}
+
+impl WorkerIdClaim {
+    /// Claims this node's worker ID. A restarted node gets it immediately. If another node used it
+    /// recently, waits to see whether that node is alive.
+    ///
+    /// # Errors
+    /// Fails if another live node uses the ID.
+    pub(crate) async fn acquire(context: &PlatformContext) -> Result<Self, CommandError> {
+        let mut first_observed: Option<WorkerIdHolder> = None;
+        loop {
+            match find_holder(context).await {
+                Ok(None) => match context.leases.acquire(&worker_lease(&context.guid)).await {
+                    Ok(Some(lease)) => {
+                        return Ok(Self {
+                            lease,
+                            is_lost: false,
+                        });
+                    }
+                    // Another node won the race; the next iteration sees it.
+                    Ok(None) => {}
+                    Err(error) => ignore_unavailable(error)?,
+                },
+                Ok(Some(holder)) => {
+                    let first_observed = first_observed.get_or_insert_with(|| {
+                        let (worker, node) = (&context.guid, &holder.name);
+                        tracing::info!(
+                            worker,
+                            node,
+                            "another node recently used this worker ID; waiting to see whether \
+                             it is still alive"
+                        );
+                        holder.clone()
+                    });
+                    if holder.has_advanced_since(first_observed) {
+                        return Err(id_in_use_error(context, &holder));
+                    }
+                }
+                Err(registry::RegistryError::Store(error)) => ignore_unavailable(error)?,
+                Err(error) => return Err(CommandError::new(ErrorCode::Store, error)),
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Returns whether this process still holds the ID. Reacquires it if it was lost while the
+    /// store was unreachable.
+    pub(super) async fn is_held(&mut self, context: &PlatformContext) -> Result<bool, StoreError> {
+        if !self.lease.lost.is_cancelled() {
+            return Ok(true);
+        }
+        match context.leases.acquire(&worker_lease(&context.guid)).await? {
+            Some(lease) => {
+                *self = Self {
+                    lease,
+                    is_lost: false,
+                }
+            }
+            None if self.is_lost => return Ok(false),
+            None => {
+                self.is_lost = true;
+                tracing::error!(
+                    worker = context.guid,
+                    "another node is using this worker ID, so this node runs no workflows until \
+                     it stops; {HINT}"
+                );
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Releases the ID, so that another node can claim it immediately.
+    pub(super) async fn release(&self, context: &PlatformContext) {
+        context.leases.release(&worker_lease(&context.guid)).await;
+    }
+}
+
+/// Returns another node that may be alive and using this worker ID.
+async fn find_holder(
+    context: &PlatformContext,
+) -> Result<Option<WorkerIdHolder>, registry::RegistryError> {
+    let now_ms = context.store().now_ms();
+    let name = worker_lease(&context.guid);
+    let lease = context
+        .store()
+        .lease(&name, ReadConsistency::Latest)
+        .await?;
+    let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
+    let owner = owner.filter(|owner| owner.node != context.owner.node);
+    let until_ms = lease.as_ref().filter(|_| owner.is_some());
+    let until_ms = until_ms.map_or(0, |lease| lease.until_ms);
+    // Older versions take no lease on the ID, and only send heartbeats.
+    let worker = context
+        .registry()
+        .latest(ObjectKind::Worker, &context.guid)
+        .await?;
+    let number = |name: &str| worker.as_ref()?.document.get(name).and_then(Value::as_u64);
+    let other = worker.as_ref().and_then(|worker| worker.text("node"));
+    let is_other = other.is_some_and(|node| node != context.node_hex());
+    let seen_ms =
+        number(LAST_SEEN).filter(|seen| is_other && now_ms < seen + context.ttl.as_millis() as u64);
+    if owner.is_none() && seen_ms.is_none() {
+        return Ok(None);
+    }
+    let name = worker.as_ref().and_then(|worker| worker.text("name"));
+    Ok(Some(WorkerIdHolder {
+        name: name.filter(|_| is_other).unwrap_or("?").to_owned(),
+        since_ms: number(UP_SINCE).filter(|_| is_other),
+        liveness: [seen_ms.unwrap_or(0), until_ms],
+    }))
+}
+
+fn id_in_use_error(context: &PlatformContext, holder: &WorkerIdHolder) -> CommandError {
+    let uptime = holder
+        .since_ms
+        .map(|since_ms| CoarseDuration::between(since_ms, context.store().now_ms()));
+    let uptime = uptime.map_or_else(String::new, |duration| format!(" for {duration}"));
+    let message = format!(
+        "worker ID `{}` is in use: node `{}` is alive and has been using it{uptime}",
+        context.guid, holder.name
+    );
+    CommandError::new(ErrorCode::Configuration, message).with_hint(HINT)
+}

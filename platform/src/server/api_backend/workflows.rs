@@ -1,0 +1,347 @@
+//! Workflow validation, status and control.
+
+use async_trait::async_trait;
+use hermod_api::{
+    ForwardedRequest, ForwardedResponse, handle_or_forward,
+    internal::{OutcomePage, OutcomeQuery, ResendCommand, ResendStatus},
+    platform::{
+        BufferedMessagePage, DocumentDiagnostic, EndpointClaim, MessageQuery, PlatformError,
+        PlatformErrorKind, ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand,
+        TablePage, TableQuery, TapPollResponse, TapQuery, WaitProgress, WorkflowService,
+        WorkflowTraceView, extended,
+    },
+};
+use hermod_sdk::{Message, SourceCommand};
+use hermod_storage::{ReadConsistency, StoreTransaction};
+use serde_json::Value;
+
+use super::ApiBackend;
+use crate::{
+    base::error::from_registry_error,
+    cluster::{
+        rpc::{self, NodeRuntimeRequest},
+        status::is_unreplicated,
+        tombstones,
+    },
+    cluster_buffer::{self, placement},
+    documents::{catalog, trace},
+    scheduler::{
+        cluster_status::{self, WorkflowOwner},
+        deletion, grpc_sources, handover, ordering, stored_resend_job,
+    },
+    services::{
+        handler::{list_retained, send_source_command},
+        retained, sink_controls, tables,
+    },
+};
+
+#[async_trait]
+impl WorkflowService for ApiBackend {
+    fn validate(&self, bundle: &Value) -> Vec<DocumentDiagnostic> {
+        // This comes first, because the caller has waited only for the members that it knew of.
+        let unsupported = self.context.check_cluster_support(bundle);
+        // Validate encrypted values too, so that anything that can be saved can also run.
+        let decrypted = self.context.decrypt_bundle(bundle.clone());
+        let mut problems = catalog::validate(decrypted.as_ref().unwrap_or(bundle));
+        problems.extend(unsupported);
+        problems.extend(grpc_sources::warning(&self.server, bundle));
+        problems.extend(ordering::warnings(&self.context, bundle));
+        problems
+    }
+
+    fn ignored_keys(&self, bundle: &Value) -> Vec<String> {
+        catalog::ignored_keys(bundle)
+    }
+
+    async fn claim_endpoints(
+        &self,
+        bundle: &Value,
+    ) -> Result<EndpointClaim, Vec<DocumentDiagnostic>> {
+        let id = bundle["workflow"]["id"].as_str().unwrap_or_default();
+        if let Some(conflict) = deletion::check_id_reuse(&self.context, id).await {
+            return Err(vec![conflict]);
+        }
+
+        self.context
+            .paths
+            .claim(self.context.registry(), bundle)
+            .await
+    }
+
+    fn trace(
+        &self,
+        workflow: &Value,
+        message: Message,
+    ) -> Result<WorkflowTraceView, Vec<DocumentDiagnostic>> {
+        trace::trace_message(workflow, message)
+    }
+
+    async fn statuses(&self) -> Vec<extended::ExtendedWorkflowStatus> {
+        self.collect_statuses(None).await
+    }
+
+    async fn statuses_of(&self, workflows: &[&str]) -> Vec<extended::ExtendedWorkflowStatus> {
+        self.collect_statuses(Some(workflows)).await
+    }
+
+    async fn status(
+        &self,
+        workflow: &str,
+    ) -> Result<Option<extended::ExtendedWorkflowStatus>, PlatformError> {
+        if let Some(status) = self.handler.status(workflow) {
+            return Ok(Some(status));
+        }
+        if let WorkflowOwner::Peer(peer) = cluster_status::owner(&self.context, workflow).await {
+            let request = NodeRuntimeRequest::Status {
+                workflow: workflow.to_owned(),
+            };
+            let result = rpc::call_peer(&self.context, &peer, request).await;
+            if let Ok(Some(status)) = result {
+                return Ok(Some(status));
+            }
+        }
+        let workflow_ids = Some(&[workflow][..]);
+        let mut statuses = cluster_status::reported(&self.context, workflow_ids).await;
+        cluster_status::explain_unassigned(&self.context, &mut statuses, workflow_ids).await;
+        Ok(statuses.remove(workflow).map(|reported| reported.status))
+    }
+
+    async fn buffer_group(&self, workflow: &str) -> Option<u32> {
+        let is_placed = placement::is_placed(self.context.registry(), workflow).await;
+        (is_placed.ok()?).then(|| cluster_buffer::group_of(workflow) as u32)
+    }
+
+    async fn is_unreplicated(&self, workflow: &str) -> bool {
+        let groups = self.context.cluster_buffer.observed();
+        is_unreplicated(&self.context, workflow, &groups).await
+    }
+
+    async fn is_passing_on_dead_letters(&self, workflow: &str) -> bool {
+        let is_passing_on = handover::is_passing_on_dead_letters(&self.context, workflow);
+        is_passing_on.await.unwrap_or(true)
+    }
+
+    async fn prepare_deletion(
+        &self,
+        workflow: &str,
+        discard: bool,
+    ) -> Result<StoreTransaction, PlatformError> {
+        deletion::prepare(&self.context, workflow, discard)
+            .await
+            .map_err(|error| from_registry_error(&error))
+    }
+
+    /// Removes this node's share before the response. Other nodes follow when they see the tombstone.
+    async fn remove_data(&self, workflow: &str, _discard: bool) -> Result<(), PlatformError> {
+        tombstones::apply(&self.context, workflow, ReadConsistency::Local)
+            .await
+            .map_err(|error| PlatformError::new(PlatformErrorKind::Unavailable, error.to_string()))
+    }
+
+    async fn tap(
+        &self,
+        workflow: &str,
+        query: &TapQuery,
+    ) -> Result<TapPollResponse, PlatformError> {
+        match cluster_status::owner(&self.context, workflow).await {
+            WorkflowOwner::Peer(peer) => {
+                let request = NodeRuntimeRequest::Tap {
+                    workflow: workflow.to_owned(),
+                    query: query.clone(),
+                };
+                rpc::call_peer(&self.context, &peer, request).await
+            }
+            // The local handler reports that the workflow is not running.
+            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
+                self.handler.taps.poll(&self.context, workflow, query)
+            }
+        }
+    }
+
+    async fn control_sink(
+        &self,
+        workflow: &str,
+        sink: &str,
+        command: &SinkControlCommand,
+    ) -> Result<(), PlatformError> {
+        match cluster_status::owner(&self.context, workflow).await {
+            WorkflowOwner::Peer(peer) => {
+                let request = NodeRuntimeRequest::Sink {
+                    workflow: workflow.to_owned(),
+                    sink: sink.to_owned(),
+                    command: command.clone(),
+                };
+                rpc::call_peer(&self.context, &peer, request).await
+            }
+            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
+                sink_controls::apply_command(&self.context, workflow, sink, command)
+            }
+        }
+    }
+
+    async fn command_source(
+        &self,
+        workflow: &str,
+        command: SourceCommand,
+    ) -> Result<(), PlatformError> {
+        match cluster_status::owner(&self.context, workflow).await {
+            WorkflowOwner::Peer(peer) => {
+                let request = NodeRuntimeRequest::Source {
+                    workflow: workflow.to_owned(),
+                    command,
+                };
+                rpc::call_peer(&self.context, &peer, request).await
+            }
+            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
+                send_source_command(&self.context, workflow, command).await
+            }
+        }
+    }
+
+    async fn tables(&self, workflow: &str, query: &TableQuery) -> Result<TablePage, PlatformError> {
+        tables::list(&self.context, workflow, query).await
+    }
+
+    async fn mark_tables_repaired(
+        &self,
+        workflow: &str,
+        names: Vec<String>,
+    ) -> Result<(), PlatformError> {
+        tables::mark_repaired(&self.context, workflow, names).await
+    }
+
+    async fn wait(
+        &self,
+        workflow: &str,
+        wait_id: Option<String>,
+    ) -> Result<WaitProgress, PlatformError> {
+        let status = WorkflowService::status(self, workflow).await?;
+        self.handler
+            .waits
+            .handle(&self.context, workflow, status, wait_id)
+            .await
+    }
+
+    async fn messages(
+        &self,
+        workflow: &str,
+        query: &MessageQuery,
+    ) -> Result<BufferedMessagePage, PlatformError> {
+        list_retained(&self.handler, workflow, query).await
+    }
+
+    async fn resend_messages(
+        &self,
+        workflow: &str,
+        selection: &ResendMessagesRequest,
+    ) -> Result<ResendMessagesResponse, PlatformError> {
+        match cluster_status::owner(&self.context, workflow).await {
+            WorkflowOwner::Peer(peer) => {
+                let request = NodeRuntimeRequest::SendAgain {
+                    workflow: workflow.to_owned(),
+                    selection: selection.clone(),
+                };
+                rpc::call_peer(&self.context, &peer, request).await
+            }
+            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
+                retained::resend(&self.context, workflow, selection).await
+            }
+        }
+    }
+
+    async fn message_outcomes(
+        &self,
+        workflow: &str,
+        query: OutcomeQuery,
+    ) -> Result<OutcomePage, PlatformError> {
+        let node = match &query.node {
+            Some(node) => node.clone(),
+            None => self
+                .owner_name(workflow)
+                .await
+                .unwrap_or_else(|| self.context.name.clone()),
+        };
+        let request = NodeRuntimeRequest::Outcomes {
+            workflow: workflow.to_owned(),
+            query,
+        };
+        let (mut pages, _) = self
+            .handler
+            .broadcast::<OutcomePage>(Some(&node), request)
+            .await?;
+        Ok(pages.pop().map(|(_, page)| page).unwrap_or_default())
+    }
+
+    async fn resend_job(
+        &self,
+        workflow: &str,
+        command: ResendCommand,
+    ) -> Result<ResendStatus, PlatformError> {
+        // Any node may have the buffer of a workflow that is not running.
+        let owner = self.owner_name(workflow).await;
+        let is_cancel = command == ResendCommand::Cancel;
+        let request = NodeRuntimeRequest::ResendJob {
+            workflow: workflow.to_owned(),
+            command,
+        };
+        let (statuses, _) = self
+            .handler
+            .broadcast::<ResendStatus>(owner.as_deref(), request)
+            .await?;
+        let job = statuses
+            .into_iter()
+            .filter_map(|(_, status)| status.job)
+            .max_by_key(|job| job.started_ms);
+
+        if is_cancel && owner.is_none() && job.is_some() {
+            stored_resend_job::remove(&self.context, workflow)
+                .await
+                .map_err(|error| from_registry_error(&error))?;
+        }
+        let copy = stored_resend_job::load(&self.context, workflow, ReadConsistency::Local)
+            .await
+            .map_err(|error| from_registry_error(&error))?;
+        Ok(ResendStatus {
+            job: stored_resend_job::latest(job, copy),
+        })
+    }
+
+    async fn push(&self, request: ForwardedRequest) -> Result<ForwardedResponse, PlatformError> {
+        Ok(handle_or_forward(&*self.server, request).await)
+    }
+}
+
+impl ApiBackend {
+    /// Returns the name of the node that runs a workflow.
+    async fn owner_name(&self, workflow: &str) -> Option<String> {
+        match cluster_status::owner(&self.context, workflow).await {
+            WorkflowOwner::Peer(peer) => Some(peer.name),
+            WorkflowOwner::Local => Some(self.context.name.clone()),
+            WorkflowOwner::Unknown | WorkflowOwner::Unowned => None,
+        }
+    }
+
+    /// Returns the statuses of all workflows, or of the given ones, as known to this node.
+    async fn collect_statuses(
+        &self,
+        workflow_ids: Option<&[&str]>,
+    ) -> Vec<extended::ExtendedWorkflowStatus> {
+        let mut statuses = cluster_status::reported(&self.context, workflow_ids).await;
+        cluster_status::explain_unassigned(&self.context, &mut statuses, workflow_ids).await;
+        // For workflows that run or have failed here, the local status is the most accurate.
+        let local = match (&self.handler.worker, workflow_ids) {
+            (None, _) => Vec::new(),
+            (Some(worker), None) => worker.statuses(),
+            (Some(worker), Some(ids)) => ids.iter().filter_map(|id| worker.status(id)).collect(),
+        };
+        for mut status in local {
+            status.nodes.clear();
+            status.edges.clear();
+            statuses.insert(status.workflow.clone(), status.into());
+        }
+        statuses
+            .into_values()
+            .map(|reported| reported.status)
+            .collect()
+    }
+}

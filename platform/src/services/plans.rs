@@ -1,0 +1,34 @@
+//! Builds the plan of a stored workflow, for work that happens outside its run.
+
+use hermod_api::platform::{PlatformError, PlatformErrorKind};
+use hermod_engine::WorkflowPlan;
+
+use crate::{base::error::from_registry_error, context::PlatformContext, documents::catalog};
+
+pub(super) async fn stored_plan(
+    context: &PlatformContext,
+    workflow: &str,
+) -> Result<WorkflowPlan, PlatformError> {
+    let bundle = context
+        .registry()
+        .bundle(workflow)
+        .await
+        .map_err(|error| from_registry_error(&error))?;
+    build_plan(context, bundle).ok_or_else(|| {
+        let message = "the workflow is not valid; validate it to see why";
+        PlatformError::new(PlatformErrorKind::Conflict, message)
+    })
+}
+
+/// Returns the plan of a stored bundle, unless it is invalid.
+pub(crate) fn build_plan(
+    context: &PlatformContext,
+    bundle: serde_json::Value,
+) -> Option<WorkflowPlan> {
+    let mut bundle = context.decrypt_bundle(bundle).ok()?;
+    // The workflow may use the cluster buffer by default, whose levels are invalid without it.
+    if bundle["workflow"]["buffer"].is_null() {
+        bundle["workflow"].as_object_mut()?.remove("acknowledge");
+    }
+    Some(catalog::check(&bundle).ok()?.plan)
+}

@@ -1,0 +1,113 @@
+//! Controls for the sinks of locally running workflows. The store records which sinks are paused.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use hermod_api::platform::{
+    PAUSED_SINKS_KEY_PREFIX, PlatformError, PlatformErrorKind, SinkControlCommand,
+};
+use hermod_storage::{ObjectKind, ReadConsistency, StoreObject};
+use serde_json::{Map, Value};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use crate::context::PlatformContext;
+
+/// Interval between polls of the store.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Parses a workflow's set of paused sinks.
+fn parse_paused(object: &StoreObject) -> Option<(String, BTreeSet<String>)> {
+    let workflow = object.key.id.strip_prefix(PAUSED_SINKS_KEY_PREFIX)?;
+    let document: Map<String, Value> = serde_json::from_slice(&object.document).ok()?;
+    let sinks = document.get("value")?.as_object()?.keys().cloned();
+    Some((workflow.to_owned(), sinks.collect()))
+}
+
+async fn load_paused(context: &PlatformContext) -> Option<BTreeMap<String, BTreeSet<String>>> {
+    let objects = context.registry().list_by_prefix(
+        ObjectKind::Setting,
+        PAUSED_SINKS_KEY_PREFIX,
+        ReadConsistency::Local,
+    );
+    Some(
+        objects
+            .await
+            .ok()?
+            .iter()
+            .filter_map(parse_paused)
+            .collect(),
+    )
+}
+
+/// Loads the paused sinks into the engine before the first workflow starts.
+pub(crate) async fn init(context: &PlatformContext) {
+    for (workflow, sinks) in load_paused(context).await.unwrap_or_default() {
+        context.engine.pause_sinks(&workflow, sinks);
+    }
+}
+
+/// Keeps the engine in sync with the store until `stop` is cancelled.
+pub(crate) async fn follow(context: Arc<PlatformContext>, stop: CancellationToken) {
+    let mut applied = BTreeMap::<String, BTreeSet<String>>::new();
+    while stop
+        .run_until_cancelled(sleep(POLL_INTERVAL))
+        .await
+        .is_some()
+    {
+        let Some(current) = load_paused(&context).await else {
+            continue;
+        };
+        for (workflow, sinks) in &current {
+            if applied.get(workflow) != Some(sinks) {
+                context.engine.pause_sinks(workflow, sinks.clone());
+            }
+        }
+        for workflow in applied.keys().filter(|id| !current.contains_key(*id)) {
+            context.engine.pause_sinks(workflow, BTreeSet::new());
+        }
+        applied = current;
+    }
+}
+
+/// Applies a command to a sink of a locally running workflow.
+pub(crate) fn apply_command(
+    context: &PlatformContext,
+    workflow: &str,
+    sink: &str,
+    command: &SinkControlCommand,
+) -> Result<(), PlatformError> {
+    let running = context.engine.workflow(workflow);
+    let running = running.filter(super::taps::is_running);
+    let running = running.ok_or_else(|| {
+        PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running")
+    })?;
+    let exists = match command {
+        SinkControlCommand::Try => running.retry_sink(sink),
+        SinkControlCommand::Skip(until) => running.skip_sink(sink, *until),
+        SinkControlCommand::DeadLetter(seq) if running.dead_letter_blocking(sink, *seq) => true,
+        SinkControlCommand::DeadLetter(seq) => {
+            let message = match seq {
+                Some(seq) => format!("message {seq} is not blocking sink `{sink}`"),
+                None => {
+                    format!("sink `{sink}` has no failing message that can become a dead letter")
+                }
+            };
+            return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
+        }
+        _ => {
+            return Err(PlatformError::new(
+                PlatformErrorKind::Invalid,
+                "this node does not support the command",
+            ));
+        }
+    };
+    if exists {
+        return Ok(());
+    }
+    let message = format!("the running workflow has no sink `{sink}`");
+    Err(PlatformError::new(PlatformErrorKind::Missing, message))
+}
