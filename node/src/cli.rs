@@ -13,6 +13,7 @@ mod connection;
 mod connectors;
 mod convert;
 mod copy;
+mod copy_command;
 mod discover;
 mod dlq;
 mod document;
@@ -107,8 +108,8 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum CliCommand {
-    Copy(copy::CopyArgs),
-    Migrate(copy::MigrateArgs),
+    Copy(copy_command::CopyArgs),
+    Migrate(copy_command::MigrateArgs),
     Run(run::RunArgs),
     Init(init::InitArgs),
     Validate(validate::ValidateArgs),
@@ -185,10 +186,11 @@ fn command() -> Command {
     const DATA: &[KeyScope] = &[KeyScope::Data, KeyScope::All];
     key::add_flags(Cli::command(), NODE)
         .mut_subcommand("copy", |command| {
-            key::add_flags(command, DATA).mut_args(copy::describe_flag)
+            key::add_flags(command, DATA).mut_args(copy_command::describe_flag)
         })
         .mut_subcommand("migrate", |command| {
-            key::add_flags(copy::describe_migrate(command), DATA).mut_args(copy::describe_flag)
+            key::add_flags(copy_command::describe_migrate(command), DATA)
+                .mut_args(copy_command::describe_flag)
         })
         .mut_subcommand("run", |command| key::add_flags(command, SERVE))
         .mut_subcommand("config", |command| key::add_flags(command, NODE))
@@ -240,8 +242,8 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
             let (config, logs, reloads) = configure_node(matches, file.as_deref())?;
             log_failure(&config, node::run(&config, &logs, cli.build_ui, reloads))
         }
-        Some(CliCommand::Copy(arguments)) => copy::run(load_config()?, arguments),
-        Some(CliCommand::Migrate(arguments)) => copy::migrate(load_config()?, arguments),
+        Some(CliCommand::Copy(arguments)) => copy_command::run(load_config()?, &arguments),
+        Some(CliCommand::Migrate(arguments)) => copy_command::migrate(load_config()?, arguments),
         Some(CliCommand::Run(arguments)) => {
             let (config, _, reloads) = configure_node(matches, file.as_deref())?;
             log_failure(&config, run::run(&config, &arguments, reloads))
@@ -323,11 +325,11 @@ fn set_command_defaults(settings: &mut RawSettings, subcommand: Option<&str>) {
         }
         setting.text = match (subcommand, setting.key.name) {
             (Some("run"), "log") if !std::io::stderr().is_terminal() => continue,
-            (Some("copy" | "migrate"), "log") => copy::DEFAULT_LOG.to_owned(),
+            (Some("copy" | "migrate"), "log") => copy_command::DEFAULT_LOG.to_owned(),
             (Some("run" | "verify"), "log") => "warn".to_owned(),
             (Some("copy" | "migrate" | "verify"), "log_format") => log_format.to_owned(),
             (Some("copy" | "migrate"), "data_dir") => {
-                copy::default_data_dir().display().to_string()
+                crate::cli::copy::default_data_dir().display().to_string()
             }
             _ => continue,
         };

@@ -38,13 +38,29 @@ use crate::{
     },
 };
 use monitor::RunMonitor;
-pub use monitor::{RunSummary, is_being_copied};
+pub use monitor::{RunObserver, RunSummary, display_progress, is_being_copied};
 
 /// Index of the only worker, as in `--worker-id`.
 const WORKER: &str = "0";
 
 /// How long an aborted workflow may take to release its connections.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How a run has ended, unless it has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RunEnd {
+    Finished,
+    Interrupted(ShutdownSignal),
+}
+
+impl From<RunEnd> for ProcessExit {
+    fn from(end: RunEnd) -> Self {
+        match end {
+            RunEnd::Finished => Self::Success,
+            RunEnd::Interrupted(signal) => Self::Forced(signal.number()),
+        }
+    }
+}
 
 /// The components of a running node. Its data directory must stay locked until it has shut down.
 pub struct SingleWorkflowNode {
@@ -81,7 +97,9 @@ async fn run(
         repeat::prepare(config, &directory, &document, scope).await?;
     }
     let planner = |log: &Log| plan(config, document, log);
-    let mut node = SingleWorkflowNode::start(config, &directory, planner, Some(reloads)).await?;
+    let mut node =
+        SingleWorkflowNode::start(config, &directory, planner, display_progress, Some(reloads))
+            .await?;
 
     let run_error = tokio::select! {
         signal = signals.next() => {
@@ -116,7 +134,7 @@ async fn run(
                 CommandError::new(ErrorCode::WorkflowFailed, message)
             })?;
     }
-    exit
+    exit.map(ProcessExit::from)
 }
 
 fn never_started(id: &str, reason: &str) -> CommandError {
@@ -216,6 +234,7 @@ impl SingleWorkflowNode {
         config: &NodeConfig,
         directory: &DataDir,
         plan: impl FnOnce(&Log) -> WorkflowPlan,
+        observe: impl FnOnce(&WorkflowPlan) -> RunObserver,
         reloads: Option<ReloadReceiver>,
     ) -> Result<Self, CommandError> {
         logging::omit_engine_failure();
@@ -272,7 +291,11 @@ impl SingleWorkflowNode {
         }
 
         Ok(Self {
-            monitor: RunMonitor::new(workflow.clone(), engine.metrics().clone()),
+            monitor: RunMonitor::new(
+                workflow.clone(),
+                engine.metrics().clone(),
+                observe(workflow.plan()),
+            ),
             workflow,
             log,
             engine,
@@ -289,7 +312,7 @@ impl SingleWorkflowNode {
         self,
         signals: &mut SignalListener,
         run_error: Option<CommandError>,
-    ) -> (RunSummary, Result<ProcessExit, CommandError>) {
+    ) -> (RunSummary, Result<RunEnd, CommandError>) {
         self.backend.stop();
         let deadline = ShutdownDeadline::start(self.drain_timeout);
         // From here on, pushes are rejected, but probes and metrics are still served.
@@ -325,8 +348,8 @@ impl SingleWorkflowNode {
             ..
         } = self;
         let exit = match forced {
-            Some(signal) => Ok(ProcessExit::Forced(signal.number())),
-            None => run_error.map_or(Ok(ProcessExit::Success), Err),
+            Some(signal) => Ok(RunEnd::Interrupted(signal)),
+            None => run_error.map_or(Ok(RunEnd::Finished), Err),
         };
         log_unreported_failure(&workflow, exit.as_ref().err());
         let summary = monitor.finish();

@@ -22,8 +22,9 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{ClientArgs, unasked_server};
-pub(super) use file::compare;
+use crate::cli::copy::ensure_verification_ran;
 pub(super) use print::report as print_report;
+pub(super) use progress::display_progress;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -163,20 +164,16 @@ fn finish(
     if arguments.cancel {
         return Ok(ProcessExit::Success);
     }
-    exit_status(verification)
+    ensure_verification_ran(verification)?;
+    Ok(exit_status(verification.outcome))
 }
 
 /// Returns the exit status of a verification that has ended.
-pub(super) fn exit_status(verification: &Verification) -> Result<ProcessExit, CommandError> {
-    match (verification.outcome, &verification.message) {
-        (Some(VerificationOutcome::Equal), _) => Ok(ProcessExit::Success),
-        (Some(VerificationOutcome::Different), _) => Ok(ProcessExit::Different),
-        (Some(VerificationOutcome::Inconclusive), _) => Ok(ProcessExit::Inconclusive),
-        (None, None) => Ok(ProcessExit::Failed),
-        (None, Some(message)) => {
-            let message = format!("cannot verify `{}`: {message}", verification.workflow);
-            let error = CommandError::new(ErrorCode::WorkflowFailed, message);
-            Err(error.with_hint("fix the cause and verify again"))
-        }
+pub(super) fn exit_status(outcome: Option<VerificationOutcome>) -> ProcessExit {
+    match outcome {
+        Some(VerificationOutcome::Equal) => ProcessExit::Success,
+        Some(VerificationOutcome::Different) => ProcessExit::Different,
+        Some(VerificationOutcome::Inconclusive) => ProcessExit::Inconclusive,
+        None => ProcessExit::Failed,
     }
 }

@@ -7,7 +7,8 @@ use std::{
 };
 
 use hermod_engine::{
-    AcknowledgmentLevel, EngineMetrics, TableStatus, Workflow, WorkflowOutcome, WorkflowRunState,
+    AcknowledgmentLevel, EngineMetrics, TableStatus, Workflow, WorkflowOutcome, WorkflowPlan,
+    WorkflowRunState,
 };
 use hermod_sdk::{SourceOpener, TablePhase};
 use indicatif::HumanCount;
@@ -111,11 +112,24 @@ impl RunSummary {
     }
 }
 
-/// Polls a workflow and displays its progress.
+/// Receives the tasks of a run and a summary of them. It is dropped when the run ends.
+pub type RunObserver = Box<dyn FnMut(&[TaskProgress], &str) + Send + Sync>;
+
+/// Returns an observer that shows the progress on standard error.
+pub fn display_progress(plan: &WorkflowPlan) -> RunObserver {
+    let shares_terminal =
+        plan.source.kind == "stdin" || plan.sinks.iter().any(|sink| sink.kind == "stdout");
+    let mut display = ProgressDisplay::new(shares_terminal);
+    Box::new(move |tasks, summary| {
+        display.update(tasks, summary);
+    })
+}
+
+/// Polls a workflow and reports its progress.
 pub struct RunMonitor {
     workflow: Workflow,
     metrics: EngineMetrics,
-    display: ProgressDisplay,
+    observer: RunObserver,
     started_at: Instant,
     totals: RunTotals,
     /// When the totals last changed.
@@ -126,17 +140,16 @@ pub struct RunMonitor {
 }
 
 impl RunMonitor {
-    pub(super) fn new(workflow: Workflow, metrics: EngineMetrics) -> Self {
+    pub(super) fn new(workflow: Workflow, metrics: EngineMetrics, observer: RunObserver) -> Self {
         let plan = workflow.plan();
-        let shares_terminal =
-            plan.source.kind == "stdin" || plan.sinks.iter().any(|sink| sink.kind == "stdout");
+
         // Such a workflow accepts messages whether or not its sinks are reachable.
         let has_started = matches!(plan.source.opener, SourceOpener::Push { .. })
             && plan.acknowledge == AcknowledgmentLevel::Durable;
 
         let now = Instant::now();
         Self {
-            display: ProgressDisplay::new(shares_terminal),
+            observer,
             workflow,
             metrics,
             started_at: now,
@@ -228,7 +241,8 @@ impl RunMonitor {
         self.has_started |= self.blocked_at.elapsed() >= IDLE_START;
 
         let summary = format!("{}: {totals}", status.state.as_str());
-        self.display.update(&self.tasks(), &summary);
+        let tasks = self.tasks();
+        (self.observer)(&tasks, &summary);
     }
 
     fn tasks(&self) -> Vec<TaskProgress> {

@@ -7,10 +7,9 @@ use std::{fs, path::Path, sync::Arc};
 use hermod_engine::WorkflowPlan;
 use hermod_host::{
     config::NodeConfig,
-    console::progress::note,
     data_dir::file_failure,
-    error::{CommandError, ProcessExit},
-    single_workflow::RunSummary,
+    error::CommandError,
+    single_workflow::{RunEnd, RunSummary},
 };
 use hermod_migration::ObjectRemark;
 use hermod_sdk::Message;
@@ -24,9 +23,11 @@ use super::{
     extensions,
     guard::TargetGuard,
     migration::{self, Migration},
+    observer::CopyEvent,
+    outcome::{CopyOutcome, CopyVerdict},
     ownership::{Entitlement, TableOwnership},
     preflight, readable,
-    report::{self, CopyCheck, CopyVerdict},
+    report::{self, CopyCheck},
     request::CopyRequest,
     state::{self, CopyRecord, CopyState},
     target::{self, OccupiedTable},
@@ -173,10 +174,10 @@ impl CopyAttempt {
             self.reclaim(&occupied).await?;
         }
         if !earlier.is_complete {
-            note(format!(
-                "resuming the copy of {} to {}",
-                self.request.from, self.request.to
-            ));
+            self.request.report(CopyEvent::Resuming {
+                from: self.request.from.to_string(),
+                to: self.request.to.to_string(),
+            });
         }
         Ok(true)
     }
@@ -262,12 +263,11 @@ impl CopyAttempt {
         let request = &self.request;
         release_source(request, earlier).await?;
         self.state.clear()?;
-        note(format!(
-            "copying {} to {}",
-            request.source_label(),
-            request.to
-        ));
-        caveats::print(request);
+        request.report(CopyEvent::Starting {
+            from: request.source_label(),
+            to: request.to.to_string(),
+        });
+        caveats::report(request);
         if self.migration.is_none() {
             self.omissions = Box::pin(caveats::list_omissions(request, &self.tables)).await;
         }
@@ -423,19 +423,17 @@ impl CopyAttempt {
         }
     }
 
-    /// Copies what remains, and reports the result.
-    pub(super) async fn run(self) -> Result<ProcessExit, CommandError> {
+    /// Copies what remains, and checks the result.
+    pub(super) async fn run(self) -> Result<CopyOutcome, CommandError> {
         let Self {
             request, record, ..
         } = &self;
         let plan = self.plan()?;
         let check = self.check(&plan);
         if record.is_complete {
-            note(
-                "nothing to copy: an earlier run has already completed this copy; checking that the target still matches",
-            );
+            request.report(CopyEvent::AlreadyComplete);
             let verdict = check.run().await?;
-            return Box::pin(self.conclude(&RunSummary::default(), Some(&verdict))).await;
+            return Box::pin(self.conclude(RunSummary::default(), Some(verdict))).await;
         }
 
         let mut transfer = transfer::run(
@@ -454,18 +452,15 @@ impl CopyAttempt {
             transfer::finish_tables(guard).await?;
         }
 
-        let mut exit = transfer.exit.clone().and_then(|exit| {
-            report::ensure_nothing_missing(summary, &self.config.data_dir).map(|()| exit)
+        let mut end = transfer.end.clone().and_then(|end| {
+            report::ensure_nothing_missing(request, summary, &self.config.data_dir).map(|()| end)
         });
 
         // An existing file gives way only to a complete one.
         let needs_all_rows =
             request.arguments.replace && (self.export.is_some() || self.replaces_files());
-        if needs_all_rows && exit.is_err() {
-            note(format!(
-                "{} was not replaced, because the copy is incomplete",
-                request.to
-            ));
+        if needs_all_rows && end.is_err() {
+            request.report(CopyEvent::NotReplaced(request.to.to_string()));
             remove_partial_file(request)?;
         } else if summary.is_complete
             && (request.to.is_database() || summary.omissions().next().is_none())
@@ -473,14 +468,14 @@ impl CopyAttempt {
             self.finish_target(&plan).await?;
         }
 
-        if exit == Ok(ProcessExit::Success)
+        if end == Ok(RunEnd::Finished)
             && self.may_have_bypassed_keys().await
             && let Err(error) = transfer::check_foreign_keys(&check).await
         {
-            exit = Err(error);
+            end = Err(error);
         }
 
-        let has_succeeded = exit == Ok(ProcessExit::Success);
+        let has_succeeded = end == Ok(RunEnd::Finished);
         let has_all_rows = has_succeeded && self.is_last_transfer(&transfer);
         if !request.to.is_database() && summary.dead_letters == 0 {
             discard(request, &self.config.data_dir)?;
@@ -494,10 +489,9 @@ impl CopyAttempt {
                 transfer::unless_interrupted(self.verify_if_needed(&check, summary)).await?;
         }
         if has_all_rows {
-            return Box::pin(self.conclude(summary, transfer.verdict.as_ref())).await;
+            return Box::pin(self.conclude(transfer.summary, transfer.verdict)).await;
         }
-        let verified = self.report_rows(summary, transfer.verdict.as_ref());
-        if has_succeeded { Ok(verified) } else { exit }
+        Ok(self.outcome_of_rows(transfer.summary, end, transfer.verdict))
     }
 
     /// Returns whether the target may have foreign keys that did not act on a load or a deletion.
@@ -525,7 +519,7 @@ impl CopyAttempt {
             && guard.has_prepared_tables().await
             && !check.target_has(summary.totals.delivered).await
         {
-            note("verifying, because the target may have fewer rows than were written");
+            self.request.report(CopyEvent::VerifyingShortTarget);
             return check.run().await.map(Some);
         }
         Ok(None)
@@ -552,13 +546,13 @@ impl CopyAttempt {
         let CopyEndpoint::File(path, _) = &self.request.to else {
             if !self.request.from.is_database() && self.request.to.may_have_tables() {
                 for name in target::missing(plan, &self.tables).await? {
-                    note(format!("`{name}` was not created, because it got no rows"));
+                    self.request.report(CopyEvent::TableWithoutRows(name));
                 }
             }
             return hermod_engine::internal::advance_sequences(plan)
                 .await
                 .at_target()
-                .map(report::print_sequences);
+                .map(|number| self.request.report(CopyEvent::SequencesAdvanced(number)));
         };
 
         // Somebody may have created the file in the meantime.
@@ -576,10 +570,7 @@ impl CopyAttempt {
 }
 
 /// Removes what a copy keeps at the source and on this machine. The target keeps its rows.
-pub(super) async fn clean_up(
-    config: &NodeConfig,
-    request: &mut CopyRequest,
-) -> Result<(), CommandError> {
+pub async fn clean_up(config: &NodeConfig, request: &mut CopyRequest) -> Result<(), CommandError> {
     let directory = config.data_dir.join(request.name());
     if !directory.exists() {
         return Err(refused(
@@ -596,7 +587,7 @@ pub(super) async fn clean_up(
         release_source(request, record.as_ref()).await?;
     }
     discard(request, &directory)?;
-    note(format!("removed {}", directory.display()));
+    request.report(CopyEvent::Removed(directory.display().to_string()));
     Ok(())
 }
 
@@ -624,7 +615,7 @@ async fn release_source(
     let (source, cx) = source_of(&document::plan(request, &record.workflow, true)?);
     if let Some(resources) = source.traces(&cx) {
         source.remove(&cx).await.at_source()?;
-        note(format!("removed {resources}"));
+        request.report(CopyEvent::Removed(resources.to_string()));
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Tells the user what a copy leaves out or alters.
 
 use hermod_engine::WorkflowPlan;
-use hermod_host::{console::progress::note, error::CommandError};
+use hermod_host::error::CommandError;
 use hermod_migration::{ObjectRemark, copy_omissions};
 use hermod_sdk::Message;
 
@@ -10,12 +10,13 @@ use super::{
     document::source_of,
     endpoint::{CopySide, FileLayout},
     error::ConnectorResult,
+    observer::CopyEvent,
     request::CopyRequest,
     url::ServerKind,
 };
 
-/// Prints the caveats that follow from the arguments.
-pub(super) fn print(request: &CopyRequest) {
+/// Reports the caveats that follow from the arguments.
+pub(super) fn report(request: &CopyRequest) {
     let CopyRequest {
         from,
         to,
@@ -24,7 +25,7 @@ pub(super) fn print(request: &CopyRequest) {
     } = request;
 
     if to.server_kind() == Some(ServerKind::ClickHouse) && from.is_database() {
-        note("query the copies with `FINAL`, which hides replaced and deleted rows");
+        request.report(CopyEvent::QueriesNeedFinal);
     }
 
     let guards_formulas = match to {
@@ -35,10 +36,7 @@ pub(super) fn print(request: &CopyRequest) {
         }
     };
     if guards_formulas {
-        note(
-            "text that a spreadsheet would run as a formula, such as `=a` or `@a`, gets a leading \
-             `'`; to keep it unchanged, add `--to-option guard_formulas=false`",
-        );
+        request.report(CopyEvent::FormulasGuarded);
     }
 }
 
@@ -70,11 +68,8 @@ pub(super) async fn list_omissions(request: &CopyRequest, tables: &[Message]) ->
     source.select(|table| selected.contains(table));
 
     let omissions = copy_omissions(&source, engine, target.as_ref());
-    for omission in &omissions {
-        note(format!("not copied: {omission}"));
-    }
     if !omissions.is_empty() {
-        note("to keep these, use `hermod migrate`, or load a schema dump into the target first");
+        request.report(CopyEvent::SchemaOmitted(&omissions));
     }
     omissions
 }

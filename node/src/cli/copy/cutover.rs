@@ -7,7 +7,7 @@ use hermod_engine::{
     internal::{CutoverError, wait_for_cutover, wait_for_sources},
 };
 use hermod_host::{
-    console::progress::{REFRESH_INTERVAL, count, note},
+    console::progress::{REFRESH_INTERVAL, count},
     error::CommandError,
     single_workflow::{RunSummary, is_being_copied},
 };
@@ -20,8 +20,10 @@ use super::{
     document::{self, source_of},
     error::{ConnectorResult, details, failed},
     guard::TargetGuard,
+    observer::CopyEvent,
     readable::read_to_end,
     report::{self, CopyCheck},
+    request::CopyRequest,
     stall::OUTAGE_MAX,
 };
 
@@ -62,7 +64,9 @@ pub(super) async fn run(
         }
         match wait_for_cutover(workflow, &activity).await {
             Ok(sequences) => {
-                report::print_sequences(sequences);
+                check
+                    .request
+                    .report(CopyEvent::SequencesAdvanced(sequences));
                 Ok(())
             }
             Err(CutoverError::Incomplete(problems)) => {
@@ -75,7 +79,7 @@ pub(super) async fn run(
 
     tokio::select! {
         result = Box::pin(cut_over) => result,
-        error = until_stalled(workflow, &activity) => Err(error),
+        error = until_stalled(check.request, workflow, &activity) => Err(error),
     }
 }
 
@@ -117,7 +121,11 @@ pub(super) fn describe_lag(summary: &RunSummary) -> String {
 }
 
 /// Only deliveries count as progress, because a source is also read while its target is down.
-async fn until_stalled(workflow: &Workflow, activity: &watch::Sender<String>) -> CommandError {
+async fn until_stalled(
+    request: &CopyRequest,
+    workflow: &Workflow,
+    activity: &watch::Sender<String>,
+) -> CommandError {
     let mut cursor = 0;
     let mut moved_at = Instant::now();
     let mut explained = String::new();
@@ -129,16 +137,16 @@ async fn until_stalled(workflow: &Workflow, activity: &watch::Sender<String>) ->
             moved_at = Instant::now();
         }
 
-        let waiting = format!("waiting for {}", *activity.borrow());
+        let waiting = activity.borrow().clone();
         if moved_at.elapsed() >= OUTAGE_MAX {
-            let causes = [waiting]
+            let causes = [format!("waiting for {waiting}")]
                 .into_iter()
                 .chain(sink.trouble.map(|error| error.reason));
             return failed("the cutover made no progress for a minute")
                 .with_details(details(causes));
         }
         if moved_at.elapsed() >= EXPLAIN_AFTER && waiting != explained {
-            note(&waiting);
+            request.report(CopyEvent::WaitingFor(waiting.clone()));
             explained = waiting;
         }
     }

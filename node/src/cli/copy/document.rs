@@ -31,7 +31,7 @@ const RECORD_BYTES_MAX: usize = 16 << 20;
 const BUFFER_BYTES: u64 = 1 << 30;
 
 /// Returns the workflow for the user to read and save. Secrets become references (I10).
-pub(super) fn printable(request: &CopyRequest) -> Result<Value, CommandError> {
+pub fn workflow_document(request: &CopyRequest) -> Result<Value, CommandError> {
     plan(request, "copy", request.arguments.follow)?;
 
     let mut document = workflow(request, &request.name(), request.arguments.follow)?;

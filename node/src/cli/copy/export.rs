@@ -15,7 +15,6 @@ use std::{
 use hermod_connectors::internal::exchange::TableExport;
 use hermod_engine::WorkflowPlan;
 use hermod_host::{
-    console::progress::note,
     data_dir::{file_failure, sync_parent},
     error::CommandError,
 };
@@ -23,6 +22,7 @@ use hermod_sdk::Message;
 
 use super::{
     error::{ConnectorResult, refused},
+    observer::CopyEvent,
     report::count_written_file,
     request::CopyRequest,
     state,
@@ -140,7 +140,7 @@ impl FileExport {
                 }
             }
             ExportFolder::Bucket(folder) => {
-                note(format!("uploading to {folder}"));
+                request.report(CopyEvent::Uploading(folder.to_string()));
                 let bucket = folder.open()?;
                 for (path, name) in &finished {
                     bucket

@@ -4,11 +4,12 @@
 //! user's. If there are any, the source's rows are merged into the target's by their key.
 
 use hermod_engine::WorkflowPlan;
-use hermod_host::{console::progress::note, error::CommandError};
+use hermod_host::error::CommandError;
 use hermod_sdk::{Message, internal::ExtensionTable};
 
 use super::{
-    document::source_of, error::ConnectorResult, request::CopyRequest, target, url::ServerKind,
+    document::source_of, error::ConnectorResult, observer::CopyEvent, request::CopyRequest, target,
+    url::ServerKind,
 };
 
 /// Removes those tables from `tables`, and excludes them from the request.
@@ -54,7 +55,7 @@ pub(super) async fn leave_out_tables(
                 "{text}; it has no key by which to add your own rows, so copy them yourself"
             );
         } else {
-            note(format!("{text}; to copy it, name it in `--tables`"));
+            request.report(CopyEvent::TableSkipped { reason: text });
         }
         request.exclude_table(&table.schema, &table.name);
         tables.remove(index);

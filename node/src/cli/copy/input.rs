@@ -10,13 +10,14 @@ use std::{
 };
 
 use hermod_connectors::internal::exchange::matches_pattern;
-use hermod_host::{console::progress::note, data_dir::file_failure, error::CommandError};
+use hermod_host::{data_dir::file_failure, error::CommandError};
 use tempfile::TempDir;
 
 use super::{
     bucket::BucketFolder,
     endpoint::{CopyEndpoint, CopySide, FileLayout, format_extension},
     error::{ConnectorResult, refused},
+    observer::CopyEvent,
     request::CopyRequest,
 };
 
@@ -41,9 +42,10 @@ impl RemoteInput {
     }
 
     /// Saves the input in `directory`, and returns the path or pattern that stands for it.
-    async fn save(&self, directory: &Path, options: &[String]) -> Result<PathBuf, CommandError> {
+    async fn save(&self, directory: &Path, request: &CopyRequest) -> Result<PathBuf, CommandError> {
         let Self::Objects(folder, name) = self else {
-            return save_stdin(directory, options).map_err(|error| file_failure(directory, &error));
+            return save_stdin(directory, &request.arguments.from_option)
+                .map_err(|error| file_failure(directory, &error));
         };
 
         let bucket = folder.open()?;
@@ -66,7 +68,7 @@ impl RemoteInput {
             return Err(no_files(self));
         }
 
-        note(format!("downloading {self}"));
+        request.report(CopyEvent::Downloading(self.to_string()));
         let local = directory.join(folder.name());
         fs::create_dir_all(&local).map_err(|error| file_failure(&local, &error))?;
         for name in &names {
@@ -98,9 +100,7 @@ pub(super) async fn fetch(
         let directory = fs::create_dir_all(data_dir)
             .and_then(|()| TempDir::with_prefix_in("input-", data_dir))
             .map_err(|error| file_failure(data_dir, &error))?;
-        let path = remote
-            .save(directory.path(), &request.arguments.from_option)
-            .await?;
+        let path = remote.save(directory.path(), request).await?;
         request.from = CopyEndpoint::from_path(path, CopySide::From)?;
         saved = Some(directory);
     }
@@ -114,7 +114,7 @@ pub(super) async fn fetch(
         }
 
         if count > 1 {
-            note(format!("reading {count} files as one table"));
+            request.report(CopyEvent::ReadingFiles(count));
         }
         if request.to.is_database() && request.target_name.is_none() {
             request.target_name = table_name(folder, pattern);

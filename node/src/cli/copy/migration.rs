@@ -5,15 +5,11 @@
 
 mod arguments;
 mod cascades;
-mod report;
 
 use std::time::{Duration, Instant};
 
 use hermod_engine::{WorkflowPlan, internal::advance_sequences};
-use hermod_host::{
-    console::progress::{count, note},
-    error::CommandError,
-};
+use hermod_host::{console::progress::count, error::CommandError};
 use hermod_migration::{
     DatabaseEngine, MigrationPlan, MigrationStage, ObjectName, ObjectRemark, PgDump, StageOutcome,
     TranslationOptions, apply_stage, compare_schemas, plan_mysql, removal_plan, translate,
@@ -25,14 +21,14 @@ use super::{
     document,
     endpoint::{CopyEndpoint, CopySide},
     error::{ConnectorResult, details, failed, refused},
+    observer::CopyEvent,
+    outcome::SchemaReport,
     preflight,
-    report::print_sequences,
     request::CopyRequest,
 };
+pub use arguments::MigrationOptions;
 pub(super) use arguments::SchemaRequest;
-pub(in crate::cli) use arguments::{MigrateArgs, describe};
 pub(super) use cascades::repair_and_cut_over;
-pub(super) use report::SchemaReport;
 
 /// Minimum interval between the lines that name the object being created.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
@@ -44,16 +40,15 @@ pub(super) struct Migration {
     pub(super) refused: Vec<ObjectRemark>,
 }
 
-/// Prints what a migration would do.
-pub(super) async fn dry_run(mut request: CopyRequest) -> Result<(), CommandError> {
+/// Reads both sides, and returns what a migration would do. Nothing is changed.
+pub async fn plan_migration(mut request: CopyRequest) -> Result<MigrationPlan, CommandError> {
     preflight::log_in(&mut request, CopySide::From).await?;
     preflight::log_in(&mut request, CopySide::To).await?;
 
     let tables = list_tables(&request).await?;
     preflight::name_targets(&mut request, &tables)?;
     let migration = Migration::plan(&request, &tables).await?;
-    report::print_plan(&request, &migration.plan);
-    Ok(())
+    Ok(migration.plan)
 }
 
 /// Leaves the rows of foreign tables where they are.
@@ -221,7 +216,8 @@ impl Migration {
 
             // Only now does the target have the sequences that were created in the meantime.
             if engine_of(&request.from) == Some(DatabaseEngine::Postgres) {
-                print_sequences(advance_sequences(workflow).await.at_target()?);
+                let advanced = advance_sequences(workflow).await.at_target()?;
+                request.report(CopyEvent::SequencesAdvanced(advanced));
             }
         }
         let Self { plan, refused } = latest.as_ref().unwrap_or(self);
@@ -247,7 +243,7 @@ impl Migration {
             .as_ref()
             .is_some_and(|it| !it.casts.is_empty());
         if has_casts && !comparison.differences.is_empty() {
-            note("a column is widened if a value does not fit the type that `--cast` gave it");
+            request.report(CopyEvent::CastsMayBeWidened);
         }
         Ok(SchemaReport {
             comparison,
@@ -286,16 +282,16 @@ async fn apply(
     match stage {
         _ if plan.count(stage) == 0 => return Ok(StageOutcome::default()),
         MigrationStage::Tables | MigrationStage::RowSecurity => {}
-        MigrationStage::Indexes => note("building indexes"),
-        MigrationStage::Constraints => note("adding constraints and triggers"),
+        MigrationStage::Indexes => request.report(CopyEvent::BuildingIndexes),
+        MigrationStage::Constraints => request.report(CopyEvent::AddingConstraints),
     }
 
     let mut session = CatalogSession::open(request, CopySide::To).await?;
-    let mut printed_at = Instant::now();
+    let mut reported_at = Instant::now();
     let mut show_progress = |object: &ObjectName| {
-        if printed_at.elapsed() >= PROGRESS_INTERVAL {
-            printed_at = Instant::now();
-            note(format!("creating {object}"));
+        if reported_at.elapsed() >= PROGRESS_INTERVAL {
+            reported_at = Instant::now();
+            request.report(CopyEvent::Creating(object));
         }
     };
     Ok(apply_stage(&mut session, plan, stage, refused, &mut show_progress).await)

@@ -1,17 +1,9 @@
 //! Connects to both sides and lists the source's tables, without changing anything.
 
-use std::{
-    collections::BTreeSet,
-    io::{self, IsTerminal},
-    os::unix::fs::MetadataExt as _,
-};
+use std::{collections::BTreeSet, os::unix::fs::MetadataExt as _};
 
 use hermod_engine::WorkflowPlan;
-use hermod_host::{
-    client::{PasswordPrompt, read_password},
-    console::progress,
-    error::CommandError,
-};
+use hermod_host::error::CommandError;
 use hermod_sdk::{
     ConnectorError, ErrorKind, FindingSeverity, Message, Payload, ReadLimit, ReadOutcome,
     SourceContext, Text,
@@ -22,6 +14,7 @@ use super::{
     document::{self, source_of, standalone_source},
     endpoint::{CopyEndpoint, CopySide},
     error::{ConnectorResult, details, failed, refused},
+    observer::CopyEvent,
     request::CopyRequest,
     target,
     url::{DatabaseUrl, ServerKind},
@@ -44,14 +37,10 @@ pub(super) async fn log_in(request: &mut CopyRequest, side: CopySide) -> Result<
             CopyEndpoint::Server(url) if error.is_denied() && !url.has_password() => url,
             _ => return Err(failure),
         };
-        if !io::stdin().is_terminal() {
+        let Some(password) = request.observer.ask_password(&url.to_string())? else {
             let variable = side.password_variable();
             return Err(failure.with_hint(format!("if the user has a password, set `{variable}`")));
-        }
-        let password = read_password(
-            None,
-            PasswordPrompt::Existing(&format!("Password for {url}")),
-        )?;
+        };
         url.set_password(password.reveal());
     }
 }
@@ -181,9 +170,7 @@ pub(super) async fn choose_apply_mode(
 
     match admit(plan, tables).await {
         Err(error) if error.kind() == ErrorKind::ACTION_REQUIRED && !error.is_denied() => {
-            progress::note(
-                "the target's foreign keys and triggers cannot be bypassed, so they act on the copied rows",
-            );
+            request.report(CopyEvent::TriggersNotBypassed);
             request.applies_as_client = true;
             Ok(())
         }
@@ -280,9 +267,9 @@ pub(super) fn name_targets(
         let name = name
             .unwrap_or("{table}")
             .replace("{table}", &format!("{qualifier}_{{table}}"));
-        progress::note(format!(
-            "some source tables share a name, so all targets are named `{name}`"
-        ));
+        request.report(CopyEvent::TargetsQualified {
+            template: name.clone(),
+        });
         request.target_name = Some(name);
     }
     Ok(())

@@ -1,50 +1,28 @@
-//! Verifies a copy and reports its result.
+//! Checks that a copy is complete and equal to its source.
 
 use std::path::Path;
 
 use hermod_engine::{DivergenceCause, WorkflowPlan};
 use hermod_host::{
-    console::{
-        output::{self, CliOutputFormat},
-        progress::{count, note},
-        shell,
-    },
-    error::{CommandError, ProcessExit},
+    console::{progress::count, shell},
+    error::CommandError,
     single_workflow::RunSummary,
 };
 use hermod_sdk::{ConnectorError, Message, SourceFactory};
-use hermod_verify::{VerificationOptions, VerificationOutcome};
-use serde_json::{Value, json};
+use hermod_verify::{Verification, VerificationOptions, VerificationOutcome};
 
 use super::{
     document::{self, source_of},
     endpoint::{CopyEndpoint, FileLayout},
     error::{ConnectorResult, details, failed},
     migration::Migration,
+    observer::CopyEvent,
+    outcome::{CopyVerdict, CountComparison},
     request::CopyRequest,
     state::CopyRecord,
     target,
+    verification::{ensure_verification_ran, verify_locally},
 };
-use crate::cli::verify;
-
-/// Maximum number of differing rows that are listed as text for each table.
-const DIFFERENCES_SHOWN_MAX: usize = 10;
-
-/// The result of comparing the target with the source.
-pub(super) struct CopyVerdict {
-    pub(super) exit: ProcessExit,
-    document: Value,
-}
-
-impl CopyVerdict {
-    /// Returns the verdict of a comparison that failed.
-    pub(super) fn inconclusive(error: &CommandError) -> Self {
-        Self {
-            exit: ProcessExit::Inconclusive,
-            document: json!({"outcome": VerificationOutcome::Inconclusive, "message": error.message}),
-        }
-    }
-}
 
 /// Compares a copy's target with its source.
 pub(super) struct CopyCheck<'a> {
@@ -60,27 +38,30 @@ pub(super) struct CopyCheck<'a> {
 }
 
 impl CopyCheck<'_> {
-    /// Compares all rows of two databases, or else the row counts, and prints the result as text.
+    /// Compares all rows of two databases, or else the row counts, and reports the result.
     pub(super) async fn run(&self) -> Result<CopyVerdict, CommandError> {
         if self.is_resumed && !self.record.is_complete {
-            note("verifying, because either side may have changed while the copy was stopped");
-        }
-        if !self.request.from.is_database() || !self.request.to.is_database() {
-            return self.compare_counts().await;
+            self.request.report(CopyEvent::VerifyingAfterResume);
         }
 
-        let options = VerificationOptions::default();
-        let mut verification = verify::compare(self.directory, self.plan.clone(), options).await;
-        if prints_text(self.request) {
-            for table in &mut verification.tables {
-                table.differences.truncate(DIFFERENCES_SHOWN_MAX);
-            }
-            verify::print_report(&verification);
+        let verdict = if self.request.from.is_database() && self.request.to.is_database() {
+            CopyVerdict::Rows(Box::new(
+                self.compare_rows(VerificationOptions::default()).await,
+            ))
+        } else {
+            CopyVerdict::Counts(self.compare_counts().await?)
+        };
+        self.request.report(CopyEvent::Verified(&verdict));
+
+        if let CopyVerdict::Rows(verification) = &verdict {
+            ensure_verification_ran(verification)?;
         }
-        Ok(CopyVerdict {
-            exit: verify::exit_status(&verification)?,
-            document: json!(verification),
-        })
+        Ok(verdict)
+    }
+
+    pub(super) async fn compare_rows(&self, options: VerificationOptions) -> Verification {
+        let observer = self.request.observer.observe_verification();
+        verify_locally(self.directory, self.plan.clone(), options, observer).await
     }
 
     /// Returns whether the target has at least `rows` rows. If it cannot be counted, it may not.
@@ -90,7 +71,7 @@ impl CopyCheck<'_> {
             .is_ok_and(|count| count >= rows)
     }
 
-    async fn compare_counts(&self) -> Result<CopyVerdict, CommandError> {
+    async fn compare_counts(&self) -> Result<CountComparison, CommandError> {
         let source_rows = self.count_source().await.at_source()?;
         let target_rows = match (&self.request.to, self.export) {
             (_, Some(export)) => export.counted_rows(),
@@ -102,32 +83,22 @@ impl CopyCheck<'_> {
             _ => target::count(self.plan, self.tables).await?,
         };
 
-        let before = self.record.rows_before;
-        let mut text = format!(
-            "the source has {}, and the target has {}",
-            count(source_rows, "row"),
-            count(target_rows, "row")
-        );
-        if before > 0 {
-            text += &format!(" ({} before the copy)", count(before, "row"));
-        }
-        let is_merged = self.record.has_target_key && target_rows < before + source_rows;
-        if is_merged {
-            text += "; rows with the same key overwrite each other";
-        }
-
-        let (outcome, exit) = if target_rows == before + source_rows {
-            (VerificationOutcome::Equal, ProcessExit::Success)
-        } else if is_merged && before > 0 {
-            (VerificationOutcome::Inconclusive, ProcessExit::Inconclusive)
+        let rows_before = self.record.rows_before;
+        let is_merged = self.record.has_target_key && target_rows < rows_before + source_rows;
+        let outcome = if target_rows == rows_before + source_rows {
+            VerificationOutcome::Equal
+        } else if is_merged && rows_before > 0 {
+            VerificationOutcome::Inconclusive
         } else {
-            (VerificationOutcome::Different, ProcessExit::Different)
+            VerificationOutcome::Different
         };
-        if prints_text(self.request) {
-            output::line(format!("{}: {text}", output::cell(&json!(outcome))));
-        }
-        let document = json!({"outcome": outcome, "source_rows": source_rows, "target_rows": target_rows, "rows_before": before});
-        Ok(CopyVerdict { exit, document })
+        Ok(CountComparison {
+            outcome,
+            source_rows,
+            target_rows,
+            rows_before,
+            is_merged,
+        })
     }
 
     pub(super) async fn count_source(&self) -> Result<u64, ConnectorError> {
@@ -177,6 +148,7 @@ async fn count_records(file: &dyn SourceFactory) -> Result<u64, ConnectorError> 
 
 /// Fails if a row or table did not arrive as it is at the source.
 pub(super) fn ensure_nothing_missing(
+    request: &CopyRequest,
     summary: &RunSummary,
     directory: &Path,
 ) -> Result<(), CommandError> {
@@ -187,7 +159,9 @@ pub(super) fn ensure_nothing_missing(
             match divergence.cause {
                 DivergenceCause::DeadLetters => {}
                 // A complete copy is verified instead.
-                DivergenceCause::Unverified if summary.is_complete => note(text),
+                DivergenceCause::Unverified if summary.is_complete => {
+                    request.report(CopyEvent::TableInDoubt { reason: text })
+                }
                 _ => problems.push(text),
             }
         }
@@ -222,54 +196,4 @@ pub(super) fn incomplete(
     failed("the copy is incomplete")
         .with_details(details(problems))
         .with_hint(hint)
-}
-
-pub(super) fn print_sequences(advanced: u64) {
-    if advanced > 0 {
-        note(format!(
-            "advanced {} in the target",
-            count(advanced, "sequence")
-        ));
-    }
-}
-
-/// Prints the JSON result if it was requested, and returns the verification's exit status. `schema`
-/// has further fields for it.
-pub(super) fn finish(
-    request: &CopyRequest,
-    summary: &RunSummary,
-    verdict: Option<&CopyVerdict>,
-    schema: &Value,
-) -> ProcessExit {
-    for table in &summary.tables {
-        if let Some(values) = table.values_replaced {
-            note(format!(
-                "`{}`: `on_unsupported_value` replaced {}",
-                table.name,
-                count(values, "value")
-            ));
-        }
-    }
-
-    if !prints_text(request) {
-        let mut document = json!(summary.totals);
-        document["tables"] = json!(summary.tables);
-        document["verification"] = json!(verdict.map(|verdict| &verdict.document));
-        for (key, value) in schema.as_object().into_iter().flatten() {
-            document[key] = value.clone();
-        }
-        output::json(&document);
-    }
-
-    let exit = verdict.map_or(ProcessExit::Success, |verdict| verdict.exit);
-    if exit == ProcessExit::Different {
-        note(
-            "`--replace` copies everything again, and `--follow` keeps up with a source that changes",
-        );
-    }
-    exit
-}
-
-pub(super) fn prints_text(request: &CopyRequest) -> bool {
-    request.arguments.output.output == CliOutputFormat::Table
 }

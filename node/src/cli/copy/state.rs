@@ -16,7 +16,7 @@ use serde_json::json;
 const RECORD_FILE: &str = "copy.json";
 
 /// Returns the directory that holds the directories of the user's copies.
-pub(in crate::cli) fn default_data_dir() -> PathBuf {
+pub fn default_data_dir() -> PathBuf {
     let absolute = |name| {
         std::env::var_os(name)
             .map(PathBuf::from)

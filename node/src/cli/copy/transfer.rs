@@ -5,22 +5,16 @@ use std::{future::pending, sync::Arc, time::Duration};
 use hermod_engine::{Workflow, WorkflowOutcome};
 use hermod_host::{
     config::NodeConfig,
-    console::progress::note,
     data_dir::DataDir,
-    error::{CommandError, ProcessExit},
+    error::CommandError,
     process::signals::{ShutdownSignal, SignalListener},
-    single_workflow::{RunSummary, SingleWorkflowNode, is_being_copied},
+    single_workflow::{RunEnd, RunSummary, SingleWorkflowNode, is_being_copied},
 };
+use hermod_verify::VerificationOutcome;
 
 use super::{
-    cutover,
-    document::source_of,
-    error::failed,
-    foreign_keys,
-    guard::TargetGuard,
-    migration,
-    report::{CopyCheck, CopyVerdict},
-    stall::StallWatch,
+    cutover, document::source_of, error::failed, foreign_keys, guard::TargetGuard, migration,
+    observer::CopyEvent, outcome::CopyVerdict, report::CopyCheck, stall::StallWatch,
 };
 
 /// How long a copy keeps delivering once it stops, unless SIGTERM stops one that follows changes.
@@ -30,7 +24,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// How a run of the workflow ended.
 pub(super) struct TransferOutcome {
     pub(super) summary: RunSummary,
-    pub(super) exit: Result<ProcessExit, CommandError>,
+    pub(super) end: Result<RunEnd, CommandError>,
     pub(super) verdict: Option<CopyVerdict>,
     /// Whether the source has ended, or the cutover is done.
     pub(super) is_finished: bool,
@@ -60,7 +54,8 @@ pub(super) async fn run(
     // Said in advance too, because the process may be killed.
     warn_of_slot(check);
     let mut signals = SignalListener::new().map_err(failed)?;
-    let mut node = SingleWorkflowNode::start(config, directory, |_| plan, None).await?;
+    let observe = |plan: &_| check.request.observer.observe_transfer(plan);
+    let mut node = SingleWorkflowNode::start(config, directory, |_| plan, observe, None).await?;
 
     let mut watch = TransferWatch {
         check,
@@ -85,40 +80,38 @@ pub(super) async fn run(
     {
         node.drain_timeout = DRAIN_TIMEOUT;
     }
-    let (summary, mut exit) = node.shut_down(&mut signals, end.clone().err()).await;
+    let (summary, mut result) = node.shut_down(&mut signals, end.clone().err()).await;
     if let Ok(TransferEnd::Interrupted(signal)) = end
         && !summary.is_complete
     {
-        exit = Ok(ProcessExit::Forced(signal.number()));
+        result = Ok(RunEnd::Interrupted(signal));
     }
     if let Some(guard) = guard.filter(|_| !summary.is_complete) {
         guard.close().await;
         if let Some(refusal) = guard.refusal() {
-            exit = Err(refusal);
+            result = Err(refusal);
         } else if end == Ok(TransferEnd::CaughtUp) && guard.has_lost_rows().await {
-            exit = Err(failed("the target lacks rows that were copied")
+            result = Err(failed("the target lacks rows that were copied")
                 .with_hint("copy again with `--replace`"));
         }
     }
 
     let end = end.ok();
-    print_end(check, &summary, end);
+    report_end(check, &summary, end);
     Ok(TransferOutcome {
         summary,
-        exit,
+        end: result,
         verdict: watch.verdict,
         is_finished: end == Some(TransferEnd::Finished),
     })
 }
 
 /// Says in which state a run leaves the copy. `end` is `None` if it has failed.
-fn print_end(check: &CopyCheck<'_>, summary: &RunSummary, end: Option<TransferEnd>) {
+fn report_end(check: &CopyCheck<'_>, summary: &RunSummary, end: Option<TransferEnd>) {
     let arguments = &check.request.arguments;
     match end {
         Some(TransferEnd::CaughtUp) => {
-            note(
-                "the target is 0 changes behind the source; only Ctrl-C also advances its sequences",
-            );
+            check.request.report(CopyEvent::StoppedWithoutLag);
         }
         Some(TransferEnd::Interrupted(_)) | None if arguments.follow => {
             tracing::warn!("{}", cutover::describe_lag(summary));
@@ -128,7 +121,7 @@ fn print_end(check: &CopyCheck<'_>, summary: &RunSummary, end: Option<TransferEn
 
     // A migration goes on after its cutover.
     if check.migration.is_some() && end == Some(TransferEnd::Finished) {
-        summary.print_totals();
+        check.request.report(CopyEvent::TransferEnded(summary));
         return;
     }
 
@@ -136,20 +129,15 @@ fn print_end(check: &CopyCheck<'_>, summary: &RunSummary, end: Option<TransferEn
         && check.request.to.is_database()
         && (end.is_some() || summary.totals.delivered > 0)
     {
-        let condition = if arguments.replace {
-            " without `--replace`"
-        } else {
-            ""
-        };
-        note(format!(
-            "stopped; to resume, run the command again{condition}"
-        ));
+        check.request.report(CopyEvent::Stopped {
+            was_replacing: arguments.replace,
+        });
     }
     if summary.is_complete && !summary.has_ever_read {
-        note("nothing to copy: the source has no rows");
+        check.request.report(CopyEvent::SourceEmpty);
     }
     warn_of_slot(check);
-    summary.print_totals();
+    check.request.report(CopyEvent::TransferEnded(summary));
 }
 
 fn ended_early(outcome: WorkflowOutcome) -> CommandError {
@@ -196,17 +184,14 @@ pub(super) async fn check_foreign_keys(check: &CopyCheck<'_>) -> Result<(), Comm
     until_signal(foreign_keys::check(check.plan, check.tables), message).await
 }
 
-/// Returns the result of a migration's work, or the exit status for the signal that interrupts it.
+/// Returns the result of a migration's work, or the signal that interrupts it.
 pub(super) async fn until_interrupted<T>(
     work: impl Future<Output = Result<T, CommandError>>,
-) -> Result<Result<T, ProcessExit>, CommandError> {
+) -> Result<Result<T, ShutdownSignal>, CommandError> {
     let mut signals = SignalListener::new().map_err(failed)?;
     tokio::select! {
         result = work => result.map(Ok),
-        signal = signals.next() => {
-            note("stopped before the schema was complete; to resume, run the command again without `--replace`");
-            Ok(Err(ProcessExit::Forced(signal.number())))
-        }
+        signal = signals.next() => Ok(Err(signal)),
     }
 }
 
@@ -290,18 +275,18 @@ impl TransferWatch<'_> {
             return Ok(TransferEnd::Interrupted(signal));
         }
 
-        note("cutting over: catching up with the source; press Ctrl-C again to stop now");
+        check.request.report(CopyEvent::CuttingOver);
         if check.migration.is_some() {
             Box::pin(migration::repair_and_cut_over(workflow, check, self.guard)).await?;
         } else {
             cutover::run(workflow, check, self.guard).await?;
         }
-        note("the target has caught up with the source");
+        check.request.report(CopyEvent::CaughtUp);
 
         let mut is_in_doubt = self
             .verdict
             .take()
-            .is_some_and(|verdict| verdict.exit != ProcessExit::Success);
+            .is_some_and(|verdict| !verdict.is_equal());
         if let Some(guard) = self.guard {
             is_in_doubt |= guard.has_lost_rows().await;
         }
@@ -340,7 +325,7 @@ impl TransferWatch<'_> {
                     }
                 }
                 self.is_following = true;
-                note("the existing rows are copied; following changes until Ctrl-C cuts over");
+                request.report(CopyEvent::Following);
                 if !request.arguments.verify
                     && (self.check.is_resumed || self.may_lack_rows().await)
                 {
@@ -371,21 +356,21 @@ impl TransferWatch<'_> {
     }
 
     /// Verifies a copy that follows changes. It keeps following whatever the result, which
-    /// becomes its exit status (I12).
+    /// becomes its outcome (I12).
     async fn verify_while_following(&mut self) {
         // The row count of a growing file is ahead of the target's.
         if !self.check.request.from.is_database() {
-            note("the rows of earlier runs are not checked; `--replace` copies them again");
+            self.check.request.report(CopyEvent::EarlierRowsUnchecked);
             return;
         }
 
         let verdict = self.check.run().await.unwrap_or_else(|error| {
             tracing::warn!("{}", error.message);
-            CopyVerdict::inconclusive(&error)
+            CopyVerdict::Failed(error)
         });
-        match verdict.exit {
-            ProcessExit::Success => self.has_all_rows = true,
-            ProcessExit::Different => {
+        match verdict.outcome() {
+            Some(VerificationOutcome::Equal) => self.has_all_rows = true,
+            Some(VerificationOutcome::Different) => {
                 tracing::warn!("the target differs; stop, and copy again with `--replace`");
             }
             _ => tracing::warn!(

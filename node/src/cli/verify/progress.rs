@@ -3,6 +3,13 @@
 use hermod_host::console::progress::{ProgressDisplay, ProgressUnit, TaskProgress, count, note};
 use hermod_verify::{TableOutcome, Verification};
 
+use crate::cli::copy::VerificationObserver;
+
+pub(in crate::cli) fn display_progress() -> VerificationObserver {
+    let mut display = ProgressDisplay::new(false);
+    Box::new(move |verification| show(&mut display, verification))
+}
+
 pub(super) fn show(display: &mut ProgressDisplay, verification: &Verification) {
     let tables = &verification.tables;
     let has_one_sink = tables.windows(2).all(|pair| pair[0].sink == pair[1].sink);

@@ -1,17 +1,16 @@
 //! The parts of an attempt that differ for a migration.
 
 use hermod_host::{
-    console::progress::note,
-    error::{CommandError, ProcessExit},
-    single_workflow::RunSummary,
+    error::CommandError,
+    single_workflow::{RunEnd, RunSummary},
 };
-use serde_json::json;
 
 use super::{CopyAttempt, release_source};
 use crate::cli::copy::{
     extensions,
     migration::{self, Migration},
-    report::{self, CopyVerdict},
+    observer::CopyEvent,
+    outcome::{CopyOutcome, CopyVerdict, SchemaOutcome},
     state::CopyRecord,
     transfer::{self, TransferOutcome},
 };
@@ -40,7 +39,7 @@ impl CopyAttempt {
             return Ok(());
         }
 
-        note("creating tables");
+        self.request.report(CopyEvent::CreatingTables);
         let existing = migration.prepare_target(&self.request).await?;
         if is_first_run {
             migration::warn_of_existing(&existing);
@@ -54,10 +53,7 @@ impl CopyAttempt {
     /// Returns whether no later run will write rows. A copy can go on after a cutover, but a
     /// migration then gets its triggers and foreign keys.
     pub(super) fn is_last_transfer(&self, transfer: &TransferOutcome) -> bool {
-        let is_verified = transfer
-            .verdict
-            .as_ref()
-            .is_some_and(|it| it.exit == ProcessExit::Success);
+        let is_verified = transfer.verdict.as_ref().is_some_and(CopyVerdict::is_equal);
         transfer.summary.is_complete
             || (self.migration.is_some() && transfer.is_finished && is_verified)
     }
@@ -69,57 +65,64 @@ impl CopyAttempt {
         }
     }
 
-    /// Reports on a run that ends without a final schema.
-    pub(super) fn report_rows(
+    /// Returns the outcome of a run that ends without a final schema.
+    pub(super) fn outcome_of_rows(
         &self,
-        summary: &RunSummary,
-        verdict: Option<&CopyVerdict>,
-    ) -> ProcessExit {
+        summary: RunSummary,
+        end: Result<RunEnd, CommandError>,
+        verdict: Option<CopyVerdict>,
+    ) -> CopyOutcome {
         if self.migration.is_some() {
-            note("the target does not have its constraints and triggers yet");
+            self.request.report(CopyEvent::ConstraintsPending);
         }
-        report::finish(
-            &self.request,
+        CopyOutcome {
             summary,
+            end,
             verdict,
-            &json!({"left_out": self.omissions}),
-        )
+            schema: SchemaOutcome::Omitted(self.omissions.clone()),
+        }
     }
 
     /// Ends an attempt that has all its rows. A migration completes and compares its schema first.
     pub(super) async fn conclude(
         &self,
-        summary: &RunSummary,
-        verdict: Option<&CopyVerdict>,
-    ) -> Result<ProcessExit, CommandError> {
+        summary: RunSummary,
+        verdict: Option<CopyVerdict>,
+    ) -> Result<CopyOutcome, CommandError> {
         let Some(migration) = &self.migration else {
-            return Ok(self.report_rows(summary, verdict));
+            return Ok(self.outcome_of_rows(summary, Ok(RunEnd::Finished), verdict));
         };
 
         let plan = self.plan()?;
         let finishing = Box::pin(migration.finish(&self.request, &plan, self.record.has_schema));
         let schema = match transfer::until_interrupted(finishing).await? {
             Ok(schema) => schema,
-            Err(interrupted) => return Ok(interrupted),
+            Err(signal) => {
+                return Ok(CopyOutcome {
+                    summary,
+                    end: Ok(RunEnd::Interrupted(signal)),
+                    verdict,
+                    schema: SchemaOutcome::Interrupted(signal),
+                });
+            }
         };
+
+        let end = schema.ensure_complete().map(|()| RunEnd::Finished);
         if !self.record.has_schema {
             // I11: no change is read any more, so the source need not retain its log.
             release_source(&self.request, Some(&self.record)).await?;
             self.state.write(&CopyRecord {
-                has_schema: schema.is_complete(),
+                has_schema: end.is_ok(),
                 refused: schema.refused.clone(),
                 ..self.completed_record()
             })?;
         }
 
-        if report::prints_text(&self.request) {
-            schema.print();
-        }
-        schema.exit(report::finish(
-            &self.request,
+        Ok(CopyOutcome {
             summary,
+            end,
             verdict,
-            &schema.to_json(),
-        ))
+            schema: SchemaOutcome::Migrated(Box::new(schema)),
+        })
     }
 }

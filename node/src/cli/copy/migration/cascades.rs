@@ -2,11 +2,10 @@
 //! target has no foreign keys yet that could repeat them (I12).
 
 use hermod_engine::{DivergenceCause, TableVerification, VerificationVerdict, Workflow};
-use hermod_host::{console::progress::note, error::CommandError};
+use hermod_host::error::CommandError;
 use hermod_verify::{TableOutcome, VerificationOptions};
 
-use super::super::{cutover, guard::TargetGuard, report::CopyCheck};
-use crate::cli::verify;
+use super::super::{cutover, guard::TargetGuard, observer::CopyEvent, report::CopyCheck};
 
 /// More are needed only if the application keeps writing.
 const ROUNDS_MAX: usize = 3;
@@ -41,15 +40,12 @@ fn unverified_tables(workflow: &Workflow) -> Vec<String> {
 }
 
 async fn repair(workflow: &Workflow, check: &CopyCheck<'_>, tables: Vec<String>) {
-    note(format!(
-        "verifying and repairing `{}`, which may have missed changes such as cascades",
-        tables.join("`, `")
-    ));
+    check.request.report(CopyEvent::Repairing(tables.clone()));
     let mut options = VerificationOptions::default();
     options.tables = tables;
     options.repair = true;
 
-    let verification = verify::compare(check.directory, check.plan.clone(), options).await;
+    let verification = check.compare_rows(options).await;
     for table in verification.tables {
         if let (TableOutcome::Equal, Some(started_ms), Some(ended_ms)) =
             (table.outcome, table.started_ms, table.ended_ms)
