@@ -13,7 +13,6 @@ mod connection;
 mod connectors;
 mod convert;
 mod copy;
-mod copy_command;
 mod discover;
 mod dlq;
 mod document;
@@ -108,8 +107,8 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum CliCommand {
-    Copy(copy_command::CopyArgs),
-    Migrate(copy_command::MigrateArgs),
+    Copy(copy::CopyArgs),
+    Migrate(copy::MigrateArgs),
     Run(run::RunArgs),
     Init(init::InitArgs),
     Validate(validate::ValidateArgs),
@@ -186,11 +185,10 @@ fn command() -> Command {
     const DATA: &[KeyScope] = &[KeyScope::Data, KeyScope::All];
     key::add_flags(Cli::command(), NODE)
         .mut_subcommand("copy", |command| {
-            key::add_flags(command, DATA).mut_args(copy_command::describe_flag)
+            key::add_flags(command, DATA).mut_args(copy::describe_flag)
         })
         .mut_subcommand("migrate", |command| {
-            key::add_flags(copy_command::describe_migrate(command), DATA)
-                .mut_args(copy_command::describe_flag)
+            key::add_flags(copy::describe_migrate(command), DATA).mut_args(copy::describe_flag)
         })
         .mut_subcommand("run", |command| key::add_flags(command, SERVE))
         .mut_subcommand("config", |command| key::add_flags(command, NODE))
@@ -242,8 +240,8 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
             let (config, logs, reloads) = configure_node(matches, file.as_deref())?;
             log_failure(&config, node::run(&config, &logs, cli.build_ui, reloads))
         }
-        Some(CliCommand::Copy(arguments)) => copy_command::run(load_config()?, &arguments),
-        Some(CliCommand::Migrate(arguments)) => copy_command::migrate(load_config()?, arguments),
+        Some(CliCommand::Copy(arguments)) => copy::run(load_config()?, &arguments),
+        Some(CliCommand::Migrate(arguments)) => copy::migrate(load_config()?, arguments),
         Some(CliCommand::Run(arguments)) => {
             let (config, _, reloads) = configure_node(matches, file.as_deref())?;
             log_failure(&config, run::run(&config, &arguments, reloads))
@@ -325,11 +323,11 @@ fn set_command_defaults(settings: &mut RawSettings, subcommand: Option<&str>) {
         }
         setting.text = match (subcommand, setting.key.name) {
             (Some("run"), "log") if !std::io::stderr().is_terminal() => continue,
-            (Some("copy" | "migrate"), "log") => copy_command::DEFAULT_LOG.to_owned(),
+            (Some("copy" | "migrate"), "log") => copy::DEFAULT_LOG.to_owned(),
             (Some("run" | "verify"), "log") => "warn".to_owned(),
             (Some("copy" | "migrate" | "verify"), "log_format") => log_format.to_owned(),
             (Some("copy" | "migrate"), "data_dir") => {
-                crate::cli::copy::default_data_dir().display().to_string()
+                hermod_copy::default_data_dir().display().to_string()
             }
             _ => continue,
         };
@@ -525,7 +523,13 @@ mod tests {
     fn commands_mentioned_in_messages_and_error_pages_exist() {
         let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
         let mut paths = vec![root.join("api/src/code.rs")];
-        for directory in ["docs/errors", "lib/host/src", "node/src", "platform/src"] {
+        for directory in [
+            "copy/src",
+            "docs/errors",
+            "lib/host/src",
+            "node/src",
+            "platform/src",
+        ] {
             collect_files(&root.join(directory), &mut paths);
         }
         let mut count = 0;

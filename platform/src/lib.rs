@@ -1,9 +1,13 @@
 //! A node with a metadata store: wires up the store, leases, worker and API, and shuts them down in
 //! order.
 //!
-//! Each module depends only on those before it: [`base`], [`metadata`], [`documents`],
-//! [`cluster_buffer`], [`context`], [`cluster`], [`scheduler`], [`services`], [`server`], [`startup`],
-//! [`lifecycle`].
+//! Each module depends only on those before it: `base`, `metadata`, `documents`,
+//! `cluster_buffer`, `context`, `cluster`, `scheduler`, `services`, `server`, `startup`,
+//! `lifecycle`.
+//!
+//! This crate is internal, and promises no API.
+
+#![expect(missing_docs, reason = "items are public only for Hermod's own crates")]
 
 mod base;
 mod cluster;

@@ -117,6 +117,7 @@ fn documented_metrics_match_the_code() {
     let mut in_code = BTreeSet::new();
     for directory in [
         "api/src",
+        "copy/src",
         "engine/src",
         "lib/host/src",
         "node/src",

@@ -1,94 +1,87 @@
-//! Copies a database or a file, as a workflow that it builds and runs. A [`CopyJob`] reports to a
-//! [`CopyObserver`] and returns a [`CopyOutcome`]; it prints nothing.
-//!
-//! - [`endpoint`] and [`url`] parse the two sides, and [`request`] holds what the user asked for.
-//! - [`input`] and [`export`] are the files that take an extra step, such as those in a [`bucket`].
-//! - [`document`] turns that into a workflow, and [`preflight`] connects to both sides.
-//! - [`target`] finds, counts and deletes the rows that the target has.
-//! - [`state`] is what a copy keeps between runs, and [`attempt`] decides from it what to do.
-//! - [`transfer`] runs the workflow, and [`report`] verifies the result.
-//! - [`stall`] ends a copy that makes no progress, and [`cutover`] one that follows changes.
-//! - [`guard`] asks [`ownership`] before each [`table_write`], which judges a table by its [`claim`].
-//! - [`readable`] tries the source before `--replace` deletes anything.
-//! - [`extensions`] leaves out their tables, and [`foreign_keys`] checks those that a load bypassed.
-//! - [`caveats`] says what is left out or altered, from the source's [`catalog`].
-//! - [`migration`] adds the schema, which makes the copy a `hermod migrate`.
+//! `hermod copy` and `hermod migrate`: their arguments and their output.
 
-mod attempt;
-mod bucket;
-mod catalog;
-mod caveats;
-mod claim;
-mod cutover;
-mod document;
-mod endpoint;
-mod error;
-mod export;
-mod extensions;
-mod foreign_keys;
-mod guard;
-mod input;
-mod migration;
-mod observer;
+mod arguments;
+mod migrate_arguments;
 mod outcome;
-mod ownership;
-mod preflight;
-mod readable;
-mod report;
-mod request;
-mod stall;
-mod state;
-mod table_write;
-mod target;
-mod transfer;
-mod url;
-mod verification;
-mod witness_keys;
+mod progress;
 
-use futures_util::future::LocalBoxFuture;
-use hermod_host::{config::NodeConfig, error::CommandError};
-use tempfile::TempDir;
+use clap::Arg;
+use hermod_copy::{
+    CopyJob, CopyRequest, MigrationOptions, clean_up, plan_migration, workflow_document,
+};
+use hermod_host::{
+    bundle,
+    config::NodeConfig,
+    console::output::{self, CliOutputFormat},
+    error::{CommandError, ProcessExit},
+    node,
+};
 
-use attempt::CopyAttempt;
-pub use attempt::clean_up;
-pub use document::workflow_document;
-pub use migration::{MigrationOptions, plan_migration};
-pub use observer::{CopyEvent, CopyObserver};
-pub use outcome::{CopyOutcome, CopyVerdict, CountComparison, SchemaOutcome, SchemaReport};
-pub use request::{CopyOptions, CopyRequest};
-pub use state::default_data_dir;
-pub use verification::{VerificationObserver, ensure_verification_ran, verify_locally};
+pub(super) use arguments::CopyArgs;
+pub(super) use migrate_arguments::{MigrateArgs, describe as describe_migrate};
 
-/// A copy or a migration whose target is ready.
-///
-/// Its futures are trait objects, so that they are compiled here and not in the caller.
-pub struct CopyJob {
-    attempt: CopyAttempt,
-    saved_input: Option<TempDir>,
+/// Warnings, except for the one that each dead letter gets. The copy ends with their number.
+pub(super) const DEFAULT_LOG: &str = "warn,hermod_engine::delivery::dead_letters=error,\
+    hermod_engine::delivery::dispatcher::failures=error";
+
+pub(super) fn run(config: NodeConfig, arguments: &CopyArgs) -> Result<ProcessExit, CommandError> {
+    let request = arguments.request(None)?;
+    node::block_on(Box::pin(carry_out(config, arguments, request)))
 }
 
-impl CopyJob {
-    /// Checks both sides, and only then changes the target as the request asks.
-    pub fn prepare(
-        config: NodeConfig,
-        mut request: CopyRequest,
-    ) -> LocalBoxFuture<'static, Result<Self, CommandError>> {
-        Box::pin(async move {
-            let saved_input = Box::pin(input::fetch(&mut request, &config.data_dir)).await?;
-            let attempt = Box::pin(CopyAttempt::prepare(config, request)).await?;
-            Ok(Self {
-                attempt,
-                saved_input,
-            })
-        })
+pub(super) fn migrate(
+    config: NodeConfig,
+    arguments: MigrateArgs,
+) -> Result<ProcessExit, CommandError> {
+    let options = MigrationOptions {
+        casts: arguments.cast,
+        pg_dump: arguments.pg_dump,
+    };
+    let request = arguments.copy.request(Some(options))?;
+    if !arguments.dry_run {
+        return node::block_on(Box::pin(carry_out(config, &arguments.copy, request)));
     }
 
-    /// Runs until the rows are copied, or until a signal stops the job or cuts it over.
-    pub fn run(self) -> LocalBoxFuture<'static, Result<CopyOutcome, CommandError>> {
-        Box::pin(async move {
-            let outcome = Box::pin(self.attempt.run()).await;
-            drop(self.saved_input);
-            outcome
-        })
+    node::block_on(async {
+        let plan = Box::pin(plan_migration(request)).await?;
+        outcome::print_plan(arguments.copy.output.output, &plan);
+        Ok(ProcessExit::Success)
+    })
+}
+
+async fn carry_out(
+    config: NodeConfig,
+    arguments: &CopyArgs,
+    mut request: CopyRequest,
+) -> Result<ProcessExit, CommandError> {
+    let format = arguments.output.output;
+    if arguments.clean_up {
+        clean_up(&config, &mut request).await?;
+        return Ok(ProcessExit::Success);
     }
+
+    if arguments.print {
+        let document = workflow_document(&request)?;
+        match format {
+            CliOutputFormat::Json => output::json(&document),
+            CliOutputFormat::Table => output::line(bundle::yaml(&document).trim_end()),
+        }
+        return Ok(ProcessExit::Success);
+    }
+
+    let job = CopyJob::prepare(config, request).await?;
+    outcome::finish(format, job.run().await?)
+}
+
+/// Describes the node settings that have other defaults in this command.
+pub(super) fn describe_flag(flag: Arg) -> Arg {
+    let help = match flag.get_long() {
+        Some("data-dir") => {
+            "Where progress and dead letters are kept [default: ~/.local/state/hermod]"
+        }
+        Some("log") => "Log level or filter [default: warn]",
+        Some("log-format") => "Format of standard error: `text` or `json` [default: as --output]",
+        _ => return flag,
+    };
+    flag.help(help)
 }

@@ -8,6 +8,7 @@ use std::{path::Path, time::Duration};
 
 use clap::Args;
 use hermod_api::ErrorCode;
+use hermod_copy::ensure_verification_ran;
 use hermod_host::{
     client,
     config::NodeConfig,
@@ -22,7 +23,6 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{ClientArgs, unasked_server};
-use crate::cli::copy::ensure_verification_ran;
 pub(super) use print::report as print_report;
 pub(super) use progress::display_progress;
 

@@ -1,89 +1,165 @@
-//! How a job has ended.
+//! Prints the result of a copy, and chooses its exit status.
 
+use hermod_copy::{CopyOutcome, CopyVerdict, CountComparison, SchemaOutcome, SchemaReport};
 use hermod_host::{
-    error::CommandError,
-    process::signals::ShutdownSignal,
-    single_workflow::{RunEnd, RunSummary},
+    console::{
+        output::{self, CliOutputFormat},
+        progress::{count, note},
+    },
+    error::{CommandError, ProcessExit},
+    single_workflow::RunEnd,
 };
-use hermod_migration::{ObjectRemark, SchemaComparison, StepFailure};
-use hermod_verify::{Verification, VerificationOutcome};
-use serde::Serialize;
+use hermod_migration::{MigrationPlan, ObjectRemark};
+use serde_json::{Value, json};
 
-use super::error::{details, failed};
+use crate::cli::verify;
 
-/// The result of a job that got as far as its rows.
-pub struct CopyOutcome {
-    pub summary: RunSummary,
-    /// An error if a row, a table or a constraint is missing.
-    pub end: Result<RunEnd, CommandError>,
-    pub verdict: Option<CopyVerdict>,
-    pub schema: SchemaOutcome,
-}
+/// Maximum number of differing rows that are listed as text for each table.
+const DIFFERENCES_SHOWN_MAX: usize = 10;
 
-/// The result of comparing the target with the source.
-pub enum CopyVerdict {
-    /// Both sides are databases.
-    Rows(Box<Verification>),
-    Counts(CountComparison),
-    Failed(CommandError),
-}
+pub(super) fn finish(
+    format: CliOutputFormat,
+    outcome: CopyOutcome,
+) -> Result<ProcessExit, CommandError> {
+    match &outcome.schema {
+        SchemaOutcome::Interrupted(signal) => {
+            note(
+                "stopped before the schema was complete; to resume, run the command again without `--replace`",
+            );
+            return Ok(ProcessExit::Forced(signal.number()));
+        }
+        SchemaOutcome::Migrated(schema) if format == CliOutputFormat::Table => print_schema(schema),
+        _ => {}
+    }
 
-impl CopyVerdict {
-    /// Returns `None` if the comparison was canceled.
-    pub fn outcome(&self) -> Option<VerificationOutcome> {
-        match self {
-            Self::Rows(verification) => verification.outcome,
-            Self::Counts(counts) => Some(counts.outcome),
-            Self::Failed(_) => Some(VerificationOutcome::Inconclusive),
+    for table in &outcome.summary.tables {
+        if let Some(values) = table.values_replaced {
+            note(format!(
+                "`{}`: `on_unsupported_value` replaced {}",
+                table.name,
+                count(values, "value")
+            ));
         }
     }
-
-    pub(super) fn is_equal(&self) -> bool {
-        self.outcome() == Some(VerificationOutcome::Equal)
+    if format == CliOutputFormat::Json {
+        output::json(&to_json(&outcome));
     }
-}
 
-#[derive(Serialize)]
-pub struct CountComparison {
-    pub outcome: VerificationOutcome,
-    pub source_rows: u64,
-    pub target_rows: u64,
-    /// What the target had before the copy.
-    pub rows_before: u64,
-    /// Whether rows with the same key can explain a shortfall.
-    #[serde(skip)]
-    pub is_merged: bool,
-}
+    let verified = outcome.verdict.map_or(ProcessExit::Success, |verdict| {
+        verify::exit_status(verdict.outcome())
+    });
+    if verified == ProcessExit::Different {
+        note(
+            "`--replace` copies everything again, and `--follow` keeps up with a source that changes",
+        );
+    }
 
-/// What has become of the source's schema.
-pub enum SchemaOutcome {
-    /// Only rows were copied, without these objects.
-    Omitted(Vec<ObjectRemark>),
-    Interrupted(ShutdownSignal),
-    Migrated(Box<SchemaReport>),
-}
-
-/// The schema of a target whose last stage has run.
-pub struct SchemaReport {
-    pub comparison: SchemaComparison,
-    pub left_out: Vec<ObjectRemark>,
-    pub changed: Vec<ObjectRemark>,
-    pub(super) failures: Vec<StepFailure>,
-    /// Those of `left_out` that only the target's answer has revealed.
-    pub(super) refused: Vec<ObjectRemark>,
-}
-
-impl SchemaReport {
-    /// Fails if a statement is left to run.
-    pub(super) fn ensure_complete(&self) -> Result<(), CommandError> {
-        if self.failures.is_empty() {
-            return Ok(());
+    Ok(match (outcome.end?, outcome.schema) {
+        (end @ RunEnd::Interrupted(_), _) => end.into(),
+        (_, SchemaOutcome::Migrated(schema)) if !schema.comparison.differences.is_empty() => {
+            ProcessExit::Different
         }
-        Err(failed("the rows are copied, but the schema is incomplete")
-            .with_details(details(self.failures.iter().map(ToString::to_string)))
-            .with_hint(
-                "fix the cause and run the command again, without `--replace`; if rows are at \
-                 fault, correct them on both sides",
-            ))
+        _ => verified,
+    })
+}
+
+fn to_json(outcome: &CopyOutcome) -> Value {
+    let mut document = json!(outcome.summary.totals);
+    document["tables"] = json!(outcome.summary.tables);
+    document["verification"] = match &outcome.verdict {
+        None => Value::Null,
+        Some(CopyVerdict::Rows(verification)) => json!(verification),
+        Some(CopyVerdict::Counts(counts)) => json!(counts),
+        Some(verdict @ CopyVerdict::Failed(error)) => {
+            json!({"outcome": verdict.outcome(), "message": error.message})
+        }
+    };
+
+    match &outcome.schema {
+        SchemaOutcome::Omitted(objects) => document["left_out"] = json!(objects),
+        SchemaOutcome::Interrupted(_) => {}
+        SchemaOutcome::Migrated(schema) => {
+            let is_equal = schema.comparison.differences.is_empty();
+            document["schema"] = json!(schema.comparison);
+            document["schema"]["outcome"] = if is_equal { "equal" } else { "different" }.into();
+            document["left_out"] = json!(schema.left_out);
+            document["changed"] = json!(schema.changed);
+        }
     }
+    document
+}
+
+pub(super) fn print_verdict(verdict: &CopyVerdict) {
+    match verdict {
+        CopyVerdict::Rows(verification) => {
+            let mut shown = verification.clone();
+            for table in &mut shown.tables {
+                table.differences.truncate(DIFFERENCES_SHOWN_MAX);
+            }
+            verify::print_report(&shown);
+        }
+        CopyVerdict::Counts(counts) => print_counts(counts),
+        // The job has logged it.
+        CopyVerdict::Failed(_) => {}
+    }
+}
+
+fn print_counts(counts: &CountComparison) {
+    let mut text = format!(
+        "{}: the source has {}, and the target has {}",
+        output::cell(&json!(counts.outcome)),
+        count(counts.source_rows, "row"),
+        count(counts.target_rows, "row")
+    );
+    if counts.rows_before > 0 {
+        text += &format!(" ({} before the copy)", count(counts.rows_before, "row"));
+    }
+    if counts.is_merged {
+        text += "; rows with the same key overwrite each other";
+    }
+    output::line(text);
+}
+
+fn print_schema(schema: &SchemaReport) {
+    for line in remarks(&schema.left_out, &schema.changed) {
+        output::line(line);
+    }
+
+    let comparison = &schema.comparison;
+    for difference in &comparison.differences {
+        output::line(format!("schema difference: {difference}"));
+    }
+    output::line(match comparison.differences.len() as u64 {
+        0 => format!(
+            "schema equal: {}, {}, {}; keys, indexes and constraints: {}",
+            count(comparison.tables, "table"),
+            count(comparison.columns, "column"),
+            count(comparison.sequences, "sequence"),
+            comparison.constraints
+        ),
+        number => format!("schema different: {}", count(number, "difference")),
+    });
+}
+
+/// Prints a plan as a script, with what it leaves out as comments.
+pub(super) fn print_plan(format: CliOutputFormat, plan: &MigrationPlan) {
+    if format == CliOutputFormat::Json {
+        output::json(
+            &json!({"ddl": plan.script(), "left_out": plan.left_out, "changed": plan.changed}),
+        );
+        return;
+    }
+
+    output::line(plan.script().trim_end());
+    for line in remarks(&plan.left_out, &plan.changed) {
+        output::line(format!("-- {}", line.replace(['\n', '\r'], " ")));
+    }
+}
+
+fn remarks(left_out: &[ObjectRemark], changed: &[ObjectRemark]) -> Vec<String> {
+    let changed = changed.iter().map(|remark| format!("changed: {remark}"));
+    let left_out = left_out
+        .iter()
+        .map(|remark| format!("not migrated: {remark}"));
+    changed.chain(left_out).collect()
 }

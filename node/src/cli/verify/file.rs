@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use hermod_api::ErrorCode;
+use hermod_copy::verify_locally;
 use hermod_host::{
     bundle,
     config::NodeConfig,
@@ -12,7 +13,6 @@ use hermod_host::{
 use hermod_verify::{Verification, VerificationOptions};
 
 use super::display_progress;
-use crate::cli::copy::verify_locally;
 
 pub(super) fn run(
     config: &NodeConfig,

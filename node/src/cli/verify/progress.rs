@@ -1,9 +1,8 @@
 //! Shows the progress of a verification.
 
+use hermod_copy::VerificationObserver;
 use hermod_host::console::progress::{ProgressDisplay, ProgressUnit, TaskProgress, count, note};
 use hermod_verify::{TableOutcome, Verification};
-
-use crate::cli::copy::VerificationObserver;
 
 pub(in crate::cli) fn display_progress() -> VerificationObserver {
     let mut display = ProgressDisplay::new(false);
