@@ -1,6 +1,7 @@
 //! Logging to standard error, as text or JSON.
 
 mod engine_failure;
+mod moved_modules;
 mod queue;
 mod revoked_log;
 mod ring;
@@ -96,8 +97,9 @@ fn filter(text: &str) -> EnvFilter {
         .iter()
         .filter(|(library, _)| !text.contains(library));
     let directives: Vec<_> = unnamed
-        .map(|(_, directive)| *directive)
-        .chain([text])
+        .map(|(_, directive)| (*directive).to_owned())
+        .chain(moved_modules::directives(text))
+        .chain([text.to_owned()])
         .collect();
     let text = directives.join(",");
     EnvFilter::try_new(text).unwrap_or_else(|_| EnvFilter::new("info"))
