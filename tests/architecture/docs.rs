@@ -199,6 +199,9 @@ fn architecture_page_lists_every_top_level_directory() {
     let page = read(&root().join("docs/architecture.md"));
     for directory in [
         "node/",
+        "platform/",
+        "copy/",
+        "lib/host/",
         "src/",
         "api/",
         "storage/",
