@@ -111,7 +111,7 @@ sweep-%: ## Fault-injection sweep for kafka, nats, redis, rabbitmq, mqtt, elasti
 
 sweep-mysql: ## Fault-injection sweep for MySQL CDC
 	@scripts/servers test
-	$(SWEEP) -p hermod-connectors-mysql --lib -- source::tests::kills --nocapture
+	$(SWEEP) -p hermod-connectors-mysql --lib -- source::tests::kills --include-ignored --nocapture
 
 sweep-differential: ## Differential test of CDC for six database pairs, RUNS (100) seeds each; FIRST=n starts at a seed, SEED=n repeats one, PAIR=mysql_to_postgres selects one
 	@scripts/servers test
@@ -270,7 +270,7 @@ endif
 sweep-postgres: ## Fault-injection sweep for PostgreSQL CDC, RUNS (100) rounds; FIRST=n starts at a seed, SEED=n repeats one
 	@scripts/servers test
 	HERMOD_SWEEP_RUNS=$(if $(SEED),1,$(RUNS)) HERMOD_SWEEP_FIRST=$(or $(SEED),$(FIRST),1) \
-		$(CARGO) test --workspace --test main -- sweep_postgres --nocapture
+		$(CARGO) test --workspace --test main -- sweep_postgres --include-ignored --nocapture
 
 # No sanitizer: the crates under test have no `unsafe` of their own, so the targets look for panics and violated
 # invariants. (The binary has one such call, which configures its allocator.) New inputs go to `fuzz/found`, which is

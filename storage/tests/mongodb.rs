@@ -111,6 +111,7 @@ async fn transaction_of_a_dead_node_does_not_block_the_others() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long: repeats the scenario with another server"]
 async fn i1_acknowledged_writes_of_two_nodes_survive_the_loss_of_the_primary() {
     let mut members = MongodbTestServer::start_replica_set();
     let hosts: Vec<_> = members.iter().map(MongodbTestServer::address).collect();

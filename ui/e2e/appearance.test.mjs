@@ -21,7 +21,7 @@ const FIRST_LOAD_BYTES_MAX = 400_000;
 const LIST_VARIANT = /^\/(workflows|sinks|people|settings)\?/;
 
 /** The editor's and the live view's panels are the largest pages. `make test-long` checks all others. */
-const LARGEST_PAGES = /^\/$|\?(node|settings|journey)=|&open=/;
+const LARGEST_PAGES = /^\/$|\?(node=price|node=to-desk|journey=)/;
 
 const DATABASE = { host: "127.0.0.1", user: "shop", password: "secret", dbname: "shop" };
 const DATABASE_COPY = {

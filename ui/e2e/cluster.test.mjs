@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { apiRequest, auditPage, launchBrowser, logIn, newPage, openPage } from "./fixtures/browser.mjs";
+import { LONG } from "./fixtures/long.mjs";
 import { startCluster } from "./fixtures/cluster.mjs";
 import { startAcceptingService } from "./fixtures/mock-services.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
@@ -65,7 +66,7 @@ test("shows stale data while the page's own node is down, and recovers with it",
   await nodePage.context().close();
 });
 
-test("migrates a workflow to the cluster buffer and shows its group's replicas", async () => {
+test("migrates a workflow to the cluster buffer and shows its group's replicas", LONG, async () => {
   const service = await startAcceptingService();
   await apiRequest(page, "POST", "/api/workflows/import", {
     workflow: {

@@ -10,6 +10,7 @@ import {
   completeSetup,
   newPage,
 } from "./fixtures/browser.mjs";
+import { LONG } from "./fixtures/long.mjs";
 import { startAcceptingService } from "./fixtures/mock-services.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { startPostgres } from "./fixtures/postgres.mjs";
@@ -138,10 +139,11 @@ async function expectReplication(title, table, rows, url) {
   await expectRows([...copied, [table, "update", "Ulm"], [table, "delete", undefined]]);
 }
 
-test("replicates rows and changes to a file", () =>
-  expectReplication("Database → file", "parcels", () => messages(node, "data/database-to-files.ndjson")));
+test("replicates rows and changes to a file", LONG, () =>
+  expectReplication("Database → file", "parcels", () => messages(node, "data/database-to-files.ndjson")),
+);
 
-test("replicates rows and changes to an HTTP API", async () => {
+test("replicates rows and changes to an HTTP API", LONG, async () => {
   const received = [];
   const service = await startAcceptingService((body) => received.push(JSON.parse(body)));
   await expectReplication("Database → HTTP API", "letters", () => received, service.url);
@@ -261,7 +263,7 @@ test("compares a name-matched sink with the source table", async () => {
   assert.deepEqual(await auditPage(page), []);
 });
 
-test(`virtualizes and searches a list of ${MANY} tables`, async () => {
+test(`virtualizes and searches a list of ${MANY} tables`, LONG, async () => {
   const createTables = `DO $$ BEGIN FOR i IN 1..${MANY} LOOP EXECUTE format('CREATE TABLE t_%s (id int PRIMARY KEY)', i);
     IF i % 500 = 0 THEN COMMIT; END IF; END LOOP; END $$`;
   server.sql(createTables, "many");

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { apiRequest, launchBrowser, openPage, completeSetup, newPage } from "./fixtures/browser.mjs";
+import { LONG } from "./fixtures/long.mjs";
 import { bundle } from "./bench/large-graph.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
@@ -95,7 +96,7 @@ test("D20: a 500-step graph can be opened, searched and edited", async () => {
   assert.ok(document.edges.some((edge) => edge.source_id === "keep-0-0" && edge.target_id === "out-13"));
 });
 
-test("the picker for an off-screen step opens within the viewport", async () => {
+test("the picker for an off-screen step opens within the viewport", LONG, async () => {
   const first = page.locator('[data-id="keep-0-0"]');
   await first.focus();
   const { x, width } = await page.locator(".canvas").boundingBox();
@@ -115,39 +116,43 @@ test("the picker for an off-screen step opens within the viewport", async () => 
   await waitFor("the picker to be in the viewport", async () => (await picker.boundingBox()).x >= x);
 });
 
-test("D20: a zoomed-out graph mounts few steps, yet all are reachable by pointer, keyboard and box selection", async () => {
-  await openPage(page, "/workflows/big/edit");
-  await page.getByRole("button", { name: "Fit view" }).click();
-  await page.locator(".canvas[data-sketch]").waitFor();
-  const nodes = page.locator(".react-flow__node");
-  const { x, y, width, height } = await page.locator(".sketch path").last().boundingBox();
-  const canvas = await page.locator(".canvas").boundingBox();
-  assert.ok(x >= canvas.x && x + width <= canvas.x + canvas.width, "the whole graph is in view");
-  assert.ok((await nodes.count()) < 50);
+test(
+  "D20: a zoomed-out graph mounts few steps, yet all are reachable by pointer, keyboard and box selection",
+  LONG,
+  async () => {
+    await openPage(page, "/workflows/big/edit");
+    await page.getByRole("button", { name: "Fit view" }).click();
+    await page.locator(".canvas[data-sketch]").waitFor();
+    const nodes = page.locator(".react-flow__node");
+    const { x, y, width, height } = await page.locator(".sketch path").last().boundingBox();
+    const canvas = await page.locator(".canvas").boundingBox();
+    assert.ok(x >= canvas.x && x + width <= canvas.x + canvas.width, "the whole graph is in view");
+    assert.ok((await nodes.count()) < 50);
 
-  const middle = page.locator('[data-id^="keep-"][data-id$="-17"].react-flow__node').first();
-  assert.equal(await middle.count(), 0);
-  await page.mouse.move(x + width / 2, y + height / 2);
-  const id = await middle.getAttribute("data-id");
-  await page.locator(`[data-id="${id}"]`).click();
-  await waitForValue(() => page.getByLabel("Step name").inputValue(), id);
-  await page.keyboard.press("Escape");
-  await waitForFocus(page, `[data-id="${id}"]`);
-  for (let step = 0; step < 10; step += 1) await page.keyboard.press("ArrowRight");
-  const [far, next] = [id.replace(/17$/, "27"), id.replace(/17$/, "28")];
-  await waitForFocus(page, `[data-id="${far}"]`);
-  await page.keyboard.press("e");
-  await waitForFocus(page, `[data-id="${far}-${next}"]`);
+    const middle = page.locator('[data-id^="keep-"][data-id$="-17"].react-flow__node').first();
+    assert.equal(await middle.count(), 0);
+    await page.mouse.move(x + width / 2, y + height / 2);
+    const id = await middle.getAttribute("data-id");
+    await page.locator(`[data-id="${id}"]`).click();
+    await waitForValue(() => page.getByLabel("Step name").inputValue(), id);
+    await page.keyboard.press("Escape");
+    await waitForFocus(page, `[data-id="${id}"]`);
+    for (let step = 0; step < 10; step += 1) await page.keyboard.press("ArrowRight");
+    const [far, next] = [id.replace(/17$/, "27"), id.replace(/17$/, "28")];
+    await waitForFocus(page, `[data-id="${far}"]`);
+    await page.keyboard.press("e");
+    await waitForFocus(page, `[data-id="${far}-${next}"]`);
 
-  await page.getByRole("button", { name: "Fit view" }).click();
-  await page.keyboard.down("Shift");
-  await page.mouse.move(x - 10, y - 10);
-  await page.mouse.down();
-  await page.mouse.move(x + width + 10, y + height + 10, { steps: 5 });
-  await page.mouse.up();
-  await page.keyboard.up("Shift");
-  await page
-    .locator(".react-flow__node.selected")
-    .nth(bundle().workflow.nodes.length - 1)
-    .waitFor();
-});
+    await page.getByRole("button", { name: "Fit view" }).click();
+    await page.keyboard.down("Shift");
+    await page.mouse.move(x - 10, y - 10);
+    await page.mouse.down();
+    await page.mouse.move(x + width + 10, y + height + 10, { steps: 5 });
+    await page.mouse.up();
+    await page.keyboard.up("Shift");
+    await page
+      .locator(".react-flow__node.selected")
+      .nth(bundle().workflow.nodes.length - 1)
+      .waitFor();
+  },
+);

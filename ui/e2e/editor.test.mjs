@@ -11,6 +11,7 @@ import {
   completeSetup,
   newPage,
 } from "./fixtures/browser.mjs";
+import { LONG } from "./fixtures/long.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import {
   buildByKeyboard,
@@ -191,7 +192,7 @@ function countDetachedEdges() {
   return { drawn: offsets.length, detached: offsets.filter((offset) => offset > 20).length };
 }
 
-test("edges of a large graph attach to their steps at every zoom level", async () => {
+test("edges of a large graph attach to their steps at every zoom level", LONG, async () => {
   const ids = Array.from({ length: 120 }, (_, index) => `n${index}`);
   const [first, last] = [ids[0], ids.at(-1)];
   const config = { field: "index", operator: ">=", value: "0" };
@@ -258,27 +259,31 @@ test("autocompletes VRL and reports conflicting settings", async () => {
     .waitFor();
 });
 
-test("workflows built from scratch get their own paths and files, derived from their names", async () => {
-  const option = (name) => page.getByRole("option", { name }).first();
-  for (const [name, id] of [
-    ["Shop orders", "shop-orders"],
-    ["Shop clicks", "shop-clicks"],
-  ]) {
-    await openPage(page, "/workflows");
-    await button("Create workflow").click();
-    await page.getByRole("menuitem", { name: "From scratch" }).click();
-    await option(/^Webhook/).click();
-    await page.getByRole("button", { name: "Add after webhook" }).click();
-    await option(/^File/).click();
-    await page
-      .getByText(/data\/workflow-\d+\.ndjson/)
-      .first()
-      .waitFor();
-    await button("Publish").click();
-    await page.getByRole("dialog").getByLabel("Name").fill(name);
-    await button("Publish and start").click();
-    await page.waitForURL(`**/workflows/${id}/edit*`);
-    const { sources, sinks } = await apiRequest(page, "GET", `/api/workflows/${id}/export`);
-    assert.deepEqual([sources[0].config.path, sinks[0].config.filename], [id, `data/${id}.ndjson`]);
-  }
-});
+test(
+  "workflows built from scratch get their own paths and files, derived from their names",
+  LONG,
+  async () => {
+    const option = (name) => page.getByRole("option", { name }).first();
+    for (const [name, id] of [
+      ["Shop orders", "shop-orders"],
+      ["Shop clicks", "shop-clicks"],
+    ]) {
+      await openPage(page, "/workflows");
+      await button("Create workflow").click();
+      await page.getByRole("menuitem", { name: "From scratch" }).click();
+      await option(/^Webhook/).click();
+      await page.getByRole("button", { name: "Add after webhook" }).click();
+      await option(/^File/).click();
+      await page
+        .getByText(/data\/workflow-\d+\.ndjson/)
+        .first()
+        .waitFor();
+      await button("Publish").click();
+      await page.getByRole("dialog").getByLabel("Name").fill(name);
+      await button("Publish and start").click();
+      await page.waitForURL(`**/workflows/${id}/edit*`);
+      const { sources, sinks } = await apiRequest(page, "GET", `/api/workflows/${id}/export`);
+      assert.deepEqual([sources[0].config.path, sinks[0].config.filename], [id, `data/${id}.ndjson`]);
+    }
+  },
+);

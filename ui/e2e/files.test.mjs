@@ -14,6 +14,7 @@ import {
   newPage,
   openPage,
 } from "./fixtures/browser.mjs";
+import { LONG } from "./fixtures/long.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { startPostgres } from "./fixtures/postgres.mjs";
 import { waitForValue } from "./fixtures/wait.mjs";
@@ -81,7 +82,7 @@ test("a CSV file becomes a typed table in at most 8 interactions", async (t) => 
   assert.deepEqual(await auditPage(page), []);
 });
 
-test("so does a file with 30 columns, whose types are all in view", async () => {
+test("so does a file with 30 columns, whose types are all in view", LONG, async () => {
   const names = Array.from({ length: 30 }, (_, index) => `a_rather_long_column_name_${index}`);
   const values = names.map(
     (_, index) => [index + 2, `text ${index}`, "2026-01-31 10:00:00+01:00"][index % 3],
@@ -156,7 +157,7 @@ test("I3: that row is corrected and loaded after its workflow has completed", as
   await page.getByText("5,001 rows written to 1 table").waitFor();
 });
 
-test("a sheet of a workbook on the node is loaded through a saved connection", async () => {
+test("a sheet of a workbook on the node is loaded through a saved connection", LONG, async () => {
   await apiRequest(page, "POST", "/api/connections", {
     id: "warehouse",
     type: "postgres",
@@ -228,7 +229,7 @@ test("I10: uploads are limited by role, size and the access policy", async () =>
   assert.match(await (await preview(path)).text(), /access policy/);
 });
 
-test("a node without a worker says so instead of taking a file", async (t) => {
+test("a node without a worker says so instead of taking a file", LONG, async (t) => {
   const apiNode = await startNode({ mode: "api" });
   t.after(() => apiNode.stop());
   const tab = await newPage(browser, apiNode);

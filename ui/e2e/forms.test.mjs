@@ -12,6 +12,7 @@ import {
   newPage,
   openPage,
 } from "./fixtures/browser.mjs";
+import { LONG } from "./fixtures/long.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { startPostgres } from "./fixtures/postgres.mjs";
 import { waitFor } from "./fixtures/wait.mjs";
@@ -163,7 +164,7 @@ test("the access policy's refusal appears at the field, and says what is allowed
   await editor.context().close();
 });
 
-test("a node without a worker says so before anything is built", async (context) => {
+test("a node without a worker says so before anything is built", LONG, async (context) => {
   const alone = await startNode({ mode: "api" });
   context.after(() => alone.stop());
   const tab = await newPage(browser, alone);

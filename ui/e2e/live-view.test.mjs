@@ -10,6 +10,7 @@ import {
   completeSetup,
   newPage,
 } from "./fixtures/browser.mjs";
+import { LONG } from "./fixtures/long.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
 
@@ -117,18 +118,22 @@ test("a version's diff is one click from the timeline, and rollback takes two mo
   await page.getByText("Rolled back to v1").waitFor();
 });
 
-test("the live view passes axe in every theme and width; the narrow layout has a table and can stop the workflow", async () => {
-  for (const search of ["", "?edge=in-mark", "?node=away", "?view=table"]) {
-    await openPage(page, `/workflows/orders${search}`);
-    assert.deepEqual(await auditPage(page), [], search);
-  }
+test(
+  "the live view passes axe in every theme and width; the narrow layout has a table and can stop the workflow",
+  LONG,
+  async () => {
+    for (const search of ["", "?edge=in-mark", "?node=away", "?view=table"]) {
+      await openPage(page, `/workflows/orders${search}`);
+      assert.deepEqual(await auditPage(page), [], search);
+    }
 
-  await page.setViewportSize(MOBILE);
-  await page.getByRole("table", { name: "Steps" }).waitFor();
-  await page.getByRole("button", { name: "Stop orders" }).click();
-  await page.getByRole("dialog").getByRole("button", { name: "Stop" }).click();
-  await waitForStatus(page, "orders", (status) => status.state === "stopped");
-});
+    await page.setViewportSize(MOBILE);
+    await page.getByRole("table", { name: "Steps" }).waitFor();
+    await page.getByRole("button", { name: "Stop orders" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Stop" }).click();
+    await waitForStatus(page, "orders", (status) => status.state === "stopped");
+  },
+);
 
 test("reports a lost node and the age of the data", async () => {
   await openPage(page, "/workflows/orders");

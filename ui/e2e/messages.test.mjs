@@ -11,6 +11,7 @@ import {
   completeSetup,
   newPage,
 } from "./fixtures/browser.mjs";
+import { LONG } from "./fixtures/long.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
 
@@ -131,7 +132,7 @@ test("resends only the messages that match the text, and only once after a lost 
   assert.match(readFileSync(join(node.directory, "lines.ndjson"), "utf8"), /"Lima"}\n$/);
 });
 
-test("a resend continues without its page, and can be canceled", async () => {
+test("a resend continues without its page, and can be canceled", LONG, async () => {
   // The job queues a few megabytes at a time, and then waits for the paused sink.
   await postWebhook(node, "kept", Array(24).fill(JSON.stringify({ large: "x".repeat(1_000_000) })));
   await delivered(270);

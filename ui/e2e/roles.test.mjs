@@ -11,6 +11,7 @@ import {
   waitForIdle,
   newPage,
 } from "./fixtures/browser.mjs";
+import { LONG } from "./fixtures/long.mjs";
 import { startNode } from "./fixtures/node.mjs";
 
 /**
@@ -118,7 +119,7 @@ test("a forbidden page shows the required role", async () => {
   await page.context().close();
 });
 
-test("every navigation link leads to a page", async () => {
+test("every navigation link leads to a page", LONG, async () => {
   const links = admin.getByRole("navigation").getByRole("link");
   const found = await links.evaluateAll((all) => all.map((link) => link.getAttribute("href")));
   const missing = [];

@@ -9,6 +9,7 @@ import {
   newPage,
   openPage,
 } from "./fixtures/browser.mjs";
+import { LONG } from "./fixtures/long.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { startPostgres } from "./fixtures/postgres.mjs";
 import { countingUser } from "./journeys/counting-user.mjs";
@@ -116,8 +117,6 @@ test("I12: a copy that differs is never shown as healthy, even after a crash, un
   assert.equal(totals(), "10 20");
   await headline("diverged").waitFor({ state: "detached" });
 });
-
-const LONG = { skip: !process.env.HERMOD_TEST_LONG };
 
 test("a repair that restores a column counts its rows", LONG, async () => {
   server.sql("ALTER TABLE orders DROP total", "copy");

@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { apiRequest, launchBrowser, openPage, completeSetup, newPage } from "./fixtures/browser.mjs";
+import { LONG } from "./fixtures/long.mjs";
 import { listen, startRejectingService, startAcceptingService } from "./fixtures/mock-services.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
@@ -85,7 +86,7 @@ async function postMessages(title, id, url, bodies) {
   await postWebhook(node, id, bodies);
 }
 
-test("every template asks for all required connector settings", async () => {
+test("every template asks for all required connector settings", LONG, async () => {
   const { data: connectors } = await apiRequest(page, "GET", "/api/connectors");
   for (const title of ["Broker → database", "Webhook → broker", "Webhook → bucket", "Database → broker"]) {
     await openTemplate(title);
@@ -101,7 +102,7 @@ test("every template asks for all required connector settings", async () => {
   }
 });
 
-test("delivers webhook messages through a Redis stream into a table", async () => {
+test("delivers webhook messages through a Redis stream into a table", LONG, async () => {
   await openTemplate("Webhook → broker");
   await fillRedis("sinks");
   await start("webhook-to-broker");
@@ -118,7 +119,7 @@ test("delivers webhook messages through a Redis stream into a table", async () =
   assert.match(await readWhenWritten("broker-to-file"), /hello/);
 });
 
-test("loads records from an HTTP API into a table", async (t) => {
+test("loads records from an HTTP API into a table", LONG, async (t) => {
   const service = createServer((_, response) => {
     response.writeHead(200, { "Content-Type": "application/json" });
     response.end('{"orders": [{"number": 7, "item": "book"}]}');
@@ -143,7 +144,7 @@ test("loads webhook messages into a table", async () => {
   assert.equal(server.sql("SELECT note FROM webhook_to_database").trim(), "hello");
 });
 
-test("routes large orders to an HTTP API and small ones to a file", async (t) => {
+test("routes large orders to an HTTP API and small ones to a file", LONG, async (t) => {
   const received = [];
   const service = await startAcceptingService((body) => received.push(body));
   t.after(() => service.close());
@@ -152,21 +153,21 @@ test("routes large orders to an HTTP API and small ones to a file", async (t) =>
   assert.deepEqual([received, await readWhenWritten("routing-rest")], [['{"total":5000}'], '{"total":5}']);
 });
 
-test("falls back to a file while the HTTP API is unreachable", async () => {
+test("falls back to a file while the HTTP API is unreachable", LONG, async () => {
   const service = await startAcceptingService();
   service.close();
   await postMessages("Fallback sink", "with-fallback", service.url, ['{"total":5}']);
   assert.equal(await readWhenWritten("with-fallback-aside"), '{"total":5}');
 });
 
-test("copies rejected messages to a file, with the reason", async (t) => {
+test("copies rejected messages to a file, with the reason", LONG, async (t) => {
   const service = await startRejectingService();
   t.after(() => service.close());
   await postMessages("Dead-letter sink", "with-dead-letters", service.url, ['{"total":-5}']);
   assert.match(await readWhenWritten("with-dead-letters-letters"), /400 Bad Request/);
 });
 
-test("signs webhooks for two tenants", async (t) => {
+test("signs webhooks for two tenants", LONG, async (t) => {
   const received = [[], []];
   await openTemplate("Signed webhooks to tenants");
   for (const [index, slot] of ["sinks", "third"].entries()) {
@@ -182,7 +183,7 @@ test("signs webhooks for two tenants", async (t) => {
   assert.deepEqual(received, [['{"tenant":"first"}'], ['{"tenant":"second"}']]);
 });
 
-test("enriches messages through a POST request", async (t) => {
+test("enriches messages through a POST request", LONG, async (t) => {
   const service = await listen(createServer((request, response) => request.pipe(response)));
   t.after(() => service.close());
   await openTemplate("Enrich through a POST request");

@@ -11,6 +11,7 @@ import {
   completeSetup,
   newPage,
 } from "./fixtures/browser.mjs";
+import { LONG } from "./fixtures/long.mjs";
 import { waitForStatus } from "./fixtures/seed-data.mjs";
 import { startNode } from "./fixtures/node.mjs";
 
@@ -75,7 +76,7 @@ test("sends test messages to webhook, GraphQL and gRPC sources; a wrong key does
   await page.getByTestId("accepted").locator("[data-end=delivered]").waitFor();
 });
 
-test("shows a dedicated ingress address and delivers test messages to it", async (t) => {
+test("shows a dedicated ingress address and delivers test messages to it", LONG, async (t) => {
   const { node, sendPanel, send } = await startWithWorkflow(t, ["--ingress-listen=127.0.0.1:0"]);
   for (const id of ["hook", "graph"]) {
     await send(id);
@@ -86,7 +87,7 @@ test("shows a dedicated ingress address and delivers test messages to it", async
   assert.equal((await fetch(shown, { method: "POST", body: "{}" })).status, 200);
 });
 
-test("shows an error instead of guessing when the address is unavailable", async (t) => {
+test("shows an error instead of guessing when the address is unavailable", LONG, async (t) => {
   const { node, page, sendPanel } = await startWithWorkflow(t, []);
   const problem = { status: 500, detail: "the address is not known", code: "HMD-0001" };
   await page.route("**/api/sources/*/address", (route) => route.fulfill({ status: 500, json: problem }));

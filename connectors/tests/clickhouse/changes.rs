@@ -187,6 +187,7 @@ async fn i12_a_table_that_would_merge_different_rows_is_refused_by_name() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i12_a_ttl_never_brings_deleted_rows_back() {
     let table = SourceTable::new("*id:integer at:instant");
     let row = |id: u32| table.insert(&json!({"id": id, "at": "2090-01-01T00:00:00Z"}).to_string());

@@ -170,6 +170,7 @@ async fn i12_a_type_that_somebody_alters_is_noticed() {
 
 // The restart blocks this thread, so another must notice that the pooled connections are closed.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer order of requests"]
 async fn i3_rows_arrive_if_the_server_crashed_between_their_token_and_their_part() {
     let mut server = ClickHouseTestServer::start();
     let definitions = [

@@ -71,6 +71,7 @@ async fn i4_a_late_truncate_or_insert_leaves_an_appended_table_alone() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer order of requests"]
 async fn i4_a_late_insert_does_not_bring_rows_back_under_a_new_key() {
     let _guard = HELD_REQUESTS.lock().await;
     let target = Target::new(json!({}));
@@ -98,6 +99,7 @@ async fn i4_a_late_insert_does_not_bring_rows_back_under_a_new_key() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer order of requests"]
 async fn i5_nobody_writes_while_an_earlier_request_is_running() {
     let _guard = HELD_REQUESTS.lock().await;
     let target = Target::with_table(TRACEABLE);

@@ -78,6 +78,7 @@ async fn a_table_without_a_key_can_be_sorted() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn table_settings_survive_both_kinds_of_rebuild() {
     let settings = json!({
         "name": "t",

@@ -51,6 +51,7 @@ async fn i12_existing_rows_get_the_default_of_a_new_or_reused_column() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer order of requests"]
 async fn i12_an_interrupted_swap_of_names_is_applied_once() {
     let target = Target::new(json!({}));
     let table = SourceTable::new("*id:integer left:text right:text");
@@ -97,6 +98,7 @@ async fn i12_a_key_column_is_renamed_and_widened() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn a_new_snapshot_can_change_the_key_and_the_types() {
     let target = Target::new(json!({}));
     let mut writer = target.open().await;

@@ -139,6 +139,7 @@ async fn reads_partitions_added_while_running_and_after_a_crash() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn reads_added_partition_from_beginning() {
     let server = shared();
     server.create("k3", 1, &[]);
@@ -162,6 +163,7 @@ async fn reads_added_partition_from_beginning() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer order of requests"]
 async fn stale_member_does_not_overwrite_successor_commit() {
     let server = shared();
     server.create("k7", 1, &[]);
@@ -201,6 +203,7 @@ async fn stale_member_does_not_overwrite_successor_commit() {
 
 /// No confirmed record is dropped on close, skipped or reordered.
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn reads_confirmed_records_in_order_with_small_limits() {
     const COUNT: u64 = 3000;
     let server = shared();

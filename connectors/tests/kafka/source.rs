@@ -163,6 +163,7 @@ async fn source_kafka() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn shares_a_group_with_a_member_that_uses_an_eager_assignor() {
     let server = shared();
     for assignor in ["RangeAssignor", "RoundRobinAssignor"] {

@@ -29,6 +29,7 @@ async fn assert_exact(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i12_copy_follows_renames_out_and_drops() {
     let server = MongodbTestServer::shared();
     for scope in [json!({}), json!({"collection": null})] {

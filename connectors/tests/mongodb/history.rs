@@ -28,6 +28,7 @@ fn without(position: &Position, keys: &[&str]) -> Position {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i12_rebuilt_deployment_is_a_gap_and_a_restart_is_none() {
     let original = MongodbTestServer::shared();
     let shop = Shop::new();

@@ -312,6 +312,7 @@ async fn mirror_converges_despite_kills() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer order of requests"]
 async fn i12_abandoned_write_does_not_overwrite_a_later_change() {
     let server = killable_server().await;
     let collection = unique_name();

@@ -101,6 +101,7 @@ async fn counts_and_reports_messages_lost_to_retention() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn detects_recreated_stream_even_if_it_is_longer() {
     let server = RabbitMqTestBroker::shared().read().await;
     let client = AmqpTestClient::connect(&server).await;

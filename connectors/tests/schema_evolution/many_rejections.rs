@@ -24,6 +24,7 @@ fn has_notice(target: &mut Target<'_>, kind: TableNoticeKind) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "long: writes many rows"]
 async fn finding_rejected_rows_costs_work_in_proportion_to_the_batch() {
     let database = shared().database();
     let client = |sql: &str| database.sql(sql);

@@ -11,6 +11,7 @@ fn snapshot(table: &str, value: impl Fn(u64) -> Value) -> Vec<Message> {
 }
 
 #[tokio::test]
+#[ignore = "long: writes many rows"]
 async fn i13_odd_row_in_any_part_of_a_snapshot_affects_no_other() {
     let database = shared().database();
     let config = json!({"connection_string": database.url(), "sslmode": "disable"});

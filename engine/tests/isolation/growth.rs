@@ -12,6 +12,7 @@ use crate::kit::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: evaluates a large output"]
 async fn i9_batch_with_large_output_is_evaluated_in_chunks_and_delivered_once() {
     const COUNT: usize = 100;
     let dir = tempfile::tempdir().unwrap();

@@ -382,6 +382,7 @@ fn i12_mysql_to_clickhouse_is_equal_or_marked() {
 }
 
 #[test]
+#[ignore = "long: a fault sweep; the differential test covers kills"]
 fn i12_readers_of_a_postgres_copy_in_clickhouse_miss_no_row() {
     sweep_with(Dialect::Postgres, TargetKind::ClickHouse, live_readers::run);
 }

@@ -140,6 +140,7 @@ mod scripts {
     }
 
     #[test]
+    #[ignore = "long: a rarer case, with several restarts"]
     fn i13_slow_message_is_not_quarantined_after_repeated_kills() {
         let directory = directory();
         let mut node = NodeProcess::run(directory.path(), "w.json");

@@ -91,6 +91,7 @@ fn history_records_outage_and_kill_times_and_counts_every_message() {
 }
 
 #[test]
+#[ignore = "long: a rarer case"]
 fn missing_table_and_rejected_rows_each_have_their_own_cause() {
     let database = PostgresTestServer::shared().database();
     let directory = tempfile::tempdir().unwrap();

@@ -88,6 +88,7 @@ fn remote_buffer_outage_delays_response_without_data_loss() {
 /// The backlog spans several segments. The next owner starts with only the newest and fetches the
 /// others from the remote buffer during delivery.
 #[test]
+#[ignore = "long: a rarer case, with several restarts"]
 fn i1_node_without_local_data_delivers_long_backlog() {
     let server = NatsTestServer::start();
     let directory = directory_with(&document(&server));

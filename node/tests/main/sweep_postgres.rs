@@ -303,6 +303,7 @@ fn sweep(server: &mut PostgresTestServer, seed: u64, rounds: u64) {
 }
 
 #[test]
+#[ignore = "long: a fault sweep; the differential test covers kills"]
 fn target_converges_with_source_despite_faults() {
     let number = |name: &str| std::env::var(name).ok()?.parse::<u64>().ok();
     let runs = number("HERMOD_SWEEP_RUNS");

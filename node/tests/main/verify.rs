@@ -172,6 +172,7 @@ fn i12_every_planted_difference_is_found_and_repaired() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with several verifications"]
 fn i12_equal_copy_raises_no_alarm_under_load_or_while_its_sink_is_paused() {
     let (server, directory) = (start_items(2_000), tempfile::tempdir().unwrap());
     let sink = ("sqlite", json!({"path": "copy.db"}));
@@ -375,6 +376,7 @@ fn i12_scheduled_verification_marks_the_table_and_can_be_cancelled() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with several verifications"]
 fn workflow_file_with_a_polling_source_is_verified_while_it_runs_and_afterward() {
     let database = PostgresTestServer::shared().database();
     database.sql(
@@ -406,6 +408,7 @@ fn workflow_file_with_a_polling_source_is_verified_while_it_runs_and_afterward()
 }
 
 #[test]
+#[ignore = "long: repeats the scenario with another server"]
 fn i12_mongodb_copy_is_verified_repaired_and_snapshotted_again() {
     let server = MongodbTestServer::shared();
     let documents = (0..300).map(|n| match n % 3 {

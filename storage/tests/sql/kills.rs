@@ -148,6 +148,7 @@ async fn i1_acknowledged_writes_survive_postgres_kills() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long: repeats the scenario with another server"]
 async fn i1_acknowledged_writes_survive_mariadb_kills() {
     survives_kills::<MariaDbTestServer>().await;
 }

@@ -206,6 +206,7 @@ fn i1_nothing_is_acknowledged_without_a_majority() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i4_backlog_moves_with_a_draining_worker_and_a_stopping_node() {
     let mut scenario = ClusterScenario::with_buffer(&json!({"type": "cluster"}));
     scenario.service.unavailable.store(true, Ordering::SeqCst);
@@ -231,6 +232,7 @@ fn i4_backlog_moves_with_a_draining_worker_and_a_stopping_node() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i3_migration_keeps_backlog_and_dead_letters_in_both_directions() {
     let mut scenario = ClusterScenario::with_buffer(&json!({"type": "file"}));
     scenario.dead_letter_range(0..3);

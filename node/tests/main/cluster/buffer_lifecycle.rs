@@ -141,6 +141,7 @@ fn replacement_node_rejects_no_edit_and_is_ready_once_it_votes() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn node_does_not_stop_before_a_lagging_replica_has_caught_up() {
     let mut scenario = start();
     let owner = scenario.cluster.wait_for_owner();
@@ -161,6 +162,7 @@ fn node_does_not_stop_before_a_lagging_replica_has_caught_up() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn stopping_node_tells_a_balancer_to_drain_it() {
     let mut scenario = start();
     let mut node = scenario.cluster.nodes[0].take().unwrap();
@@ -200,6 +202,7 @@ fn removing_a_running_owner_hands_its_workflow_over_first() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i1_shrinking_to_one_node_keeps_the_backlog_while_the_removed_nodes_still_run() {
     let mut scenario = start();
     scenario.service.unavailable.store(true, Ordering::SeqCst);

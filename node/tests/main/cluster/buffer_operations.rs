@@ -109,6 +109,7 @@ fn wipe(cluster: &NodeProcessCluster, node: usize) {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i1_backup_of_a_follower_restores_the_backlog_for_a_transactional_sink_that_is_ahead() {
     let server = PostgresTestServer::start();
     server.psql("CREATE TABLE orders (id text PRIMARY KEY, data jsonb)");

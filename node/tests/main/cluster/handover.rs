@@ -86,6 +86,7 @@ fn i4_stopping_node_hands_over_at_once_and_delivers_its_backlog_first() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i4_failover_wait_delivers_nothing_until_the_crashed_owner_returns_or_is_given_up() {
     let (mut cluster, service) = start_with(&json!({"type": "file", "failover": "wait"}));
     let owner = cluster.wait_for_owner();

@@ -95,6 +95,7 @@ fn i4_requests_are_held_during_a_takeover_unless_their_client_disconnects() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn frozen_owner_fails_only_the_requests_that_it_was_sent() {
     let (cluster, service) = start_with(&json!({"type": "file"}));
     let owner = cluster.wait_for_owner();

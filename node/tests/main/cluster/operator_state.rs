@@ -162,6 +162,7 @@ fn aggregation_resumes_on_new_owner_with_replayable_source() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn workflow_waits_for_node_that_holds_its_operator_state() {
     let mut scenario =
         ClusterScenario::with_hourly_count(&json!({"buffer": {"type": "file"}}), None, &[]);

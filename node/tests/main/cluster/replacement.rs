@@ -13,6 +13,7 @@ use crate::{
 const STATUS: &str = "/api/workflows/orders/status";
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i1_workflow_created_during_a_replacement_survives_the_loss_of_its_owner() {
     let mut cluster = NodeProcessCluster::start();
     cluster.wait_for_workers();

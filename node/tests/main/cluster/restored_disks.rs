@@ -80,6 +80,7 @@ fn wait_for_conflict(scenario: &ClusterScenario, intact: usize) -> String {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i6_messages_that_a_restored_disk_cost_the_group_are_reported_and_delivered() {
     let mut scenario = ClusterScenario::with_buffer(&json!({"type": "cluster"}));
     scenario.alert_without_delay();

@@ -77,6 +77,7 @@ impl SnapshotDatabase {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i1_next_owner_loads_the_block_in_which_its_predecessor_was_killed() {
     let database = SnapshotDatabase::start();
     database.0.psql("INSERT INTO gate DEFAULT VALUES");

@@ -70,6 +70,7 @@ fn assert_straggler_hands_over(buffer: &Value) -> ClusterScenario {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i14_straggler_gives_up_its_group_and_a_stalled_workflow_fails_the_status() {
     let cluster = assert_straggler_hands_over(&Value::Null).cluster;
 

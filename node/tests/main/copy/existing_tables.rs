@@ -103,6 +103,7 @@ fn i12_copy_fails_if_keys_merge_in_postgres() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i12_mysql_key_that_ignores_case_only_in_the_target_is_reported() {
     let source = MariaDbTestServer::shared().database();
     let target = MariaDbTestServer::shared().database();

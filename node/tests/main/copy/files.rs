@@ -15,6 +15,7 @@ const SHOP: &str = "
 const ORDERS: &str = "{\"id\":1,\"item\":\"pen\"}\n{\"id\":2,\"item\":null}\n";
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i12_parquet_from_duckdb_keeps_its_values_and_types() {
     let directory = CopyDirectory::new();
     let sql = |sql| duckdb(directory.directory.path(), sql);

@@ -74,6 +74,7 @@ fn next_table_loads_while_an_index_is_built_and_the_copy_waits_for_it() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn index_whose_build_was_killed_is_built_when_the_copy_resumes() {
     let (source, target) = gated_sides();
     let sides = format!("{} {}", source.url(), target.url());
@@ -92,6 +93,7 @@ fn index_whose_build_was_killed_is_built_when_the_copy_resumes() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn interrupted_build_is_no_success_and_is_not_duplicated() {
     let (source, target) = gated_sides();
     let sides = format!("{} {}", source.url(), target.url());
@@ -139,6 +141,7 @@ fn i12_cutover_waits_for_indexes_before_it_advances_sequences() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn build_that_loses_its_connection_is_repeated_in_the_same_run() {
     let (source, target) = gated_sides();
     let directory = CopyDirectory::new();

@@ -8,6 +8,7 @@ use super::CopyDirectory;
 use crate::process::text;
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn created_key_has_the_column_order_of_every_source() {
     let table = "CREATE TABLE t (a int NOT NULL, b int NOT NULL, c int NOT NULL, PRIMARY KEY (c, a, b)); \
                  INSERT INTO t VALUES (1, 2, 3), (3, 2, 1)";

@@ -381,6 +381,7 @@ fn django_gets_the_types_that_it_uses_in_postgres() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn what_cannot_work_is_refused_before_any_change() {
     let source = PostgresTestServer::shared().database();
     source.sql(

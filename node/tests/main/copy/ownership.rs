@@ -158,6 +158,7 @@ fn table_that_is_filled_while_another_is_written_is_kept() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn refill_is_noticed_after_many_updates_of_other_rows() {
     let source = source();
     source.psql("INSERT INTO items (name) SELECT 'old' FROM generate_series(1, 199)");
@@ -191,6 +192,7 @@ fn refill_is_noticed_after_many_updates_of_other_rows() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i12_finished_table_is_checked_at_the_end_and_own_rows_may_be_altered_by_a_trigger() {
     let tables = "CREATE TABLE items (id int PRIMARY KEY, name text); CREATE TABLE notes (id int PRIMARY KEY)";
     let source = PostgresTestServer::shared().database();

@@ -49,6 +49,7 @@ fn copies_and_verifies_through_pools_of_one_connection() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i12_key_between_copied_tables_stops_an_ordinary_user_before_the_first_row() {
     const TABLES: &str = "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY, a int REFERENCES a)";
 

@@ -33,6 +33,7 @@ fn assert_workflow_runs(directory: &Path, arguments: &[&str]) {
 }
 
 #[test]
+#[ignore = "long: a rarer case"]
 fn restores_sqlite_file_to_original_path() {
     for conn in [
         "ROOT/data/meta.db",

@@ -141,6 +141,7 @@ fn every_default_rule_has_a_test() {
 }
 
 #[test]
+#[ignore = "long: an alert resolves after a minute"]
 fn workflow_rules_fire_and_resolve() {
     let directory = tempfile::tempdir().unwrap();
     let platform = TestPlatform::start(directory.path(), &[]);

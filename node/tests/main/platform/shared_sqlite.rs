@@ -48,6 +48,7 @@ fn api_node_forwards_pushed_message_to_worker() {
 }
 
 #[test]
+#[ignore = "long: waits for a timeout"]
 fn rejects_duplicate_worker_id_while_first_worker_is_alive() {
     let directory = tempfile::tempdir().unwrap();
     let node_dirs = ["one", "two"].map(|name| node_dir(directory.path(), name));
@@ -102,6 +103,7 @@ fn a_node_with_another_key_is_never_ready() {
 }
 
 #[test]
+#[ignore = "long: waits for a timeout"]
 fn i13_requests_for_an_owner_without_a_route_are_rejected_without_being_held() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("secret"), "the secret of the cluster").unwrap();

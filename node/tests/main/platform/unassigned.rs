@@ -34,6 +34,7 @@ fn wait_for_reason(platform: &TestPlatform, id: &str, fragment: &str) -> String 
 }
 
 #[test]
+#[ignore = "long: waits for a timeout"]
 fn unassigned_workflow_reports_reason_and_hint() {
     let directory = tempfile::tempdir().unwrap();
     let shard_args = ["--worker-id=0", "--total-workers=2", "--node-name=n1"];

@@ -238,6 +238,7 @@ fn workflow_keeps_running_and_warns_once_when_file_is_removed() {
 }
 
 #[test]
+#[ignore = "long: a rarer case"]
 fn nodes_with_separate_directories_do_not_revert_each_other() {
     let directory = tempfile::tempdir().unwrap();
     let key = "5".repeat(64);

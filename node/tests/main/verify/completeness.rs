@@ -20,6 +20,7 @@ fn each_table(report: &Value, field: &str) -> Value {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with several verifications"]
 fn i12_selected_table_that_is_not_captured_is_inconclusive() {
     let server = start_items(1);
     server.psql(

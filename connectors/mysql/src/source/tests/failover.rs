@@ -73,6 +73,7 @@ fn ids(ids: impl IntoIterator<Item = u32>) -> Vec<String> {
 }
 
 #[tokio::test]
+#[ignore = "long: starts a server of its own"]
 async fn resumes_on_replica_by_gtid() {
     let (primary, replica) = start_primary_and_replica();
     primary.sql(

@@ -292,6 +292,7 @@ async fn sweep(server: &mut SourceServer, seed: u64) -> BTreeMap<&'static str, u
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a fault sweep; the contract suite covers a restart"]
 async fn sink_matches_tables_after_any_interruption() {
     let mut server = SourceServer::start_with(&[]);
     server.sql("CREATE USER hermod; GRANT ALL ON *.* TO hermod");

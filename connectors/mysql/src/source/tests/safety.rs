@@ -19,6 +19,7 @@ use super::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts a server of its own"]
 async fn i11_snapshot_does_not_wait_for_open_transaction_on_mysql_8_4_and_mariadb() {
     let servers: [&dyn TestServer; 2] = [MySql::shared(), SourceServer::shared_mariadb()];
     for server in servers {
@@ -264,6 +265,7 @@ async fn i11_rejects_large_table_that_reading_would_lock() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts a server of its own"]
 async fn mysql_8_4_reports_missing_xa_privilege_and_waits_for_prepared_rows() {
     let server = MySql::start_with(&[]);
     server.run(

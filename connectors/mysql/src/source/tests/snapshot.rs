@@ -246,6 +246,7 @@ async fn check_keyless_snapshot(server: &dyn TestServer) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case, with a large snapshot"]
 async fn queued_table_is_snapshotted_with_its_current_schema() {
     let server = SourceServer::shared();
     for (change, row) in [
@@ -278,6 +279,7 @@ async fn queued_table_is_snapshotted_with_its_current_schema() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case, with a large snapshot"]
 async fn locked_table_is_snapshotted_after_unlock() {
     let server = SourceServer::start_with(&[]);
     server.run("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE a (id int PRIMARY KEY)");

@@ -84,6 +84,7 @@ async fn reads_owned_shared_and_unused_sequences() {
 }
 
 #[tokio::test]
+#[ignore = "long: starts a server of its own"]
 async fn postgresql_18_enables_failover_on_an_existing_slot() {
     let server = PostgresTestServer::start_version(18, &[("wal_level", "logical")]);
     let mut fixture = CdcFixture::new(

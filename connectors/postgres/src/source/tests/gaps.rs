@@ -97,6 +97,7 @@ fn copy_dir(from: &std::path::Path, to: &std::path::Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: starts a server of its own"]
 async fn promoted_standby_missing_read_changes_reports_gap_with_lsn() {
     let mut server = start();
     let (name, mut config) = {

@@ -208,6 +208,7 @@ async fn compare_with_server(server: &PostgresTestServer, is_selected: fn(&str) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: tries every combination"]
 async fn i11_rejects_exactly_the_tables_whose_writes_would_fail() {
     compare_with_server(&start(), |_| true).await;
 }

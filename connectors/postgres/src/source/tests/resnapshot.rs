@@ -236,6 +236,7 @@ async fn failed_resnapshot_read_is_reported_as_warning() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case, with a large snapshot"]
 async fn resnapshots_hundreds_of_tables_sequentially() {
     const TABLES: usize = 300;
     let mut fixture = CdcFixture::new(shared(), &["*"], "");

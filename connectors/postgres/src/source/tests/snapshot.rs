@@ -30,6 +30,7 @@ async fn snapshot_is_followed_by_all_changes_without_gap() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case, with a large snapshot"]
 async fn snapshot_progress_is_reported_until_it_ends() {
     let fixture = CdcFixture::new(
         shared(),
@@ -171,6 +172,7 @@ async fn interrupted_snapshot_resumes_and_matches_table() {
 
 /// A rewrite moves rows, and the snapshot tracks its progress by physical row location.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case, with a large snapshot"]
 async fn table_rewritten_between_snapshot_chunks_is_restarted() {
     for rewrite in ["VACUUM FULL", "CLUSTER", "ALTER TABLE"] {
         let fixture = CdcFixture::new(
@@ -202,6 +204,7 @@ async fn table_rewritten_between_snapshot_chunks_is_restarted() {
 /// After a rewrite, PostgreSQL shows the table as empty to transactions with an older snapshot, and
 /// streams no changes for its rows.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case, with a large snapshot"]
 async fn queued_table_that_is_rewritten_is_not_mistaken_for_empty() {
     for (rewrite, interruptions) in [
         ("ALTER TABLE u ALTER id TYPE int USING id + 0", 1),
@@ -390,6 +393,7 @@ async fn overlap_leaves_the_position_once_the_stream_is_past_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case, with a large snapshot"]
 async fn resnapshot_request_during_initial_snapshot_is_stored_with_next_position() {
     let fixture = CdcFixture::new(
         shared(),
