@@ -1,6 +1,6 @@
 //! Node configuration. Precedence: flag > environment > `hermod.toml` > `db_config.yaml` > default.
 //!
-//! [`key::KEYS`] is the single source of truth for configuration keys. Flags, environment variable
+//! `key::KEYS` is the single source of truth for configuration keys. Flags, environment variable
 //! names, file keys, defaults, help text and `hermod config` are all derived from it.
 
 mod constraints;

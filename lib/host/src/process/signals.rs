@@ -67,7 +67,7 @@ impl SignalListener {
         })
     }
 
-    /// Waits for the next signal. The first is returned after [`DUPLICATE_WINDOW`], so that any
+    /// Waits for the next signal. The first is returned after `DUPLICATE_WINDOW`, so that any
     /// later one is a new request.
     ///
     /// # Cancel safety
