@@ -99,9 +99,24 @@ pub(crate) struct ObjectSinkSettings {
     /// Directory for objects that are too large to buffer in memory.
     pub(crate) spool_dir: Option<PathBuf>,
     pub(crate) conditional_writes: bool,
+    /// The longest name between two slashes, if the store has such a limit.
+    pub(crate) segment_bytes_max: Option<usize>,
 }
 
 impl ObjectSinkSettings {
+    /// I13: a key that the store refuses would fail every flush, and not just its message.
+    pub(super) fn check_key(&self, key: &str) -> Result<(), String> {
+        check_name(key)?;
+
+        let longest = key.split('/').map(str::len).max().unwrap_or(0);
+        match self.segment_bytes_max {
+            Some(limit) if longest > limit => Err(format!(
+                "a name in the path has {longest} bytes, and the limit is {limit}"
+            )),
+            _ => Ok(()),
+        }
+    }
+
     /// Returns the default key suffix and content type for a format and compression.
     pub(crate) fn default_suffix_and_type(
         format: ObjectFormat,
@@ -138,7 +153,7 @@ pub(crate) fn check_prefix(prefix: &str, problems: &mut ConfigProblems) {
 }
 
 /// Validates an object key.
-pub(crate) fn check_name(name: &str) -> Result<(), String> {
+fn check_name(name: &str) -> Result<(), String> {
     if name.len() > MAX_KEY_BYTES {
         return Err(format!("the object key is too long ({} bytes)", name.len()));
     }

@@ -173,6 +173,7 @@ impl<S: ObjectService> ObjectSinkConfig<S> {
         let (suffix, content_type) =
             ObjectSinkSettings::default_suffix_and_type(self.format, self.compression);
         Ok(ObjectSinkSettings {
+            segment_bytes_max: None,
             prefix,
             suffix: self.suffix.clone().unwrap_or_else(|| suffix.to_owned()),
             content_type: self

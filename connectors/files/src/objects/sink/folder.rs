@@ -100,6 +100,8 @@ impl FolderSinkConfig {
             max_bytes: self.object_bytes,
             spool_dir: Some(self.directory.clone()),
             conditional_writes: true,
+            // Source: `NAME_MAX` in `linux/limits.h`.
+            segment_bytes_max: Some(255),
         })
     }
 }

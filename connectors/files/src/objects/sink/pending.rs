@@ -136,7 +136,7 @@ impl PendingObject {
         entry: &ObjectEntry,
         settings: &ObjectSinkSettings,
         existing: Option<ObjectContentMarker>,
-        memory_limit: usize,
+        memory_limit: Option<usize>,
     ) -> Self {
         Self {
             name,
@@ -160,8 +160,11 @@ impl PendingObject {
             length: 0,
             stored_up_to: None,
             text: BufWriter::with_capacity(
-                WRITE_BUFFER_BYTES,
-                spool(memory_limit, settings.spool_dir.as_deref()),
+                memory_limit.map_or(0, |_| WRITE_BUFFER_BYTES),
+                spool(
+                    memory_limit.unwrap_or(isize::MAX as usize),
+                    settings.spool_dir.as_deref(),
+                ),
             ),
         }
     }

@@ -10,7 +10,7 @@ use hermod_sdk::{Batch, BatchToken, Message, SinkContext, SinkOwnership, SinkRec
 use super::{
     config::{ObjectCompression, ObjectFormat, ObjectSinkSettings},
     encode::read_text,
-    window::{FlushWindowStep, ObjectFlushWindow},
+    window::{FlushWindowStep, MAX_PENDING_OBJECTS, ObjectFlushWindow},
 };
 use crate::objects::client::ObjectContentMarker;
 
@@ -32,6 +32,7 @@ fn window() -> ObjectFlushWindow {
         max_bytes: 1000,
         spool_dir: None,
         conditional_writes: true,
+        segment_bytes_max: Some(255),
     };
     let context = SinkContext {
         workflow: "w".into(),
@@ -176,16 +177,35 @@ fn partial_replay_of_existing_object_continues_to_its_end() {
 fn window_limits_number_of_objects() {
     let mut window = window();
     window.end_redelivery();
-    let tables: Vec<String> = (0..300).map(|n| format!("t{n}")).collect();
+    let tables: Vec<String> = (0..MAX_PENDING_OBJECTS + 44)
+        .map(|n| format!("t{n}"))
+        .collect();
     let tables: Vec<&str> = tables.iter().map(String::as_str).collect();
     assert!(matches!(
         window.push_batch(batch(0, &tables)).unwrap(),
         FlushWindowStep::Full
     ));
-    assert_eq!(close_window(&mut window).len(), 256);
+    assert_eq!(close_window(&mut window).len(), MAX_PENDING_OBJECTS);
     assert!(matches!(
         window.resume().unwrap(),
         FlushWindowStep::Buffered(_, _)
     ));
     assert_eq!(close_window(&mut window).len(), 44);
+}
+
+#[test]
+fn i13_name_that_is_too_long_fails_only_its_message() {
+    use hermod_sdk::{
+        RecordOutcome::{Rejected, Written},
+        SinkWriteResult,
+    };
+
+    let mut window = window();
+    window.end_redelivery();
+    let step = window.push_batch(batch(0, &[&"x".repeat(256), &"x".repeat(255)]));
+    let Ok(FlushWindowStep::Buffered(SinkWriteResult::Each(outcomes), _)) = step else {
+        panic!("no message was rejected");
+    };
+    assert!(matches!(outcomes[..], [Rejected { .. }, Written]));
+    assert_eq!(close_window(&mut window).len(), 1);
 }

@@ -9,13 +9,15 @@ use hermod_sdk::{
 };
 
 use super::{
-    config::{ObjectSinkSettings, check_name},
+    config::ObjectSinkSettings,
     pending::{FinishedObject, ObjectEntry, PartialObjectContent, PendingObject},
 };
 use crate::objects::client::ObjectContentMarker;
 
 /// Maximum number of objects buffered at a time (I9).
-const MAX_PENDING_OBJECTS: usize = 256;
+pub(super) const MAX_PENDING_OBJECTS: usize = 16_384;
+/// The same if they can spill, because each then needs a file and a share of the memory.
+const MAX_SPILLING_OBJECTS: usize = 256;
 /// Total memory for buffered objects. Anything beyond it spills to disk (I9).
 const MEMORY_BYTES: usize = 64 << 20;
 
@@ -146,7 +148,7 @@ impl ObjectFlushWindow {
                 ObjectPlacement::Rejected(reason) => progress.outcomes.rejected(reason),
                 ObjectPlacement::NeedsObject(prefix, entry) => {
                     progress.encoded = Some((prefix.clone(), entry.clone()));
-                    if self.objects.len() >= MAX_PENDING_OBJECTS {
+                    if self.objects.len() >= self.objects_max() {
                         self.progress = Some(progress);
                         return Ok(FlushWindowStep::Full);
                     }
@@ -203,7 +205,8 @@ impl ObjectFlushWindow {
             template.render_path(&TemplateMessageContext::new(message, time_field))?
         };
         if template.fixed().is_none() {
-            check_name(&self.object_name(&prefix, record.seq))?;
+            let key = self.object_name(&prefix, record.seq) + &self.settings.suffix;
+            self.settings.check_key(&key)?;
         }
 
         let entry = match self.settings.format {
@@ -257,6 +260,19 @@ impl ObjectFlushWindow {
         }
     }
 
+    /// A flush comes at about `max_bytes`, however many objects share them.
+    fn may_spill(&self) -> bool {
+        self.settings.max_bytes > MEMORY_BYTES
+    }
+
+    fn objects_max(&self) -> usize {
+        if self.may_spill() {
+            MAX_SPILLING_OBJECTS
+        } else {
+            MAX_PENDING_OBJECTS
+        }
+    }
+
     fn start_object(
         &mut self,
         prefix: Text,
@@ -265,13 +281,9 @@ impl ObjectFlushWindow {
         entry: &ObjectEntry,
         existing: Option<ObjectContentMarker>,
     ) {
-        let memory_limit = if self.settings.max_bytes <= MEMORY_BYTES {
-            // A flush comes at about `max_bytes`, so the objects together stay close to the memory
-            // limit and never need to spill.
-            isize::MAX as usize
-        } else {
-            MEMORY_BYTES / MAX_PENDING_OBJECTS
-        };
+        let memory_limit = self
+            .may_spill()
+            .then_some(MEMORY_BYTES / MAX_SPILLING_OBJECTS);
         let object = PendingObject::new(
             prefix.clone(),
             name,
