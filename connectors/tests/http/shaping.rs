@@ -9,6 +9,10 @@ use serde_json::{Value, json};
 
 /// Writes one batch, and returns the outcome of each message.
 async fn write(config: &Value, messages: &[Message]) -> Vec<RecordOutcome> {
+    write_to(&mut *open(config).await, messages).await
+}
+
+async fn open(config: &Value) -> Box<dyn hermod_sdk::Sink> {
     let factory = hermod_connectors::sink("http")
         .unwrap()
         .configure(config)
@@ -20,6 +24,10 @@ async fn write(config: &Value, messages: &[Message]) -> Vec<RecordOutcome> {
         epoch: 1,
         tenure: SinkOwnership::Owner,
     };
+    factory.open(context).await.unwrap()
+}
+
+async fn write_to(sink: &mut dyn hermod_sdk::Sink, messages: &[Message]) -> Vec<RecordOutcome> {
     let records = messages
         .iter()
         .cloned()
@@ -36,7 +44,6 @@ async fn write(config: &Value, messages: &[Message]) -> Vec<RecordOutcome> {
         },
     };
 
-    let mut sink = factory.open(context).await.unwrap();
     match sink.write(&batch).await.unwrap() {
         SinkWriteResult::All => vec![RecordOutcome::Written; messages.len()],
         SinkWriteResult::Each(outcomes) => outcomes,
@@ -273,5 +280,24 @@ fn method_has_one_value_in_the_options_of_a_program() {
         let written = serde_json::to_string(&options).unwrap();
         assert!(serde_json::from_str::<HttpOptions>(&written).is_ok());
         assert!(written.contains(&format!(r#""method":"{method}""#)));
+    }
+}
+
+#[tokio::test]
+async fn i3_delete_is_not_delivered_while_the_service_finds_nothing() {
+    let server = MockHttpServer::start_with(|request| {
+        MockHttpAction::status(if request.target == "/9" { 200 } else { 404 })
+    });
+    let config = json!({"url": server.url("/{payload.id}"), "method": "PUT", "on_delete": {}});
+    let mut sink = open(&config).await;
+
+    for (id, is_delivered) in [(1, true), (1, true), (2, true), (3, false), (9, true)] {
+        write_to(&mut *sink, &[event(&json!({"id": id}))]).await;
+        let outcomes = write_to(&mut *sink, &[delete(7)]).await;
+        assert_eq!(
+            outcomes == [RecordOutcome::Written],
+            is_delivered,
+            "after {id}"
+        );
     }
 }

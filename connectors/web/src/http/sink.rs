@@ -10,7 +10,7 @@
 //! ([`result`](super::response::result)).
 //!
 //! If the URL comes from the message ([`shape`]), 404, 410 and 414 reject only that message, and a
-//! `DELETE` of what is already gone has succeeded.
+//! `DELETE` of what is already gone has succeeded, unless the service seems to find nothing at all.
 //!
 //! Every request carries an `Idempotency-Key`, which by default is the message ID or, for a batch, a hash of
 //! all its IDs. A service that supports these keys processes a retried request only once.
@@ -213,11 +213,8 @@ impl HttpSink {
         }
 
         let response = self.send(head, body).await?;
-        let is_already_gone = head.method == Method::DELETE
-            && head.has_own_url
-            && matches!(response.status, StatusCode::NOT_FOUND | StatusCode::GONE);
-        if is_already_gone {
-            return Ok(SinkWriteResult::All);
+        if let Some(result) = self.judge_delete(head, response.status, message) {
+            return Ok(result);
         }
 
         match self.parse_outcomes(head, &response, traits, &[message]) {
@@ -231,6 +228,28 @@ impl HttpSink {
             }
             other => other,
         }
+    }
+
+    /// Returns the result of a `DELETE` whose resource was not found.
+    fn judge_delete(
+        &self,
+        head: &RequestHead,
+        status: StatusCode,
+        message: &Message,
+    ) -> Option<SinkWriteResult> {
+        if head.method != Method::DELETE || !is_missing(head, status) {
+            return None;
+        }
+
+        // I3: a gateway answers in this way while the service behind it is away.
+        if self.history.finds_nothing() {
+            return Some(rejection(format!(
+                "{} got {status}, as other requests did, so the resource may still exist",
+                describe(head)
+            )));
+        }
+        tracing::info!(message_id = %message.id, "{} got {status}, and counts as delivered", describe(head));
+        Some(SinkWriteResult::All)
     }
 
     async fn write_batch(
@@ -293,9 +312,14 @@ impl HttpSink {
     ) -> Result<HttpResponseSummary, ConnectorError> {
         let key = body.idempotency_key;
         let response = self.exchange(head, body).await;
-        if response.is_err() {
+        match &response {
             // The server abandons a request some time after the client does, if at all.
-            self.history.record_unanswered(key, 2 * self.timeout);
+            Err(_) => self.history.record_unanswered(key, 2 * self.timeout),
+            Ok(response) if response.status.is_success() => self.history.record_found(),
+            Ok(response) if head.method != Method::DELETE && is_missing(head, response.status) => {
+                self.history.record_missing(head.url.as_str());
+            }
+            Ok(_) => {}
         }
         response
     }
@@ -385,6 +409,11 @@ impl HttpSink {
         secrets.add_headers(&head.headers);
         secrets
     }
+}
+
+/// Returns whether the service does not have the resource that a message names.
+fn is_missing(head: &RequestHead, status: StatusCode) -> bool {
+    head.has_own_url && matches!(status, StatusCode::NOT_FOUND | StatusCode::GONE)
 }
 
 fn rejection(reason: String) -> SinkWriteResult {

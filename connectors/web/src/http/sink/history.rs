@@ -11,6 +11,9 @@ use hermod_sdk::fingerprint;
 /// The most idempotency keys that are remembered of each kind (I9).
 const KEYS_MAX: usize = 16_384;
 
+/// Once writes to this many URLs in a row are not found, the service may be away.
+const MISSING_URLS_SUSPICIOUS: usize = 3;
+
 /// Shared by a sink's writers, because any of them may retry a request.
 #[derive(Default)]
 pub(super) struct RequestHistory(Mutex<RememberedKeys>);
@@ -21,6 +24,8 @@ struct RememberedKeys {
     unanswered: HashMap<u64, Instant>,
     /// The messages that were rejected since the last success.
     rejected: HashSet<u64>,
+    /// The URLs that writes have not found since the last 2xx.
+    missing: HashSet<u64>,
 }
 
 impl RequestHistory {
@@ -57,6 +62,21 @@ impl RequestHistory {
 
     pub(super) fn record_success(&self) {
         self.lock().rejected.clear();
+    }
+
+    pub(super) fn finds_nothing(&self) -> bool {
+        self.lock().missing.len() >= MISSING_URLS_SUSPICIOUS
+    }
+
+    pub(super) fn record_missing(&self, url: &str) {
+        let mut keys = self.lock();
+        if keys.missing.len() < MISSING_URLS_SUSPICIOUS {
+            keys.missing.insert(fingerprint(url.as_bytes()));
+        }
+    }
+
+    pub(super) fn record_found(&self) {
+        self.lock().missing.clear();
     }
 
     fn lock(&self) -> MutexGuard<'_, RememberedKeys> {
