@@ -79,6 +79,12 @@ pub(crate) trait StatefulOperator: Send + Sync {
         let _ = (message, cx);
     }
 
+    /// Expires one entry that is overdue by the wall clock, although the backlog has not reached
+    /// its time. Returns whether there was one. Called only at the limit of the state (I9).
+    fn expire_overdue(&self, _: &mut OperatorContext<'_>) -> bool {
+        false
+    }
+
     /// Called after all messages derived from one input message have been processed.
     fn end_input_message(&self, cx: &mut OperatorContext<'_>) {
         let _ = cx;

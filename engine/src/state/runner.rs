@@ -65,6 +65,7 @@ struct OperatorRunnerInner {
     /// Set if its timer task has panicked.
     timer_panic: watch::Sender<Option<CaughtPanic>>,
     early_windows_warning: Once,
+    early_expiry_warning: Once,
 }
 
 /// Runtime state of an open operator.
@@ -112,6 +113,7 @@ impl OperatorRunner {
             state: StdMutex::default(),
             timer_panic: watch::Sender::new(None),
             early_windows_warning: Once::new(),
+            early_expiry_warning: Once::new(),
         })))
     }
 

@@ -108,6 +108,12 @@ impl<'a> OperatorSimulator<'a> {
         std::mem::take(&mut self.out)
     }
 
+    #[cfg(test)]
+    pub(crate) fn expire_overdue(&mut self) -> bool {
+        let logic = self.operator.logic.clone();
+        self.with_context(|cx| logic.expire_overdue(cx))
+    }
+
     /// Signals the end of input, advances time to the far future, and returns the output.
     pub(crate) fn finish(&mut self) -> Vec<Message> {
         let logic = self.operator.logic.clone();

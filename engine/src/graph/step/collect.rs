@@ -376,6 +376,12 @@ impl StatefulOperator for CollectOperator {
         expiry::observe(message.ingest_time_ms, cx);
     }
 
+    fn expire_overdue(&self, cx: &mut OperatorContext<'_>) -> bool {
+        expiry::first_overdue(cx)
+            .inspect(|group| self.emit_expired(group, cx))
+            .is_some()
+    }
+
     fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
         let expired = expiry::first_expired(cx);
         if let Some(group) = &expired {

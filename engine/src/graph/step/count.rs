@@ -150,6 +150,10 @@ impl StatefulOperator for CountOperator {
         expiry::observe(message.ingest_time_ms, cx);
     }
 
+    fn expire_overdue(&self, cx: &mut OperatorContext<'_>) -> bool {
+        expiry::remove_overdue(cx)
+    }
+
     fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
         expiry::remove_expired(cx)
     }

@@ -120,6 +120,10 @@ impl StatefulOperator for DeduplicateOperator {
         expiry::observe(message.ingest_time_ms, cx);
     }
 
+    fn expire_overdue(&self, cx: &mut OperatorContext<'_>) -> bool {
+        expiry::remove_overdue(cx)
+    }
+
     fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
         expiry::remove_expired(cx)
     }
@@ -161,6 +165,26 @@ mod tests {
             branches.push(out[0].resume_point().unwrap().branch.to_string());
         }
         assert_eq!(branches, ["", "duplicate", "", "", "duplicate"]);
+    }
+
+    #[test]
+    fn i9_only_overdue_keys_expire_ahead_of_the_backlog() {
+        let fixture = OperatorFixture::new("deduplicate", &json!({"within": "1m"}), &[]);
+        let mut simulator = fixture.start(70_000);
+        simulator.process(order("overdue", 1, 0)).unwrap();
+        simulator.process(order("recent", 1, 20_000)).unwrap();
+        assert!(
+            simulator
+                .process(order("overdue", 1, 21_000))
+                .unwrap()
+                .is_empty()
+        );
+
+        assert!(simulator.expire_overdue());
+        assert!(!simulator.expire_overdue());
+        let passed =
+            ["overdue", "recent"].map(|id| simulator.process(order(id, 1, 22_000)).unwrap().len());
+        assert_eq!(passed, [1, 0]);
     }
 
     #[test]

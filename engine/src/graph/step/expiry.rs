@@ -61,6 +61,20 @@ pub(super) fn first_expired(cx: &OperatorContext<'_>) -> Option<Vec<u8>> {
         Some(_) => cx.now_ms(),
         None => newest(cx),
     };
+    first_due(now, cx)
+}
+
+/// Returns the name of the first entry that is overdue by the wall clock, if any.
+pub(super) fn first_overdue(cx: &OperatorContext<'_>) -> Option<Vec<u8>> {
+    first_due(cx.now_ms(), cx)
+}
+
+/// Removes that entry, and returns whether there was one.
+pub(super) fn remove_overdue(cx: &mut OperatorContext<'_>) -> bool {
+    first_overdue(cx).inspect(|name| remove(name, cx)).is_some()
+}
+
+fn first_due(now: i64, cx: &OperatorContext<'_>) -> Option<Vec<u8>> {
     let (expires_at, name) = parse_due_key(cx.first_of(DUE)?.0);
     (expires_at <= now).then(|| name.to_vec())
 }

@@ -5,7 +5,7 @@ use hermod_sdk::{Batch, ConnectorError, ErrorKind, SinkRecord, Text, TransformEr
 use super::{OperatorRunnerInner, OperatorRuntimeState, WRITE_BYTES};
 use crate::{
     dead_letter::{self, DeadLetterOrigin},
-    graph::operator::OperatorTiming,
+    graph::operator::{OperatorContext, OperatorTiming},
     primitives::panics,
 };
 
@@ -107,6 +107,7 @@ impl OperatorRunnerInner {
             self.with_context(state, timing, |cx| logic.observe(&record.message, cx));
         }
         self.advance_time(state).await?;
+        self.drain(state, |cx| self.expire_at_limit(cx)).await?;
         if state.store.bytes() <= STATE_BYTES_MAX {
             return Ok(());
         }
@@ -117,6 +118,24 @@ impl OperatorRunnerInner {
             STATE_BYTES_MAX >> 20
         );
         Err(ConnectorError::new(ErrorKind::Unavailable, message))
+    }
+
+    /// I9: the backlog's time cannot advance at the limit, so the wall clock frees just enough.
+    fn expire_at_limit(&self, cx: &mut OperatorContext<'_>) -> bool {
+        let operator = &self.setup.operator;
+        if cx.store.bytes() <= STATE_BYTES_MAX || !operator.logic.expire_overdue(cx) {
+            return false;
+        }
+
+        self.early_expiry_warning.call_once(|| {
+            tracing::warn!(
+                workflow = %self.setup.workflow, node = %operator.step_id,
+                "the state exceeds {} MiB, so overdue keys expire although the backlog may have \
+                 more messages for them; use shorter time spans or fewer groups",
+                STATE_BYTES_MAX >> 20
+            );
+        });
+        true
     }
 
     /// Processes one message, failing it if the pending write would exceed the budget.
