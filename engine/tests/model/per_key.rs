@@ -321,3 +321,63 @@ fn i1_sender_waits_only_for_its_own_messages() {
     });
     assert_eq!(accepted, [1]);
 }
+
+#[test]
+fn i14_keys_that_were_failing_before_an_outage_outlast_it() {
+    let service = KeyedService::new(RequestUnit::Message, 20);
+    let mut scenario = KeyedScenario::new(&service, 400, 4);
+    scenario.plan.graph.nodes[1]
+        .config
+        .insert("dead_letter_after".to_owned(), 20_000.into());
+    service.fail(|numbers| [5, 10, 15].contains(&numbers[0]).then_some(Interrupted));
+
+    let accepted = scenario.run(async |workflow| {
+        until(workflow, || service.state().accepted.len() == 340).await;
+        sleep(Duration::from_secs(30)).await;
+        service.fail(|_| None);
+        scenario.completion(workflow).await;
+    });
+    assert_eq!(accepted.len(), 400);
+}
+
+#[test]
+fn i9_failing_keys_expire_once_the_source_has_ended() {
+    let service = KeyedService::new(RequestUnit::Message, 20);
+    let mut scenario = KeyedScenario::new(&service, 400, 4);
+    scenario.plan.source = pull_source(&scenario.source.clone().finite());
+    scenario.plan.graph.nodes[1]
+        .config
+        .insert("dead_letter_after".to_owned(), 20_000.into());
+    service.fail(|numbers| [5, 10, 15].contains(&numbers[0]).then_some(Answered));
+
+    let accepted = scenario.run(async |workflow| {
+        until(workflow, || workflow.state() == WorkflowRunState::Completed).await;
+    });
+    assert_eq!(accepted.len(), 397);
+}
+
+#[test]
+fn i9_one_refused_message_yields_to_a_barrier() {
+    for (refused, expected) in [(0..1, vec![1, 2, 3]), (0..4, vec![])] {
+        let mut messages = ["0", "1", "2", "3"].map(|id| Message::new(id, r#"{"team":1}"#));
+        messages[2].payload = hermod_sdk::Payload::absent();
+        let service = KeyedService::new(RequestUnit::Message, 4);
+        let mut scenario = KeyedScenario::new(&service, 0, 4);
+        scenario.plan.source = pull_source(&MemorySource::new(messages));
+        let config = &mut scenario.plan.graph.nodes[1].config;
+        config.insert("shard_key".to_owned(), "team".into());
+        config.insert("dead_letter_after".to_owned(), 500.into());
+        service.fail(move |numbers| refused.contains(&numbers[0]).then_some(Answered));
+
+        let accepted = scenario.run(async |workflow| {
+            until(workflow, || workflow.status().dead_letters == Some(1)).await;
+            until(workflow, || {
+                service.state().accepted.len() == expected.len()
+            })
+            .await;
+            sleep(Duration::from_secs(5)).await;
+            assert_eq!(workflow.status().dead_letters, Some(1));
+        });
+        assert_eq!(accepted, expected);
+    }
+}
