@@ -40,7 +40,7 @@ mod tables;
 mod unconfirmed;
 mod writer;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use hermod_sdk::{ConnectorError, ErrorPolicy, SinkContext, SinkHost, SourceFactory, Text};
 use tokio::time::Instant;
@@ -48,12 +48,12 @@ use tokio::time::Instant;
 use crate::{
     buffer::{
         WorkflowBuffer,
+        ownership::PositionReplica,
         progress::{DeliveryProgress, ProgressMark},
         table_store::TableStore,
     },
     dead_letter::{DeadLetterQueue, coordinator::ReplayCoordinator, crash_guard::CrashWatch},
-    observe::fault::Fault,
-    observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
+    observe::{fault::Fault, metrics::EngineMetrics, status::WorkflowStatusReporter},
     plan::{DeliveryPlan, SinkPlan},
     primitives::{backoff::Backoff, stop::StopReason},
 };
@@ -69,6 +69,8 @@ pub(crate) use flow::FlowControl;
 pub use reauthenticating::OBJECT_SINK_KIND;
 pub(crate) use shutdown::SinkShutdown;
 
+const LEASE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
 /// Everything a sink writer needs besides its feed.
 pub(crate) struct DeliverySetup {
     pub(crate) index: usize,
@@ -77,6 +79,7 @@ pub(crate) struct DeliverySetup {
     pub(crate) plan: SinkPlan,
     pub(crate) context: SinkContext,
     pub(crate) host: SinkHost,
+    pub(crate) replica: Option<Arc<dyn PositionReplica>>,
     /// ID of the workflow's source.
     pub(crate) source: Text,
     pub(crate) progress: Arc<DeliveryProgress>,
@@ -108,6 +111,7 @@ pub(crate) struct SinkDelivery {
     id: Text,
     plan: DeliveryPlan,
     target: SinkTarget,
+    replica: Option<Arc<dyn PositionReplica>>,
     reporter: Arc<SinkReporter>,
     dead_letters: SinkDeadLetters,
     positions: SinkPositions,
@@ -142,6 +146,7 @@ impl SinkDelivery {
                 ignores_table_events: setup.ignores_table_events,
             },
             positions: SinkPositions::new(setup.position_comparer),
+            replica: setup.replica,
             flow: setup.flow,
             rate_limiter,
             progress: setup.progress,
@@ -152,6 +157,17 @@ impl SinkDelivery {
 
     fn backoff(&self) -> Backoff {
         Backoff::new(self.plan.retry.interval(), self.plan.retry.interval_max())
+    }
+
+    /// I5: waits while the lease is overdue. It is then either renewed, or the workflow is aborted.
+    async fn await_lease(&self) {
+        while self
+            .replica
+            .as_ref()
+            .is_some_and(|replica| !replica.is_lease_valid())
+        {
+            tokio::time::sleep(LEASE_POLL_INTERVAL).await;
+        }
     }
 
     /// Advances the cursor past messages that are written or durably dead-lettered (I3).

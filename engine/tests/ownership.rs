@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -34,6 +34,8 @@ pub(crate) struct MemoryCheckpointStore {
     tables: Arc<Mutex<Option<Bytes>>>,
     is_down: Arc<AtomicBool>,
     is_fenced: Arc<AtomicBool>,
+    is_overdue: Arc<AtomicBool>,
+    lease_checks: Arc<AtomicUsize>,
 }
 
 #[async_trait]
@@ -48,6 +50,11 @@ impl PositionReplica for MemoryCheckpointStore {
         operator_state: &Bytes,
     ) -> Result<(), OwnerFenced> {
         self.put(position, Some(operator_state)).await
+    }
+
+    fn is_lease_valid(&self) -> bool {
+        self.lease_checks.fetch_add(1, Ordering::SeqCst);
+        !self.is_overdue.load(Ordering::SeqCst)
     }
 
     fn remembered(&self) -> Option<Bytes> {
@@ -412,4 +419,27 @@ async fn i1_retry_is_stored_again_after_its_fenced_backlog_is_discarded() {
     let ingress = workflow.ingress().unwrap();
     ingress.submit(numbered_messages(1)).await.unwrap();
     assert_eq!(workflow.status().next, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i5_no_write_starts_while_the_lease_is_overdue() {
+    let (_dir, log) = temp_log();
+    let source = MemorySource::new(numbered_messages(5));
+    let sink = MemorySink::new();
+    let store = MemoryCheckpointStore::default();
+    store.is_overdue.store(true, Ordering::SeqCst);
+
+    let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
+    let _workflow = engine(Some(&log))
+        .start_owned(plan, store.ownership(100, 100))
+        .await
+        .unwrap();
+    wait_until("the writer waits", || {
+        store.lease_checks.load(Ordering::SeqCst) > 2
+    })
+    .await;
+    assert_eq!(sink.count(), 0);
+
+    store.is_overdue.store(false, Ordering::SeqCst);
+    wait_until("all are delivered", || sink.count() == 5).await;
 }

@@ -107,6 +107,12 @@ pub trait PositionReplica: Send + Sync + 'static {
         false
     }
 
+    /// Returns whether the lease still holds by this node's clock. Each write to a sink waits for
+    /// that, because a process that was frozen wakes up before it learns of its successor (I5).
+    fn is_lease_valid(&self) -> bool {
+        true
+    }
+
     /// Returns once previous owners have delivered the messages that must precede those in the
     /// buffer `stream` (I4). Until then, the workflow ingests but writes to no sink.
     async fn wait_for_previous_owners(&self, stream: &str) {

@@ -40,6 +40,7 @@ impl SinkDelivery {
             return batcher.expand_block();
         }
 
+        self.await_lease().await;
         let started = Instant::now();
         let mut stream = BufferedBlockStream::new(self, batcher, window);
         let batch = stream.add(first);

@@ -84,6 +84,7 @@ impl SinkDelivery {
         is_isolated: bool,
     ) -> Result<SinkWriteResult, ConnectorError> {
         let Some(watch) = self.crash_watch_for(&batch.records) else {
+            self.await_lease().await;
             return sink.write(batch).await;
         };
         let key = self.batch_key(watch, &batch.records);
@@ -93,6 +94,7 @@ impl SinkDelivery {
             CrashEvidence::none(key)
         };
         let attempt = watch.attempt(prior).await;
+        self.await_lease().await;
         attempt.execute_async(sink.write(batch)).await
     }
 }

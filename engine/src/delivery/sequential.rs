@@ -131,6 +131,7 @@ impl SinkDelivery {
         sink: &mut dyn Sink,
         unconfirmed: &mut UnconfirmedWrites,
     ) -> Result<bool, StopReason> {
+        self.await_lease().await;
         let started = Instant::now();
         let flushed = sink.flush().await;
         self.reporter.count_duplicates(sink, &[]);

@@ -34,8 +34,8 @@ use tokio_util::sync::CancellationToken;
 use super::options::EngineOptions;
 use crate::{
     buffer::{
-        WorkflowBuffer, checkpoint::Checkpointer, progress::DeliveryProgress,
-        table_store::TableStore,
+        WorkflowBuffer, checkpoint::Checkpointer, ownership::PositionReplica,
+        progress::DeliveryProgress, table_store::TableStore,
     },
     dead_letter::{
         DeadLetterQueue,
@@ -53,8 +53,8 @@ use crate::{
         alignment::SourceAlignment, idempotency::IdempotencyStore, ingress::Ingress,
         position_tracker::IngestPositionTracker, source_mailbox::SourceMailbox, source_reader,
     },
-    observe::fault::Fault,
     observe::{
+        fault::Fault,
         operators::OperatorStatuses,
         run_series::RunSeries,
         status::{WorkflowRunState, WorkflowStatusReporter},
@@ -78,6 +78,8 @@ pub(crate) struct PipelineShared {
     /// The workflow ID, or the scope of the orphaned buffer being drained.
     pub(crate) scope: Text,
     pub(crate) epoch: u64,
+    /// Set if the workflow runs under a lease.
+    replica: Option<Arc<dyn PositionReplica>>,
     pub(crate) buffer: WorkflowBuffer,
     /// Sequence numbers of the next message and the next dead letter at the start of the run.
     pub(crate) start_seqs: (u64, u64),

@@ -247,6 +247,13 @@ impl LeaseKeeper {
             .is_some_and(|held| (held.first_epoch..=held.epoch).contains(&epoch))
     }
 
+    /// Like [`covers`](Self::covers), but false as soon as the lease is overdue.
+    pub(crate) fn covers_now(&self, name: &str, epoch: u64) -> bool {
+        self.lock().get(name).is_some_and(|held| {
+            (held.first_epoch..=held.epoch).contains(&epoch) && self.is_valid(held.requested_at)
+        })
+    }
+
     /// Returns the number of leases held, and whether all were renewed in time. An abandoned lease
     /// counts as not renewed.
     pub(crate) fn state(&self) -> (usize, bool) {

@@ -11,7 +11,6 @@ use crate::{
         WorkflowBuffer,
         checkpoint::{CheckpointSetup, Checkpointer},
         outcomes::OutcomeLedger,
-        ownership::PositionReplica,
         progress::DeliveryProgress,
     },
     dead_letter::{
@@ -77,6 +76,7 @@ impl Pipeline {
             taps: Arc::default(),
             scope: takeover.scope,
             epoch: takeover.epoch,
+            replica: takeover.replica,
             buffer,
             progress,
             status,
@@ -93,9 +93,9 @@ impl Pipeline {
             public_plan: plan.public_view(),
             plan,
         };
-        let replica = takeover.replica;
+
         let has_reader = source.is_some();
-        let checkpoint = checkpointer(&shared, log.clone(), replica, position.clone(), has_reader);
+        let checkpoint = checkpointer(&shared, log.clone(), position.clone(), has_reader);
         let crash_registration = resources.crash_guard.as_ref().map(CrashGuard::register);
         let compute = resources.compute;
         let registration = crash_registration.as_ref();
@@ -127,7 +127,7 @@ impl Pipeline {
 fn checkpointer(
     shared: &PipelineShared,
     log: Option<DataLog>,
-    replica: Option<Arc<dyn PositionReplica>>,
+
     start_position: Option<hermod_sdk::Position>,
     has_reader: bool,
 ) -> Checkpointer {
@@ -141,7 +141,7 @@ fn checkpointer(
         buffer: shared.buffer.clone(),
         position_key: stores_position.then(|| keys::position(&plan.id, &plan.source.id)),
         progress: &shared.progress,
-        replica,
+        replica: shared.replica.clone(),
         supports_savepoints: savepoint::are_supported(plan),
         start_position,
     })

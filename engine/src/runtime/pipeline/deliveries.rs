@@ -163,6 +163,7 @@ impl Pipeline {
                 },
             },
             plan: sink,
+            replica: self.shared.replica.clone(),
             host: self.host.clone(),
             source: plan.source.id.clone(),
             progress: progress.clone(),

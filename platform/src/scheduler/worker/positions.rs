@@ -208,6 +208,12 @@ impl PositionReplica for StoreReplica {
         stored_tables::save(&self.context, &self.workflow, self.epoch, status).await
     }
 
+    fn is_lease_valid(&self) -> bool {
+        self.context
+            .leases
+            .covers_now(&workflow_lease_name(&self.workflow), self.epoch)
+    }
+
     fn has_source_ended(&self) -> bool {
         self.has_source_ended
     }
