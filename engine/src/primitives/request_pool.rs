@@ -141,11 +141,6 @@ impl RequestPool {
         self.health.is_down()
     }
 
-    /// Returns whether there is an outage, or only failing keys have been tried for a while.
-    pub(crate) fn may_be_down(&self) -> bool {
-        self.health.may_be_down()
-    }
-
     /// Returns how many requests have succeeded.
     pub(crate) fn successes(&self) -> u64 {
         self.health.successes()
@@ -224,7 +219,8 @@ impl RequestPool {
             FailureClass::Throttled if is_own_limit => {}
             FailureClass::Throttled => self.throttle(key, failure.retry_after, started, now),
             FailureClass::Unreachable => self.health.record_failure(None, now),
-            _ if history.is_to_blame() => self.health.record_suspicion(Some(key), now),
+            // The message is to blame, which says nothing about the destination.
+            _ if history.is_to_blame() => {}
             FailureClass::TimedOut => {
                 self.limit.shrink(started, now);
                 self.health.record_failure(Some(key), now);

@@ -108,16 +108,6 @@ impl KeyedQueues {
         !self.held.is_empty()
     }
 
-    /// Returns whether a barrier waits for nothing but this record's key.
-    pub(super) fn is_last_before_barrier(&self, ticket: &RecordTicket) -> bool {
-        self.queues.len() == 1
-            && ![KEYLESS, BARRIERS].contains(&ticket.key)
-            && self
-                .held
-                .front()
-                .is_some_and(|next| next.ticket.key == BARRIERS)
-    }
-
     /// Returns the records of a key that are not in a request.
     pub(super) fn waiting(&self, key: u64) -> Option<&VecDeque<QueuedRecord>> {
         self.queues.get(&key).map(|queue| &queue.waiting)

@@ -58,10 +58,6 @@ pub(super) struct KeyScheduler {
     /// Whether the latest failure had no response.
     is_silent: bool,
     probes_oldest: bool,
-    /// Whether further records can be read.
-    expects_more: bool,
-    /// The number of successes when a message last gave way to a barrier.
-    yielded_after: Option<u64>,
 }
 
 impl KeyScheduler {
@@ -78,16 +74,13 @@ impl KeyScheduler {
             trial_keys: 0,
             is_silent: false,
             probes_oldest: true,
-            expects_more: true,
-            yielded_after: None,
         }
     }
 
     /// Returns what to do now. A batch waits for more records only if the caller expects some.
     pub(super) fn next(&mut self, expects_more: bool, now: Instant) -> SchedulerStep {
-        self.expects_more = expects_more;
         let retry_at = self.next_retry_at();
-        let first_at = self.next_first_at();
+        let first_at = self.next_first_at(expects_more);
         let is_first_due = first_at.is_some_and(|due| due <= now);
 
         // I13: messages that hang must leave slots for the others.
@@ -163,7 +156,7 @@ impl KeyScheduler {
         Some(start?.max(*due))
     }
 
-    fn next_first_at(&self) -> Option<Instant> {
+    fn next_first_at(&self, expects_more: bool) -> Option<Instant> {
         let is_idle = self.retries.is_empty() && self.pool.in_flight() == 0;
         let tries_all = self.gives_up_in_outage() && !self.is_silent;
         let start = if is_idle || tries_all {
@@ -174,7 +167,7 @@ impl KeyScheduler {
         let oldest = self.queues.ready().next()?;
 
         let batch = &self.options.plan.batch;
-        if batch.wait_ms == 0 || !self.expects_more || self.has_full_request() {
+        if batch.wait_ms == 0 || !expects_more || self.has_full_request() {
             return Some(start);
         }
         Some(start.max(oldest.ticket.arrived + Duration::from_millis(batch.wait_ms)))

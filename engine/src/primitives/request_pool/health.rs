@@ -2,7 +2,6 @@
 //!
 //! A failure between other requests' successes counts against its message. No connection, or
 //! failures of several keys with no success between them, is an outage. Only probes are sent then.
-//! If those keys were already failing, the outage is only suspected: their time stops, and nothing else.
 
 use std::time::Duration;
 
@@ -69,35 +68,11 @@ pub(super) struct DestinationHealth {
     is_serial: bool,
     probe_backoff: Backoff,
     successes: u64,
-    /// Without the failures for which a message is to blame.
-    unexplained_failures: FailureStreak,
-    all_failures: FailureStreak,
-    /// Set during an outage, also a suspected one.
-    suspected_since: Option<Instant>,
+    consecutive_failures: u32,
+    failed_keys: Vec<u64>,
     outage: Option<DestinationOutage>,
     /// The total length of the outages that have ended.
     downtime: Duration,
-}
-
-/// Failures with no success or rejection between them.
-#[derive(Debug, Default)]
-struct FailureStreak {
-    count: u32,
-    keys: Vec<u64>,
-}
-
-impl FailureStreak {
-    /// Adds a failure, and returns whether the streak now looks like an outage.
-    fn add(&mut self, key: Option<u64>) -> bool {
-        self.count = self.count.saturating_add(1);
-        if let Some(key) = key
-            && self.keys.len() < OUTAGE_KEYS
-            && !self.keys.contains(&key)
-        {
-            self.keys.push(key);
-        }
-        self.count >= OUTAGE_FAILURES && (key.is_none() || self.keys.len() >= OUTAGE_KEYS)
-    }
 }
 
 #[derive(Debug)]
@@ -117,9 +92,8 @@ impl DestinationHealth {
                 options.pause_max.min(PROBE_INTERVAL_MAX),
             ),
             successes: 0,
-            unexplained_failures: FailureStreak::default(),
-            all_failures: FailureStreak::default(),
-            suspected_since: None,
+            consecutive_failures: 0,
+            failed_keys: Vec::new(),
             outage: None,
             downtime: Duration::ZERO,
         }
@@ -159,9 +133,8 @@ impl DestinationHealth {
     pub(super) fn record_success(&mut self, now: Instant) {
         self.successes += 1;
         self.end_streak();
-        self.outage = None;
-        if let Some(since) = self.suspected_since.take() {
-            self.downtime += now - since;
+        if let Some(outage) = self.outage.take() {
+            self.downtime += now - outage.since;
         }
     }
 
@@ -170,26 +143,21 @@ impl DestinationHealth {
         self.probe_now(now);
     }
 
-    /// Counts a failure toward a suspected outage only.
-    pub(super) fn record_suspicion(&mut self, key: Option<u64>, now: Instant) {
-        if self.all_failures.add(key) {
-            self.suspected_since.get_or_insert(now);
-        }
-    }
-
-    pub(super) fn may_be_down(&self) -> bool {
-        self.suspected_since.is_some()
-    }
-
     /// Counts a failure toward an outage. It has no key if no message can be its cause.
     pub(super) fn record_failure(&mut self, key: Option<u64>, now: Instant) {
         if self.is_down() {
             return;
         }
 
-        let key = key.filter(|_| !self.is_serial);
-        self.record_suspicion(key, now);
-        if self.unexplained_failures.add(key) {
+        self.consecutive_failures = self.consecutive_failures.saturating_add(1);
+        if let Some(key) = key
+            && !self.failed_keys.contains(&key)
+        {
+            self.failed_keys.push(key);
+        }
+
+        let is_general = key.is_none() || self.is_serial || self.failed_keys.len() >= OUTAGE_KEYS;
+        if is_general && self.consecutive_failures >= OUTAGE_FAILURES {
             let mut backoff = self.probe_backoff;
             let due = now + backoff.next_delay();
             self.outage = Some(DestinationOutage {
@@ -216,9 +184,7 @@ impl DestinationHealth {
         }
 
         if have_others_succeeded {
-            history
-                .first_blamed
-                .get_or_insert((self.suspected_since.unwrap_or(now), self.downtime));
+            history.first_blamed.get_or_insert((now, self.downtime));
         }
         // The blame stays when other requests cease, because the message itself may have stopped them.
         history.blamed_for = history
@@ -227,7 +193,7 @@ impl DestinationHealth {
     }
 
     fn end_streak(&mut self) {
-        self.unexplained_failures = FailureStreak::default();
-        self.all_failures = FailureStreak::default();
+        self.consecutive_failures = 0;
+        self.failed_keys.clear();
     }
 }

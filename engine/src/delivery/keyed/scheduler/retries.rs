@@ -107,7 +107,15 @@ impl KeyScheduler {
         let is_only_slow = failure.class == FailureClass::Throttled
             && request.history.failures_among_successes() > among_successes;
         request.failures = request.failures.saturating_add(u32::from(!is_only_slow));
-        request.record_failure(failure.class, now);
+        request.is_uncertain |= matches!(
+            failure.class,
+            FailureClass::TimedOut | FailureClass::Uncertain
+        );
+        request.refusals = if failure.class == FailureClass::Refused {
+            request.refusals.saturating_add(1)
+        } else {
+            0
+        };
 
         let is_exhausted = self.gives_up_in_outage()
             && request.failures > self.options.plan.retry.outage_retries();
@@ -127,36 +135,13 @@ impl KeyScheduler {
             self.abandon(request, false, |error| {
                 format!("kept failing for `dead_letter_after`: {error}")
             });
-        } else if self.must_yield_to_barrier(&request, now) {
-            self.yielded_after = Some(self.pool.successes());
-            self.abandon(request, false, |error| {
-                format!("held up a barrier for `dead_letter_after`: {error}")
-            });
         } else {
             self.release_trial_key(&mut request, now);
             self.retry_or_evict(request, due, now);
         }
     }
 
-    /// I9: no other request can show that the service works while a barrier waits for this one.
-    fn must_yield_to_barrier(&self, request: &KeyedRequest, now: Instant) -> bool {
-        let is_overdue = request
-            .refused_since
-            .zip(self.options.dead_letter_after)
-            .is_some_and(|(since, limit)| now - since >= limit);
-        is_overdue
-            && request.records.len() == 1
-            && self.yielded_after != Some(self.pool.successes())
-            && !self.pool.is_down()
-            && self.queues.is_last_before_barrier(&request.first())
-    }
-
     fn is_expired(&self, request: &KeyedRequest) -> bool {
-        // I9: only a new message can settle the suspicion, so it counts only while one can come.
-        if self.pool.may_be_down() && self.expects_more {
-            return false;
-        }
-
         // Weaker evidence is enough if this request alone has paused reading, so that no more can come.
         let blocks_all =
             self.queues.is_holding() && self.retries.is_empty() && self.pool.in_flight() == 0;
