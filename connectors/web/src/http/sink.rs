@@ -242,7 +242,7 @@ impl HttpSink {
         }
 
         // I3: a gateway answers in this way while the service behind it is away.
-        if self.history.finds_nothing() {
+        if status == StatusCode::NOT_FOUND && self.history.finds_nothing() {
             return Some(rejection(format!(
                 "{} got {status}, as other requests did, so the resource may still exist",
                 describe(head)

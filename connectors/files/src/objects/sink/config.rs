@@ -76,6 +76,9 @@ pub enum ObjectCompression {
 /// Maximum length of an object key. Source: Amazon S3 User Guide, "Naming Amazon S3 objects".
 const MAX_KEY_BYTES: usize = 1024;
 
+/// A file is first written as `.NAME.partial`.
+const PARTIAL_AFFIX_BYTES: usize = "..partial".len();
+
 /// Resolved settings for encoding and naming objects.
 #[derive(Clone, Debug)]
 pub(crate) struct ObjectSinkSettings {
@@ -108,10 +111,14 @@ impl ObjectSinkSettings {
     pub(super) fn check_key(&self, key: &str) -> Result<(), String> {
         check_name(key)?;
 
-        let longest = key.split('/').map(str::len).max().unwrap_or(0);
+        let file_name = key.rsplit('/').next().unwrap_or(key);
+        let longest = key
+            .split('/')
+            .map(str::len)
+            .fold(file_name.len() + PARTIAL_AFFIX_BYTES, usize::max);
         match self.segment_bytes_max {
             Some(limit) if longest > limit => Err(format!(
-                "a name in the path has {longest} bytes, and the limit is {limit}"
+                "a name in the path needs {longest} bytes, and the limit is {limit}"
             )),
             _ => Ok(()),
         }

@@ -15,7 +15,7 @@ use super::{
 use crate::objects::client::ObjectContentMarker;
 
 /// Maximum number of objects buffered at a time (I9).
-pub(super) const MAX_PENDING_OBJECTS: usize = 16_384;
+pub(super) const MAX_PENDING_OBJECTS: usize = 4_096;
 /// The same if they can spill, because each then needs a file and a share of the memory.
 const MAX_SPILLING_OBJECTS: usize = 256;
 /// Total memory for buffered objects. Anything beyond it spills to disk (I9).

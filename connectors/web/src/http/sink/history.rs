@@ -14,6 +14,9 @@ const KEYS_MAX: usize = 16_384;
 /// Once writes to this many URLs in a row are not found, the service may be away.
 const MISSING_URLS_SUSPICIOUS: usize = 3;
 
+/// The suspicion ends by itself, or a replay of deletes whose resources are gone could never succeed.
+const SUSPICION_PERIOD: Duration = Duration::from_mins(10);
+
 /// Shared by a sink's writers, because any of them may retry a request.
 #[derive(Default)]
 pub(super) struct RequestHistory(Mutex<RememberedKeys>);
@@ -26,6 +29,7 @@ struct RememberedKeys {
     rejected: HashSet<u64>,
     /// The URLs that writes have not found since the last 2xx.
     missing: HashSet<u64>,
+    missed_at: Option<Instant>,
 }
 
 impl RequestHistory {
@@ -65,11 +69,16 @@ impl RequestHistory {
     }
 
     pub(super) fn finds_nothing(&self) -> bool {
-        self.lock().missing.len() >= MISSING_URLS_SUSPICIOUS
+        let keys = self.lock();
+        keys.missing.len() >= MISSING_URLS_SUSPICIOUS
+            && keys
+                .missed_at
+                .is_some_and(|time| time.elapsed() < SUSPICION_PERIOD)
     }
 
     pub(super) fn record_missing(&self, url: &str) {
         let mut keys = self.lock();
+        keys.missed_at = Some(Instant::now());
         if keys.missing.len() < MISSING_URLS_SUSPICIOUS {
             keys.missing.insert(fingerprint(url.as_bytes()));
         }
