@@ -101,6 +101,21 @@ const PACKAGE_RULES: &[PackageRule] = &[
         ],
     },
     PackageRule {
+        package: "hermod-copy",
+        directory: "copy",
+        allowed_dependencies: &[
+            "hermod-api",
+            "hermod-connectors",
+            "hermod-engine",
+            "hermod-host",
+            "hermod-migration",
+            "hermod-sdk",
+            "hermod-storage",
+            "hermod-verify",
+            "hermod-wal",
+        ],
+    },
+    PackageRule {
         package: "hermod-host",
         directory: "lib/host",
         allowed_dependencies: &[
@@ -112,21 +127,6 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-sdk",
             "hermod-storage",
             "hermod-testkit",
-            "hermod-verify",
-            "hermod-wal",
-        ],
-    },
-    PackageRule {
-        package: "hermod-copy",
-        directory: "copy",
-        allowed_dependencies: &[
-            "hermod-api",
-            "hermod-connectors",
-            "hermod-engine",
-            "hermod-host",
-            "hermod-migration",
-            "hermod-sdk",
-            "hermod-storage",
             "hermod-verify",
             "hermod-wal",
         ],

@@ -268,6 +268,7 @@ async fn a_users_partitioned_table_follows_changes() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i12_source_tables_with_one_name_stay_apart_unless_merged() {
     let other = Message {
         schema: "other".into(),

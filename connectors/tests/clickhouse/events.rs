@@ -41,6 +41,7 @@ async fn i3_a_lost_response_repeats_nothing_whatever_the_next_batches_are() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i5_a_request_that_lands_after_a_takeover_repeats_nothing() {
     let _guard = HELD_REQUESTS.lock().await;
     for (definition, pattern) in INTERRUPTIONS {

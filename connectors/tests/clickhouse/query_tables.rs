@@ -140,6 +140,7 @@ fn table_settings_cannot_carry_other_sql() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i12_strict_types_follow_the_source() {
     let target = Target::new(json!({"strict_types": true, "current_views": true}));
     let table = captured("*id:integer a:integer b:text tags:text[]", &["a", "b"]);

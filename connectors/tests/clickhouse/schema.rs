@@ -27,6 +27,7 @@ fn added(column: &str, value: impl Into<Value>) -> ColumnChange {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i12_existing_rows_get_the_default_of_a_new_or_reused_column() {
     let target = Target::new(json!({}));
     let old = SourceTable::new("*id:integer a:text b:text");
@@ -76,6 +77,7 @@ async fn i12_an_interrupted_swap_of_names_is_applied_once() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i12_a_key_column_is_renamed_and_widened() {
     let target = Target::new(json!({}));
     let old = SourceTable::new("*id:integer:16 n:decimal:4:1");

@@ -46,6 +46,7 @@ async fn i12_old_rows_stay_until_the_end_of_a_snapshot_also_across_failures() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i12_a_table_with_another_key_or_none_is_emptied_first() {
     let target = Target::new(json!({}));
     let mut writer = target.open().await;

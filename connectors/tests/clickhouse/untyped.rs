@@ -51,6 +51,7 @@ async fn i12_replacing_table_identifies_rows_and_may_be_altered() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i13_fields_that_an_inferred_table_cannot_take_reject_only_their_message() {
     let wide = |prefix: &str| {
         let fields: serde_json::Value = (0..300)

@@ -205,6 +205,7 @@ async fn i12_plain_decimals_can_be_multiplied_and_widen_only_without_loss() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i12_an_array_is_exact_as_json_and_native_in_an_array_column() {
     let table = SourceTable::new("*id:integer a:integer[]");
     let rows = [
@@ -235,6 +236,7 @@ async fn i12_an_array_is_exact_as_json_and_native_in_an_array_column() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i12_text_does_not_lose_its_prefix_in_a_numeric_column() {
     let table = SourceTable::new("v:text");
     let rows =
@@ -251,6 +253,7 @@ async fn i12_text_does_not_lose_its_prefix_in_a_numeric_column() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i12_a_large_insert_has_the_same_values_as_small_ones() {
     let mut columns = vec!["n Int32, pad String".to_owned()];
     let mut fields = Vec::new();

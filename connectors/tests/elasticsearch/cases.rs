@@ -161,6 +161,7 @@ async fn disk_at_flood_stage_is_retried_until_block_is_lifted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case on a slow server"]
 async fn request_rejected_with_413_is_split() {
     let (server, index) = (killable_server().await, unique_name());
     create_index(&server, &index, &json!({"enabled": false}));

@@ -68,6 +68,7 @@ async fn sink_kafka() {
 }
 
 #[tokio::test]
+#[ignore = "long: the test of NATS covers the remote buffer"]
 async fn topic_works_as_remote_buffer() {
     let mut server = killable_server().await;
     let factory = factory(&config(&server, "buffers", json!({})));

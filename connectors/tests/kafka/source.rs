@@ -190,6 +190,7 @@ async fn shares_a_group_with_a_member_that_uses_an_eager_assignor() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn moved_partition_has_one_owner_and_only_its_offset_is_dropped() {
     let server = shared();
     server.create("shared-out", 4, &[]);

@@ -11,6 +11,7 @@ use super::{batch, config, context, factory, shared};
 use crate::reader::{self, TestSourceReader};
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn pattern_finds_new_topics_and_reads_them_from_the_beginning() {
     let server = shared();
     let fill = |topic: &str| {

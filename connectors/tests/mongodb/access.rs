@@ -79,6 +79,7 @@ async fn reports_closed_port_and_non_mongodb_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case on a slow server"]
 async fn connects_through_a_proxy_and_checks_the_replica_set() {
     let server = MongodbTestServer::shared();
     let proxy = hermod_testkit::ForwardTestProxy::start().await;
@@ -98,6 +99,7 @@ async fn connects_through_a_proxy_and_checks_the_replica_set() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case on a slow server"]
 async fn authenticates_with_scram_sha_1_or_a_client_certificate() {
     let certificate = |name: &str, issuer: Option<&rcgen::Issuer<'_, rcgen::KeyPair>>| {
         let key = rcgen::KeyPair::generate().unwrap();

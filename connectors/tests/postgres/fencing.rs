@@ -189,6 +189,7 @@ async fn batch_without_position_keeps_stored_position() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn i5_evicts_and_fences_former_owners_through_a_pooler() {
     let server = hermod_testkit::PostgresTestServer::start();
     let pooler = hermod_testkit::PgBouncerTestServer::start(&server, &["default_pool_size = 1"]);

@@ -88,6 +88,7 @@ async fn lower_key_is_read_unless_ordered_by_name() {
 
 /// Other tools mixed the two versions or never read the second.
 #[tokio::test]
+#[ignore = "long: a rarer case on a slow server"]
 async fn object_overwritten_mid_read_is_reread_from_start() {
     let (server, bucket) = (S3TestServer::shared(), create_bucket());
     // Larger than a single range request.

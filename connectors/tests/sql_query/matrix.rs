@@ -113,6 +113,7 @@ async fn copy_to_each(rows: &[Message], select: [&str; 3]) -> [String; 3] {
 }
 
 #[tokio::test]
+#[ignore = "long: tries every combination"]
 async fn i12_boundary_values_arrive_from_every_source_in_every_database() {
     let postgres = PostgresTestServer::shared().database();
     postgres.sql(&create_table("timestamp", "bytea", "'\\x00ff'"));

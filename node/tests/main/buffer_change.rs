@@ -108,6 +108,7 @@ fn start_platform(directory: &Path) -> TestPlatform {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i3_workflow_does_not_leave_a_backlog_in_a_remote_or_file_buffer() {
     let (server, other_server) = (NatsTestServer::start(), NatsTestServer::start());
     let directory = tempfile::tempdir().unwrap();

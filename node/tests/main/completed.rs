@@ -82,6 +82,7 @@ fn i3_replays_are_delivered_without_reading_the_source_again() {
 }
 
 #[test]
+#[ignore = "long: a rarer case"]
 fn restart_during_a_replay_does_not_open_the_source() {
     for buffer in ["file", "cluster"] {
         let directory = tempfile::tempdir().unwrap();

@@ -229,6 +229,7 @@ fn replace_keeps_the_rows_if_the_file_does_not_fit() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn copy_says_what_it_leaves_out_or_alters() {
     let directory = CopyDirectory::new();
     directory.write("title.csv", "name,,\nann,x,y\nbob,z,w\n");

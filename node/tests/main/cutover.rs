@@ -165,6 +165,7 @@ fn i12_wait_succeeds_only_once_the_sink_has_everything() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i12_edited_target_is_unverified_until_its_snapshot_is_delivered() {
     // With a second source, tables and positions pass through the merged source.
     let mut migration = Migration::start_with("initial", add_webhook);

@@ -346,6 +346,7 @@ fn i12_postgres_to_postgres_is_equal_or_marked() {
 }
 
 #[test]
+#[ignore = "long: the other pairs cover this source and this sink"]
 fn i12_snapshot_in_blocks_is_equal_after_kills() {
     sweep_with(
         Dialect::Postgres,

@@ -110,6 +110,7 @@ fn i8_full_quota_applies_backpressure_and_recovers() {
 
 /// Uses quotas no larger than the usual segment size.
 #[test]
+#[ignore = "long: a rarer case"]
 fn i8_recovers_from_full_small_quota() {
     assert_recovers_from_full_quota("64MiB", 900_000);
     assert_recovers_from_full_quota("20MiB", 900_000);

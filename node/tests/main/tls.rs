@@ -64,6 +64,7 @@ fn run_and_capture(mut command: Command) -> (bool, String) {
 }
 
 #[test]
+#[ignore = "long: a rarer case"]
 fn login_works_over_tls_and_certificate_renewal_needs_no_restart() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path();

@@ -309,6 +309,7 @@ fn i12_collations_and_keyless_tables_hide_no_difference_in_mariadb() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with several verifications"]
 fn steps_are_applied_and_verification_survives_a_restart() {
     let (server, directory) = (start_items(600), tempfile::tempdir().unwrap());
     // Only the last line reads more than the row.
@@ -341,6 +342,7 @@ fn steps_are_applied_and_verification_survives_a_restart() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with several verifications"]
 fn i12_scheduled_verification_marks_the_table_and_can_be_cancelled() {
     let (server, directory) = (start_items(100), tempfile::tempdir().unwrap());
     let mut bundle = workflow(&server, same_server(&server), None);

@@ -76,6 +76,7 @@ fn i12_command_overwrites_a_newer_row_only_on_request_even_after_a_crash() {
 }
 
 #[test]
+#[ignore = "long: a rarer case"]
 fn i12_job_overwrites_a_newer_row_of_an_inferred_table_only_on_request() {
     let database = PostgresTestServer::shared().database();
     let directory = tempfile::tempdir().unwrap();

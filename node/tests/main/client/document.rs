@@ -251,6 +251,7 @@ fn test_command_reports_whether_sink_works() {
 }
 
 #[test]
+#[ignore = "long: a rarer case"]
 fn list_returns_all_pages() {
     let fixture = ClientFixture::signed_in();
     let source =

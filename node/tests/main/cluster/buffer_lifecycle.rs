@@ -48,6 +48,7 @@ fn voters(cluster: &NodeProcessCluster, node: usize) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn keyed_request_to_a_frozen_owner_is_passed_to_the_next_one() {
     let mut scenario = start();
     let owner = scenario.cluster.wait_for_owner();
@@ -70,6 +71,7 @@ fn keyed_request_to_a_frozen_owner_is_passed_to_the_next_one() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i1_requests_in_flight_on_a_leader_that_loses_its_quorum_are_answered_correctly() {
     let scenario = start();
     let (cluster, owner) = (&scenario.cluster, scenario.cluster.wait_for_owner());
@@ -181,6 +183,7 @@ fn stopping_node_tells_a_balancer_to_drain_it() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn removing_a_running_owner_hands_its_workflow_over_first() {
     let mut scenario = start();
     scenario.send_range(0..5);

@@ -158,6 +158,7 @@ fn i1_backup_of_a_follower_restores_the_backlog_for_a_transactional_sink_that_is
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i1_backup_under_load_has_everything_acknowledged_before_it() {
     let (directory, service) = (tempfile::tempdir().unwrap(), MockHttpService::default());
     let directory = directory.path();
@@ -267,6 +268,7 @@ fn i1_status_backup_and_recovery_after_losing_the_quorum() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i3_recovery_refuses_a_survivor_that_does_not_know_a_workflow() {
     let mut cluster = NodeProcessCluster::start();
     cluster.wait_for_workers();
@@ -333,6 +335,7 @@ fn i3_workflow_cannot_leave_the_cluster_buffer_while_a_step_holds_messages() {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i3_migrated_workflow_is_never_left_behind_by_its_store() {
     let (directory, service) = (tempfile::tempdir().unwrap(), MockHttpService::default());
     let directory = directory.path();

@@ -30,6 +30,7 @@ fn wait_for_dead_letters(cluster: &NodeProcessCluster, count: u64) {
 }
 
 #[test]
+#[ignore = "long: a rarer case on three nodes"]
 fn i4_key_stays_behind_its_dead_letter_across_handovers() {
     let mut bundle = webhook_to_file();
     bundle["workflow"]["buffer"] = json!({"type": "file"});

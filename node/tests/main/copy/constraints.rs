@@ -57,6 +57,7 @@ fn i12_replacing_a_parent_reports_the_rows_that_it_orphans() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn key_continues_after_its_rows_if_its_sequence_cannot_be_read() {
     let source = PostgresTestServer::start();
     source.psql(

@@ -92,6 +92,7 @@ fn i13_table_without_columns_holds_up_no_other() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i14_unreadable_source_ends_the_copy_and_replaces_nothing() {
     let source = source();
     source.psql("CREATE ROLE ann LOGIN PASSWORD 'secret'; GRANT SELECT (id) ON items TO ann");

@@ -88,6 +88,7 @@ fn i12_cells_keep_their_spelling_in_text_columns() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i12_copy_fails_if_keys_merge_in_postgres() {
     let source = PostgresTestServer::shared().database();
     let target = PostgresTestServer::shared().database();

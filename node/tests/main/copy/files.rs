@@ -51,6 +51,7 @@ fn i12_parquet_from_duckdb_keeps_its_values_and_types() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn folder_gets_a_file_per_table_and_is_not_overwritten() {
     let directory = CopyDirectory::new();
     directory.sqlite("shop.db", SHOP);

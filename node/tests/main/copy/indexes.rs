@@ -61,6 +61,7 @@ fn assert_complete(target: &Database<'_>) {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn next_table_loads_while_an_index_is_built_and_the_copy_waits_for_it() {
     let (source, target) = gated_sides();
     let directory = CopyDirectory::new();

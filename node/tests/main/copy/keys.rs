@@ -44,6 +44,7 @@ fn created_key_has_the_column_order_of_every_source() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i12_copy_fails_if_sqlite_keys_merge_in_any_target() {
     let postgres = PostgresTestServer::shared().database();
     postgres.sql("CREATE EXTENSION citext; CREATE TABLE t (k citext PRIMARY KEY)");

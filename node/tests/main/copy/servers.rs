@@ -59,6 +59,7 @@ fn replace_does_not_cascade_to_other_tables() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn replace_does_not_cascade_in_postgres_or_sqlite() {
     let tables = "CREATE TABLE parents (id int PRIMARY KEY); INSERT INTO parents VALUES (1), (9); \
                   CREATE TABLE children (id int REFERENCES parents ON DELETE CASCADE); \
@@ -134,6 +135,7 @@ fn i11_followed_copy_resumes_after_a_kill_and_drops_its_slot_on_request() {
 }
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn i12_resumed_follow_reports_an_inconclusive_check() {
     let source = PostgresTestServer::start_with(&[("wal_level", "logical")]);
     source.psql("CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1)");

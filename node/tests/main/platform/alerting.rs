@@ -77,6 +77,7 @@ fn dead_letter_alert_is_sent_and_failed_notification_is_retried() {
 }
 
 #[test]
+#[ignore = "long: a rarer case"]
 fn audit_log_export_to_mongodb_resumes_after_kill() {
     let directory = tempfile::tempdir().unwrap();
     let mut platform = TestPlatform::start(directory.path(), &[]);

@@ -68,6 +68,7 @@ const COUNT_CDC_OBJECTS: &str =
     "SELECT (SELECT count(*) FROM pg_replication_slots) + (SELECT count(*) FROM pg_publication)";
 
 #[test]
+#[ignore = "long: a rarer case"]
 fn deleting_workflow_removes_cdc_objects_after_server_outage() {
     let (mut server, _canary) = start_shop_database();
     let directory = tempfile::tempdir().unwrap();

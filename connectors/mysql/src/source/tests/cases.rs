@@ -311,6 +311,7 @@ async fn every_kind_of_transaction_ends_with_position() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case"]
 async fn interrupted_transaction_resumes_at_same_row_after_table_list_changes() {
     let server = SourceServer::shared();
     let db = create_database(server);

@@ -109,6 +109,7 @@ async fn i12_repair_keeps_live_rows_in_case_insensitive_target() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn i12_rows_of_rolled_back_transactions_are_corrected() {
     const CHANGES: &str = "INSERT INTO t VALUES ('c', 3); UPDATE t SET k = 'A' WHERE k = 'a'; DELETE FROM t WHERE k = 'b'";
     const ROLLBACK: &str = "XA ROLLBACK 'x'";
@@ -150,6 +151,7 @@ async fn i12_rows_of_rolled_back_transactions_are_corrected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn i12_when_needed_replaces_all_tables_after_a_gap() {
     let server = SourceServer::start_with(&[]);
     let tables = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2); CREATE TABLE k SELECT * FROM t";

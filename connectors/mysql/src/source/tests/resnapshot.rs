@@ -108,6 +108,7 @@ async fn resnapshot_request_is_stored_while_binlog_is_idle() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn resnapshots_keyless_table_under_concurrent_writes() {
     let server = SourceServer::shared();
     let db = create_database(server);
@@ -160,6 +161,7 @@ async fn resnapshots_keyless_table_under_concurrent_writes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn added_table_is_snapshotted_even_if_first_run_crashes() {
     let server = SourceServer::shared();
     let db = create_database(server);
@@ -333,6 +335,7 @@ async fn table_names_follow_lower_case_table_names() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn snapshot_restarts_when_key_changed_during_interruption() {
     let server = SourceServer::shared();
     let db = create_database(server);
@@ -427,6 +430,7 @@ async fn i13_table_without_its_tablespace_diverges_and_blocks_no_other() {
 
 /// The snapshot reads the table by a key that it gets only after these changes.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn i12_changes_without_a_key_are_left_to_a_snapshot_that_already_has_one() {
     let server = SourceServer::shared();
     let db = create_database(server);

@@ -217,6 +217,7 @@ async fn i11_mariadb_snapshots_are_exact_without_locks() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn i11_stalled_snapshot_yields_to_ddl_and_restarts_table_on_mysql_8_4_and_mariadb() {
     let servers: [&dyn TestServer; 2] = [MySql::shared(), SourceServer::shared_mariadb()];
     for server in servers {

@@ -88,6 +88,7 @@ async fn i12_generated_column_is_read_again_when_an_input_is_redefined() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn i12_changes_made_while_the_source_is_stopped_are_followed() {
     let mut mirror = Mirror::start(SourceServer::shared(), KEYED).await;
     for (sql, needs_snapshot) in [

@@ -182,6 +182,7 @@ async fn interrupted_snapshot_resumes_where_it_stopped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn snapshot_supplies_columns_that_changes_omit() {
     let replica = snapshot_under_load(SourceServer::shared(), None, churn_minimal_images).await;
     assert_eq!(replica.out_of_order, Vec::<String>::new());

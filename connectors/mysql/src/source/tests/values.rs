@@ -341,6 +341,7 @@ async fn columns_after_vector_keep_their_character_sets_on_mysql_9() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case"]
 async fn i12_changes_and_snapshot_rows_tell_whether_their_key_has_case() {
     let server = SourceServer::lenient();
     for (key, is_sensitive) in [

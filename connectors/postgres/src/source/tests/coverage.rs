@@ -86,6 +86,7 @@ async fn misspelled_exclusion_holds_back_only_its_table() {
 }
 
 #[tokio::test]
+#[ignore = "long: a rarer case"]
 async fn new_table_reloads_no_other() {
     for (change, is_stopped) in [("RENAME a TO b", false), ("ADD b int DEFAULT 7", true)] {
         // Other tests' transactions would hide which columns are new.

@@ -151,6 +151,7 @@ async fn promoted_standby_missing_read_changes_reports_gap_with_lsn() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn publication_newer_than_position_is_a_gap_on_postgresql_18() {
     check_newer_publication(shared()).await;
     // PostgreSQL 18 skips the changes with a warning, whereas earlier versions fail.

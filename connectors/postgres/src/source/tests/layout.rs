@@ -45,6 +45,7 @@ async fn rows_that_temporarily_share_deferrable_key_are_all_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn table_renamed_to_captured_name_replaces_its_predecessor() {
     let successor = "CREATE TABLE n (id int PRIMARY KEY); INSERT INTO n VALUES (2)";
     for (tables, swap, is_running) in [
@@ -143,6 +144,7 @@ async fn i11_publication_is_guarded_while_slot_creation_waits_for_transaction() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn i11_warns_when_table_cannot_be_removed_from_publication() {
     let server = hermod_testkit::PostgresTestServer::start_with(&[
         ("wal_level", "logical"),

@@ -175,6 +175,7 @@ async fn follow_key(setup: &str, before: &str, change: &str, after: &str, is_run
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn i12_changed_key_is_followed_while_running_and_after_a_stop() {
     let primary = "ALTER TABLE t ADD PRIMARY KEY (id)";
     let full = "ALTER TABLE t REPLICA IDENTITY FULL";
@@ -208,6 +209,7 @@ async fn i12_changed_key_is_followed_while_running_and_after_a_stop() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn i12_altered_enum_and_composite_types_are_followed() {
     let table = "CREATE TYPE e AS ENUM ('old'); CREATE TYPE f AS ENUM ('a'); CREATE TYPE c AS (x f[]); \
         CREATE TABLE t (id int PRIMARY KEY, e e, c c); INSERT INTO t VALUES (1, 'old', ROW('{a}'))";

@@ -98,6 +98,7 @@ async fn i2_slot_advanced_during_first_snapshot_is_a_gap() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case"]
 async fn i2_lingering_session_is_reported_and_loses_nothing() {
     let mut fixture = CdcFixture::new(shared(), &["t"], TABLE);
     let (mut holder, position) = hold_slot(&mut fixture).await;

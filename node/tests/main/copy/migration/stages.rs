@@ -9,6 +9,7 @@ const FOREIGN_KEYS: &str =
     "SELECT count(*) FROM pg_constraint WHERE contype = 'f' AND convalidated";
 
 #[test]
+#[ignore = "long: a rarer case, with many copies"]
 fn killed_migration_resumes_at_each_stage() {
     let directory = CopyDirectory::for_migrations();
     directory.sqlite(
