@@ -74,6 +74,13 @@ impl BufferGroup {
         self.0.session.subscribe()
     }
 
+    /// Returns whether a quorum follows this node by its clock. The session ends a moment after
+    /// that is no longer so.
+    pub fn holds_lease(&self) -> bool {
+        self.replica()
+            .is_ok_and(|replica| replica.liveness.holds_lease(&replica.metrics()))
+    }
+
     /// Returns the current voters, as far as this node knows.
     pub fn voters(&self) -> Vec<GroupMember> {
         let Ok(replica) = self.replica() else {

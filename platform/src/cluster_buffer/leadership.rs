@@ -47,6 +47,7 @@ pub(crate) struct LedGroup {
     pub ended: CancellationToken,
     /// Counts the workflows that use the session. It is closed when a handover begins.
     users: TaskTracker,
+    pub handle: BufferGroup,
 }
 
 impl fmt::Debug for LedGroup {
@@ -86,6 +87,7 @@ pub(super) async fn run(
                 .attach_cluster_log(session.log, session.ended.clone()),
             ended: session.ended,
             users: TaskTracker::new(),
+            handle: group.clone(),
         };
         let leading = serve(&buffer, number, &group, local, &led);
         // A handover ends the session, and must then still transfer the leadership.

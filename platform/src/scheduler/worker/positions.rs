@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use hermod_engine::{OwnerFenced, PositionReplica};
+use hermod_replication::BufferGroup;
 use hermod_sdk::{Position, SourceOpener};
 use hermod_storage::{
     ObjectKey, ObjectPrecondition, OperationOutcome, OperationRejection, StoreOperation,
@@ -127,6 +128,8 @@ pub(super) struct StoreReplica {
     pub(super) tables: Option<Bytes>,
     /// Whether an earlier run has read the source to its end.
     pub(super) has_source_ended: bool,
+    /// The workflow's buffer group, whose next leader does not wait for the store's lease (I5).
+    pub(super) group: Option<BufferGroup>,
     pub(super) context: Arc<PlatformContext>,
     pub(super) workflow: String,
     pub(super) backlogs: Arc<BacklogStatus>,
@@ -209,9 +212,11 @@ impl PositionReplica for StoreReplica {
     }
 
     fn is_lease_valid(&self) -> bool {
-        self.context
-            .leases
-            .covers_now(&workflow_lease_name(&self.workflow), self.epoch)
+        self.group.as_ref().is_none_or(BufferGroup::holds_lease)
+            && self
+                .context
+                .leases
+                .covers_now(&workflow_lease_name(&self.workflow), self.epoch)
     }
 
     fn has_source_ended(&self) -> bool {

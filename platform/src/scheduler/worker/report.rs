@@ -165,6 +165,7 @@ impl WorkerReporter {
             workflow: workflow.to_owned(),
             backlogs: self.backlogs.clone(),
             has_source_ended: false,
+            group: None,
         }
     }
 

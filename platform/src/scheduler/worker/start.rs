@@ -223,6 +223,7 @@ impl WorkflowStarter {
             epoch,
         );
         replica.has_source_ended = desired.revision.kind == RunKind::FollowUp;
+        replica.group = desired.group.as_ref().map(|group| group.handle.clone());
         let ownership = WorkflowOwnership {
             store: context.metadata.id().into(),
             epoch,
