@@ -427,7 +427,6 @@ impl ClusterScenario {
 }
 
 #[test]
-#[ignore = "long: repeats the cluster run of `prove` with another buffer"]
 fn i1_acknowledged_messages_survive_node_stop_and_kill() {
     let mut scenario = ClusterScenario::start();
     let owner = scenario.cluster.wait_for_owner();

@@ -346,7 +346,6 @@ fn i12_postgres_to_postgres_is_equal_or_marked() {
 }
 
 #[test]
-#[ignore = "long: the other pairs cover this source and this sink"]
 fn i12_snapshot_in_blocks_is_equal_after_kills() {
     sweep_with(
         Dialect::Postgres,
@@ -383,7 +382,6 @@ fn i12_mysql_to_clickhouse_is_equal_or_marked() {
 }
 
 #[test]
-#[ignore = "long: a fault sweep; the differential test covers kills"]
 fn i12_readers_of_a_postgres_copy_in_clickhouse_miss_no_row() {
     sweep_with(Dialect::Postgres, TargetKind::ClickHouse, live_readers::run);
 }

@@ -42,7 +42,6 @@ fn assert_refilled_table_is_kept(target: &str, refill: impl Fn(), name: impl Fn(
 }
 
 #[test]
-#[ignore = "long: a rarer case, with many copies"]
 fn refilled_postgres_table_is_kept() {
     let target = PostgresTestServer::shared().database();
     assert_refilled_table_is_kept(
