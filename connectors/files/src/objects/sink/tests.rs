@@ -185,7 +185,7 @@ fn window_limits_number_of_objects() {
         window.push_batch(batch(0, &tables)).unwrap(),
         FlushWindowStep::Full
     ));
-    assert_eq!(close_window(&mut window).len(), MAX_PENDING_OBJECTS);
+    assert_eq!(close_window(&mut window).len(), 4_096);
     assert!(matches!(
         window.resume().unwrap(),
         FlushWindowStep::Buffered(_, _)
