@@ -1,5 +1,5 @@
 //! Stands between a copy's workflow and its sink: lets no batch reach a table that the copy does not
-//! [own](super::ownership), and prints each change to a table that it did not create.
+//! [own](super::ownership), and logs each change to a table that it did not create.
 
 use std::{
     convert::Infallible,

@@ -127,7 +127,6 @@ impl Pipeline {
 fn checkpointer(
     shared: &PipelineShared,
     log: Option<DataLog>,
-
     start_position: Option<hermod_sdk::Position>,
     has_reader: bool,
 ) -> Checkpointer {

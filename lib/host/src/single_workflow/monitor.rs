@@ -160,14 +160,14 @@ impl RunMonitor {
         }
     }
 
-    /// Waits for a moment and refreshes the display. Returns the outcome if the workflow has ended.
+    /// Waits for a moment and updates the observer. Returns the outcome if the workflow has ended.
     pub async fn tick(&mut self) -> Option<WorkflowOutcome> {
         let outcome = tokio::time::timeout(REFRESH_INTERVAL, self.workflow.ended()).await;
         self.refresh();
         outcome.ok()
     }
 
-    /// Displays progress until the workflow has ended.
+    /// Reports progress until the workflow has ended.
     pub async fn ended(&mut self) -> WorkflowOutcome {
         loop {
             if let Some(outcome) = self.tick().await {
@@ -194,7 +194,7 @@ impl RunMonitor {
         source_error.or(status.reason.filter(|_| is_probing))
     }
 
-    /// Removes the display, and returns the final state.
+    /// Drops the observer, and returns the final state.
     pub(super) fn finish(mut self) -> RunSummary {
         self.refresh();
         let status = self.workflow.status();
