@@ -48,6 +48,9 @@ impl SinkPositions {
             source_position::merge(&mut merged, position);
             token.position = merged;
         }
+        if let Some(position) = &mut token.position {
+            position.remove_details();
+        }
     }
 
     fn partitions(&self) -> MutexGuard<'_, Option<Position>> {

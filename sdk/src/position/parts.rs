@@ -14,6 +14,9 @@ const HAS_PARTS: u8 = 0;
 /// starts with it.
 const SOURCE_DELIMITER: char = '\u{1f}';
 
+/// Marks the name of a detail.
+const DETAIL_MARK: &str = "\u{1e}detail:";
+
 /// Positions by part name; `None` for a part that has ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct PositionParts(Option<Arc<BTreeMap<Text, Option<Bytes>>>>);
@@ -53,6 +56,31 @@ impl Position {
             body: Bytes::new(),
             parts: PositionParts::single(part.into(), Some(Bytes::from(body))),
         })
+    }
+
+    /// Returns the name of a *detail*: a part that the source needs in order to resume, but that says
+    /// nothing about its progress. Details are not compared, and sinks do not store them.
+    #[doc(hidden)]
+    pub fn detail_name(number: u32) -> Text {
+        format!("{DETAIL_MARK}{number}").into()
+    }
+
+    /// Removes the [details](Self::detail_name).
+    #[doc(hidden)]
+    pub fn remove_details(&mut self) {
+        if self
+            .parts
+            .iter()
+            .any(|(name, _)| name.contains(DETAIL_MARK))
+        {
+            let parts: BTreeMap<_, _> = self
+                .parts
+                .iter()
+                .filter(|(name, _)| !name.contains(DETAIL_MARK))
+                .map(|(name, body)| (name.clone(), body.cloned()))
+                .collect();
+            self.parts = PositionParts((!parts.is_empty()).then(|| Arc::new(parts)));
+        }
     }
 
     /// Creates a tombstone for a part. Once everything before it is delivered, the part is removed.
@@ -210,7 +238,11 @@ impl Position {
         if has_body && !compare(&self.decode()?, &other.decode()?) {
             return Ok(false);
         }
-        for (name, _) in other.parts.iter() {
+        for (name, _) in other
+            .parts
+            .iter()
+            .filter(|(name, _)| !name.contains(DETAIL_MARK))
+        {
             let (Some(position), Some(other)) = (self.part(name), other.part(name)) else {
                 return Ok(false);
             };

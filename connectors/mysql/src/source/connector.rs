@@ -108,13 +108,13 @@ impl SourceConnector for MysqlCdcSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let stored = position.map(|position| position.decode()).transpose()?;
         let unverified = UnverifiedTables::default();
         let mode = if config.snapshot == MysqlSnapshot::Only {
+            let stored = position.map(|position| position.decode()).transpose()?;
             let source = only::open(connect_for_copy(&config).await, stored, cx.generation)?;
             CaptureMode::SnapshotOnly(Box::new(source))
         } else {
-            let source = MysqlChangeSource::open(config, stored, &cx, unverified.clone()).await?;
+            let source = MysqlChangeSource::open(config, position, &cx, unverified.clone()).await?;
             CaptureMode::Changes(Box::new(source))
         };
         Ok(Self { mode, unverified })

@@ -30,6 +30,9 @@ pub(crate) async fn watermark(config: &MysqlCdcConfig) -> Result<SourceWatermark
             && position.again.is_empty()
             && position.altered.is_empty()
             && position.repairing.is_empty()
+            && position.pages.as_ref().is_none_or(|pages| {
+                pages.again.is_empty() && pages.altered.is_empty() && pages.repairing.is_empty()
+            })
     }))
 }
 

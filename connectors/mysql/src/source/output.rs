@@ -6,7 +6,7 @@ use hermod_connectors_kit::connection::message_queue::PositionedMessages;
 use hermod_sdk::{ConnectorError, Message, Position, internal::SnapshotEnds};
 use tokio::sync::mpsc::Sender;
 
-use super::position::{MysqlCdcPosition, MysqlSnapshotProgress};
+use super::position::{MysqlCdcPosition, MysqlSnapshotProgress, pages};
 
 /// Maximum number of messages per batch.
 const MAX_BATCH_MESSAGES: usize = 1024;
@@ -108,11 +108,11 @@ impl BinlogOutput {
     pub(crate) fn push_at(
         &mut self,
         mut message: Message,
-        position: MysqlCdcPosition,
+        mut position: MysqlCdcPosition,
         attach_position: bool,
     ) {
         if attach_position {
-            message.position = Some(Position::encode(self.generation, &position));
+            position = attach(&mut message, self.generation, position);
         }
         let resume_point = BinlogResumePoint::Position(self.set_last_position(position));
         self.messages.push(message, resume_point);
@@ -129,10 +129,12 @@ impl BinlogOutput {
 
     /// Marks the last message as the end of its transaction. Only that message carries a position,
     /// so batches cut at a position contain whole transactions.
-    pub(crate) fn end_transaction(&mut self, position: MysqlCdcPosition) {
+    pub(crate) fn end_transaction(&mut self, mut position: MysqlCdcPosition) {
+        if let Some((message, _)) = self.messages.last_mut() {
+            position = attach(message, self.generation, position);
+        }
         let position = self.set_last_position(position);
-        if let Some((message, resume_point)) = self.messages.last_mut() {
-            message.position = Some(Position::encode(self.generation, &*position));
+        if let Some((_, resume_point)) = self.messages.last_mut() {
             *resume_point = BinlogResumePoint::Position(position);
         }
     }
@@ -205,4 +207,17 @@ impl BinlogOutput {
     async fn send_item(&mut self, item: BinlogOutputResult) -> Result<(), BinlogOutputClosed> {
         self.sender.send(item).await.map_err(|_| BinlogOutputClosed)
     }
+}
+
+/// Encodes a position into a message, and hands it back. If it needs pages, the message gets a position
+/// without a body, which the reader replaces: only that knows which pages it has handed out.
+fn attach(message: &mut Message, generation: u64, position: MysqlCdcPosition) -> MysqlCdcPosition {
+    let (encoded, position) = pages::encode_whole(generation, position);
+    message.position = encoded.or_else(|| {
+        Some(Position::part_tombstone(
+            generation,
+            Position::detail_name(0),
+        ))
+    });
+    position
 }

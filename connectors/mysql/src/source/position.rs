@@ -1,5 +1,7 @@
 //! The source position of MySQL CDC.
 
+pub(crate) mod pages;
+
 use std::{
     cmp::Ordering,
     time::{SystemTime, UNIX_EPOCH},
@@ -93,6 +95,9 @@ pub struct MysqlCdcPosition {
     /// The progress of `snapshot: only`, which uses no other field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) once: Option<Box<SnapshotOnlyPosition>>,
+    /// Set if the lists of tables are stored in [`pages`] instead. Only such a position needs version 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) pages: Option<Box<pages::PageIndex>>,
 }
 
 /// Progress of a snapshot. Tables are read in name order, and rows in key order.
@@ -318,9 +323,19 @@ impl MysqlCdcPosition {
     /// Returns whether the message that produced `other` was emitted, if it is a schema change or
     /// a repaired row.
     fn covers_insertion(&self, other: &Self) -> bool {
-        let mut pending = self.altered.iter();
-        (other.repair == 0 || other.repair == self.repair)
-            && !pending.any(|change| change.id == other.announces && self != other)
+        // Pages are not compared, so the change may be in one, unless the binlog has moved on.
+        let may_be_in_page = !other.announces.is_empty()
+            && self.compare(&other.file, other.at).is_eq()
+            && self
+                .pages
+                .as_ref()
+                .is_some_and(|pages| !pages.altered.is_empty());
+        let is_pending = may_be_in_page
+            || self
+                .altered
+                .iter()
+                .any(|change| change.id == other.announces);
+        (other.repair == 0 || other.repair == self.repair) && (!is_pending || self == other)
     }
 
     /// Returns whether this position's snapshot progress includes all of `other`'s.
@@ -359,7 +374,7 @@ impl MysqlCdcPosition {
 }
 
 impl TypedPosition for MysqlCdcPosition {
-    const VERSION: u16 = 1;
+    const VERSION: u16 = 2;
 
     fn covers(&self, other: &Self) -> bool {
         match (&self.once, &other.once) {

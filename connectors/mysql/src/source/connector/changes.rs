@@ -27,7 +27,11 @@ use crate::source::{
     config::{MysqlCdcConfig, MysqlSnapshot},
     coverage::Coverage,
     output::{BinlogOutput, BinlogOutputItem, BinlogOutputResult, BinlogResumePoint},
-    position::{MysqlCdcPosition, MysqlSnapshotProgress, MysqlSnapshotRequest, timestamp_after},
+    position::{
+        MysqlCdcPosition, MysqlSnapshotProgress, MysqlSnapshotRequest,
+        pages::{self, PositionPager},
+        timestamp_after,
+    },
     setup,
     snapshot::repair::{MAX_QUEUED_REPAIRS, RepairRequest},
     stream::{
@@ -56,7 +60,7 @@ pub(super) struct MysqlChangeSource {
     /// Limits the number of queued repair commands.
     repair_permits: Arc<Semaphore>,
     notices: Receiver<TableNotice>,
-    generation: u64,
+    pager: PositionPager,
     position_every_message: bool,
     report: watch::Receiver<SourceReport>,
     owed: OwedSnapshots,
@@ -68,10 +72,11 @@ pub(super) struct MysqlChangeSource {
 impl MysqlChangeSource {
     pub(super) async fn open(
         config: MysqlCdcConfig,
-        stored: Option<MysqlCdcPosition>,
+        position: Option<Position>,
         cx: &SourceContext,
         unverified: UnverifiedTables,
     ) -> Result<Self, ConnectorError> {
+        let stored = position.as_ref().map(pages::decode).transpose()?;
         let (mut session, mut scope) = setup::connect(&config).await?;
         let server_warning = setup::require_settings(&mut session).await?;
         let charsets = MysqlCharsets::load(&mut session).await?;
@@ -92,6 +97,7 @@ impl MysqlChangeSource {
             Some(_) => position_after_copy(&mut session, config.snapshot, &tables).await?,
             None => first_position(&mut session, config.snapshot, opened).await?,
         };
+        replace_lost_lists(&mut start, &tables, config.snapshot);
         // These identify only the message that carried the position.
         (start.announces, start.repair) = (String::new(), 0);
         let is_automatic = config.snapshot.is_automatic();
@@ -128,7 +134,7 @@ impl MysqlChangeSource {
             commands,
             repair_permits: Arc::new(Semaphore::new(MAX_QUEUED_REPAIRS)),
             notices,
-            generation: cx.generation,
+            pager: PositionPager::new(cx.generation, position.as_ref()),
             position_every_message: false,
             report,
             owed: OwedSnapshots::default(),
@@ -137,13 +143,13 @@ impl MysqlChangeSource {
         })
     }
 
-    fn position(&self) -> Position {
+    fn position(&mut self) -> Position {
         let position = MysqlCdcPosition {
             events: self.progress.0,
             rows: self.progress.1,
             ..MysqlCdcPosition::clone(&self.last_position)
         };
-        Position::encode(self.generation, &position)
+        self.pager.encode(position)
     }
 
     fn send(&self, command: BinlogTaskCommand) -> Result<(), ConnectorError> {
@@ -200,8 +206,15 @@ impl Source for MysqlChangeSource {
                     self.progress = (events, rows);
                 }
             }
-            if self.position_every_message && message.position.is_none() {
+            let needs_encoding = message
+                .position
+                .as_ref()
+                .map_or(self.position_every_message, |position| {
+                    position.is_partitioned() || !self.pager.is_idle()
+                });
+            if needs_encoding {
                 message.position = Some(self.position());
+                self.pager.confirm();
             }
         }
         let last = messages.last().and_then(|message| message.position.clone());
@@ -251,11 +264,11 @@ impl Source for MysqlChangeSource {
     async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
         match command {
             SourceCommand::Snapshot { tables, .. } => {
-                for request in setup::snapshot_requests(&self.config, &tables).await? {
+                let requests = setup::snapshot_requests(&self.config, &tables).await?;
+                for request in &requests {
                     self.owed.request(request.table_name(), &self.last_position);
-                    self.send(BinlogTaskCommand::Snapshot(request))?;
                 }
-                Ok(())
+                self.send(BinlogTaskCommand::Snapshot(requests))
             }
             SourceCommand::Repair { table, keys, .. } => {
                 let table = setup::repair_target(&self.config, &table, &keys).await?;
@@ -287,6 +300,35 @@ impl Source for MysqlChangeSource {
     }
 }
 
+/// I12: without the pages of a position, any table may have been waiting for a snapshot.
+fn replace_lost_lists(
+    start: &mut MysqlCdcPosition,
+    tables: &[MysqlCatalogTable],
+    snapshot: MysqlSnapshot,
+) {
+    const REASON: &str = "the stored position lacks its list of pending tables";
+    if start.pages.take().is_none() {
+        return;
+    }
+
+    tracing::warn!("{REASON}, so all tables need a new snapshot");
+    if snapshot.is_automatic() {
+        start.again = replace_all(tables);
+    } else {
+        start.diverged = tables
+            .iter()
+            .map(|table| (table.table_name(), REASON.to_owned()))
+            .collect();
+    }
+}
+
+fn replace_all(tables: &[MysqlCatalogTable]) -> Vec<MysqlSnapshotRequest> {
+    tables
+        .iter()
+        .map(|table| MysqlSnapshotRequest::following(table.table_name(), true))
+        .collect()
+}
+
 /// Returns the position of a source's first run. `opened` becomes the ID of its snapshot.
 async fn first_position(
     session: &mut MysqlSession,
@@ -316,10 +358,7 @@ async fn position_after_copy(
 ) -> Result<MysqlCdcPosition, ConnectorError> {
     let mut start = first_position(session, snapshot, 0).await?;
     if start.copy.take().is_some() {
-        start.again = tables
-            .iter()
-            .map(|table| MysqlSnapshotRequest::following(table.table_name(), true))
-            .collect();
+        start.again = replace_all(tables);
     }
     Ok(start)
 }

@@ -11,7 +11,7 @@ use hermod_connectors_sql::{
         SnapshotReader, SnapshotRow, SnapshotStart, SnapshotTable,
     },
 };
-use hermod_sdk::{ConnectorError, ErrorKind, Position, Text};
+use hermod_sdk::{ConnectorError, ErrorKind, Text};
 
 use super::{
     READ_TIMEOUT,
@@ -31,7 +31,7 @@ use crate::{
         },
         config::MysqlCdcConfig,
         coverage,
-        position::MysqlCdcPosition,
+        position::{MysqlCdcPosition, pages::PositionPager},
     },
 };
 
@@ -57,7 +57,7 @@ pub(crate) fn open(
             once: Some(Box::new(once)),
             ..MysqlCdcPosition::default()
         };
-        Position::encode(generation, &position)
+        PositionPager::new(generation, None).encode(position)
     })
 }
 

@@ -59,7 +59,7 @@ const MAX_EVENT_BURST: usize = 4096;
 
 /// A user's command.
 pub(crate) enum BinlogTaskCommand {
-    Snapshot(MysqlSnapshotRequest),
+    Snapshot(Vec<MysqlSnapshotRequest>),
     Repair(RepairRequest),
 }
 
@@ -324,7 +324,11 @@ impl BinlogTask {
                 result = wait_for_repair(&mut state.repair) => result?,
                 () = sleep_until(deadline.unwrap_or_else(Instant::now).into()), if deadline.is_some() => {}
                 Some(command) = commands.recv() => match command {
-                    BinlogTaskCommand::Snapshot(request) => decoder.request_snapshot(request),
+                    BinlogTaskCommand::Snapshot(requests) => {
+                        for request in requests {
+                            decoder.request_snapshot(request);
+                        }
+                    }
                     BinlogTaskCommand::Repair(request) => decoder.repairs.push_back(request),
                 },
             }
