@@ -10,6 +10,8 @@ pub(crate) mod operations;
 mod removal;
 mod selection;
 
+use std::collections::HashSet;
+
 use hermod_sdk::{ConnectorError, ErrorCause, ErrorKind, Text};
 
 use super::{
@@ -34,6 +36,10 @@ const ADVISORY_LOCK_KEY: u64 = 0x6865_726d_6f64;
 /// meanwhile, so it must give up before the server's deadlock detection aborts one of the
 /// application's transactions.
 const LOCK_TIMEOUT: &str = "200ms";
+
+/// I11: the most tables that one transaction adds or removes. Each takes locks, of which a server with
+/// default settings has about 6,400 for all its clients.
+const GROUP_TABLES: usize = 250;
 
 /// A table found in the catalog.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -123,7 +129,7 @@ pub(crate) async fn ensure(
     }
 }
 
-/// Returns `None` if the publication was changed concurrently.
+/// Returns `None` if the publication was changed concurrently, or further groups of tables remain.
 async fn try_ensure(
     catalog: &mut PgCatalog,
     spec: &PublicationSpec<'_>,
@@ -175,21 +181,17 @@ impl PublicationDiff {
         let desired = with_children(catalog, &named).await?;
         let mut published = members(catalog, spec.publication, is_managed).await?;
         published.retain(|it| is_managed || !catalog.scope.tables.excludes(&it.schema, &it.name));
-        let contains = |tables: &[PgCatalogTable], candidate: &PgCatalogTable| {
-            let mut tables = tables.iter();
-            tables.any(|other| {
-                other.id == candidate.id || other.id == candidate.root || other.root == candidate.id
-            })
-        };
+
         // The owner of an unmanaged publication may omit child tables.
         let required = if is_managed { &desired } else { &named };
+        let is_published = covered_by(&published);
+        let is_desired = covered_by(&desired);
         let missing = required
             .iter()
-            .filter(|candidate| !contains(&published, candidate));
-        let missing = missing.cloned().collect();
-        let (retained, extra) = published
-            .into_iter()
-            .partition(|candidate| contains(&desired, candidate));
+            .filter(|candidate| !is_published(candidate))
+            .cloned()
+            .collect();
+        let (retained, extra) = published.into_iter().partition(is_desired);
         Ok(Self {
             retained,
             missing,
@@ -205,6 +207,13 @@ impl PublicationDiff {
             changes.map(|(verb, tables)| format!("{alter} {verb} TABLE {}", table_list(tables)));
         statements.collect()
     }
+}
+
+/// Returns a test of whether a table, its partition root or one of its partitions is among these.
+fn covered_by(tables: &[PgCatalogTable]) -> impl Fn(&PgCatalogTable) -> bool + use<> {
+    let ids: HashSet<u32> = tables.iter().map(|table| table.id).collect();
+    let roots: HashSet<u32> = tables.iter().map(|table| table.root).collect();
+    move |table| ids.contains(&table.id) || ids.contains(&table.root) || roots.contains(&table.id)
 }
 
 /// Checks a publication that Hermod did not create. Its tables are published whether or not Hermod
@@ -232,7 +241,7 @@ async fn check_unmanaged(
 }
 
 /// Brings a managed publication in line with the configured tables. Returns `None` if it was
-/// changed concurrently.
+/// changed concurrently, or further groups of tables remain.
 async fn update(
     catalog: &mut PgCatalog,
     spec: &PublicationSpec<'_>,
@@ -245,21 +254,26 @@ async fn update(
     let mut uncaptured = diff.missing.clone();
     let not_owned = admission::skip_not_owned(catalog, spec, &mut diff.missing).await?;
     let problems = admission::admit(catalog, spec, &metadata, &mut diff.missing).await?;
-    uncaptured.retain(|entry| !diff.missing.contains(entry));
+    let admitted: HashSet<u32> = diff.missing.iter().map(|entry| entry.id).collect();
+    uncaptured.retain(|entry| !admitted.contains(&entry.id));
+    let is_shared = metadata.slots.iter().any(|slot| slot != spec.slot);
+    if is_shared && !diff.extra.is_empty() {
+        return Err(mismatch_error(
+            spec,
+            "other workflows also use",
+            &diff.statements(spec.publication),
+        ));
+    }
+
+    let is_last_group = diff.missing.len().max(diff.extra.len()) <= GROUP_TABLES;
+    diff.missing.truncate(GROUP_TABLES);
+    diff.extra.truncate(GROUP_TABLES);
     let mut statements = diff.statements(spec.publication);
     let PublicationDiff {
         retained,
         missing,
         extra,
     } = &diff;
-    let is_shared = metadata.slots.iter().any(|slot| slot != spec.slot);
-    if is_shared && !extra.is_empty() {
-        return Err(mismatch_error(
-            spec,
-            "other workflows also use",
-            &statements,
-        ));
-    }
     if !spec.tables.is_empty() {
         metadata.record_names(names(retained).chain(names(missing)));
     }
@@ -282,7 +296,7 @@ async fn update(
             return Ok(None);
         }
     }
-    Ok(Some(PublicationState {
+    Ok(is_last_group.then(|| PublicationState {
         is_managed: true,
         backfills: metadata.backfills_for(spec.slot),
         excluded: problems.iter().map(|problem| problem.member).collect(),
@@ -361,7 +375,8 @@ fn comment_query(publication: &str) -> String {
 }
 
 /// Creates the publication for a source that is starting for the first time; for a resuming source
-/// it would be too late. Returns false if another session has created it concurrently.
+/// it would be too late. Returns false if another session has created it concurrently, or
+/// further groups of tables remain.
 async fn create(
     catalog: &mut PgCatalog,
     spec: &PublicationSpec<'_>,
@@ -398,7 +413,8 @@ async fn create(
         slots: vec![spec.slot.to_owned()],
         ..PublicationMetadata::default()
     };
-    metadata.record_names(names(&desired));
+    let group = &desired[..desired.len().min(GROUP_TABLES)];
+    metadata.record_names(names(group));
     // Publish partitions under the root's name, which the snapshot also uses. I11: list tables
     // explicitly, because `FOR TABLES IN SCHEMA` would add future tables unchecked.
     let generated = if catalog.version().await? >= 18 {
@@ -409,16 +425,16 @@ async fn create(
     let create_sql = format!(
         "CREATE PUBLICATION {} FOR TABLE {} WITH (publish_via_partition_root = true{generated})",
         name(publication),
-        table_list(&desired)
+        table_list(group)
     );
-    wait_for_vacuum(catalog, ids(&desired)).await?;
+    wait_for_vacuum(catalog, ids(group)).await?;
     let statements = [create_sql, comment_statement(publication, &metadata)];
     let comments = (None, Some(metadata.to_comment()));
     let is_created = compare_and_alter(catalog, publication, comments, &statements).await?;
     if is_created {
         tracing::info!(publication, tables = desired.len(), "created publication");
     }
-    Ok(is_created)
+    Ok(is_created && group.len() == desired.len())
 }
 
 /// Returns a publication's comment, or `None` if the publication does not exist.

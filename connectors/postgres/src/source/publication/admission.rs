@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use hermod_sdk::{ConnectorError, Text};
 
 use super::{
-    PgCatalogTable, PublicationSpec, comment, comment_statement, compare_and_alter,
+    GROUP_TABLES, PgCatalogTable, PublicationSpec, comment, comment_statement, compare_and_alter,
     coverage::Coverage, find_tables, metadata::PublicationMetadata, wait_for_vacuum,
 };
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Removes the tables from a managed publication whose updates it would break. Returns whether
-/// there were any.
+/// there were any, in which case further groups may remain.
 pub(crate) async fn evict(
     catalog: &mut PgCatalog,
     publication: &str,
@@ -30,6 +30,7 @@ pub(crate) async fn evict(
     };
     let mut problems = identity::audit(catalog, publication).await?;
     problems.retain(|problem| problem.is_named);
+    problems.truncate(GROUP_TABLES);
     if problems.is_empty() {
         return Ok(false);
     }

@@ -195,7 +195,7 @@ impl PublicationGuard {
             self.status.send_modify(|status| status.must_reopen = true);
             // Evict now rather than on reopen: the source is not polled while its sinks are
             // stalled.
-            publication::evict(&mut self.catalog, &self.publication).await?;
+            while publication::evict(&mut self.catalog, &self.publication).await? {}
             return Ok(());
         }
         let mut warnings = Vec::from_iter(published_warning(&self.publication, &problems));

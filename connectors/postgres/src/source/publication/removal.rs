@@ -9,8 +9,8 @@ use hermod_sdk::ConnectorError;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    MANAGED_PREFIX, PgCatalog, PublicationMetadata, comment_statement, compare_and_alter, ids,
-    members, oid_array, table_list, wait_for_vacuum,
+    GROUP_TABLES, MANAGED_PREFIX, PgCatalog, PublicationMetadata, comment_statement,
+    compare_and_alter, ids, members, oid_array, table_list, wait_for_vacuum,
 };
 use crate::quote::name;
 
@@ -58,7 +58,7 @@ async fn try_remove(catalog: &mut PgCatalog, slot: &str) -> Result<bool, Connect
     Ok(is_done)
 }
 
-/// Empties a publication, or drops it if it is empty. Returns whether it was dropped.
+/// Removes a group of tables from a publication, or drops it if it is empty. Returns whether it was dropped.
 async fn try_drop(
     catalog: &mut PgCatalog,
     oid: &str,
@@ -66,16 +66,18 @@ async fn try_drop(
     comment: &str,
 ) -> Result<bool, ConnectorError> {
     let quoted = name(publication);
-    let tables = members(catalog, publication, true).await?;
+    let mut tables = members(catalog, publication, true).await?;
+    tables.truncate(GROUP_TABLES);
     if !tables.is_empty() {
         // Under its new name no source joins it, and its comment lets an interrupted removal resume.
-        let statements = [
-            format!(
-                "ALTER PUBLICATION {quoted} DROP TABLE {}",
-                table_list(&tables)
-            ),
-            format!("ALTER PUBLICATION {quoted} RENAME TO hermod_dropping_{oid}"),
-        ];
+        let new_name = format!("hermod_dropping_{oid}");
+        let mut statements = vec![format!(
+            "ALTER PUBLICATION {quoted} DROP TABLE {}",
+            table_list(&tables)
+        )];
+        if publication != new_name {
+            statements.push(format!("ALTER PUBLICATION {quoted} RENAME TO {new_name}"));
+        }
         wait_for_vacuum(catalog, ids(&tables)).await?;
         match compare_and_alter(catalog, publication, (Some(comment), None), &statements).await {
             Ok(_) => {
