@@ -81,9 +81,17 @@ pub(crate) struct MongodbSnapshotCursor {
     /// The collections to read. If empty, all are read.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) only: Vec<String>,
+    /// Leaves out what this earlier scope has captured, if the rest is too much for `only`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) except: Option<ScopeSettings>,
     /// Whether the copies of each collection are truncated first.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) truncates: bool,
+}
+
+/// I9: returns whether a position, which is limited to 64 KiB, has room for these names.
+pub(super) fn can_list(collections: &[String]) -> bool {
+    collections.iter().map(|name| name.len() + 3).sum::<usize>() <= 60 << 10
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -26,7 +26,7 @@ use super::{
     event::MongodbMessageConverter,
     filter::DocumentFilter,
     output::{LazyPosition, PositionStep, SourceOutput},
-    position::MongodbPosition,
+    position::{MongodbPosition, can_list},
     query::CollectionQuery,
     scope::{CollectionScope, ScopeSettings, TIME_SERIES_REASON},
     status::SharedSourceStatus,
@@ -175,6 +175,12 @@ impl MongodbReader {
             self.begin_snapshot(Vec::new(), truncates);
         } else if !added.is_empty() && self.takes_snapshots() {
             self.begin_snapshot(added, false);
+            if let Some(cursor) = &mut self.position.snapshot
+                && !can_list(&cursor.only)
+            {
+                cursor.only.clear();
+                cursor.except = previous.map(|scope| scope.settings);
+            }
         }
         self.emit_position();
         Ok(())

@@ -9,7 +9,10 @@ use hermod_sdk::{ConnectorError, ErrorKind, SourceCommand, Text};
 use serde_json::{Map, Value};
 
 use super::MongodbReader;
-use crate::mongodb::key::{canonical_id, id_candidates};
+use crate::mongodb::{
+    key::{canonical_id, id_candidates},
+    source::position::can_list,
+};
 
 fn invalid(message: String) -> ConnectorError {
     ConnectorError::new(ErrorKind::Invalid, message)
@@ -38,7 +41,13 @@ impl MongodbReader {
         match command {
             SourceCommand::Snapshot { tables, .. } => {
                 let names = tables.iter().map(|table| self.collection_named(table));
-                let names = names.collect::<Result<_, _>>()?;
+                let names = names.collect::<Result<Vec<_>, _>>()?;
+                if !can_list(&names) {
+                    return Err(invalid(
+                        "too many collections are named; name fewer, or none to snapshot all"
+                            .to_owned(),
+                    ));
+                }
                 self.begin_snapshot(names, true);
                 self.emit_position();
                 // If this fails, the next fetch tries again.

@@ -17,6 +17,7 @@ use crate::mongodb::{
     source::{
         output::{LazyPosition, PositionStep},
         position::{MongodbSnapshotCursor, decode_value},
+        scope::CollectionScope,
     },
 };
 
@@ -65,6 +66,7 @@ impl MongodbReader {
             opened_ms: self.position.round,
             collection: None,
             only,
+            except: None,
             truncates,
         });
     }
@@ -78,6 +80,14 @@ impl MongodbReader {
             only if only.is_empty() => self.scope.list(&self.client).await?,
             only => only,
         };
+        if let Some(earlier) = cursor
+            .except
+            .clone()
+            .map(CollectionScope::new)
+            .transpose()?
+        {
+            names.retain(|name| !earlier.contains(name));
+        }
         names.sort();
         names.dedup();
         let mut progress = SnapshotProgress::default();
