@@ -217,7 +217,12 @@ pub(crate) fn validate_connection(
         ConnectorDirection::Source => ("sources", "/sources/0"),
         ConnectorDirection::Sink => ("sinks", "/sinks/0"),
     };
-    let diagnostics = validate(&minimal_bundle(section, &document, &members));
+    let mut bundle = minimal_bundle(section, &document, &members);
+    if document.get("lanes").is_some_and(|lanes| !lanes.is_null()) {
+        // Whether there is one is checked with each workflow that uses the sink.
+        bundle["workflow"]["shard_key"] = "key".into();
+    }
+    let diagnostics = validate(&bundle);
     diagnostics
         .into_iter()
         .filter_map(|problem| {
@@ -424,6 +429,16 @@ mod tests {
         assert_eq!(
             push_path(&source),
             Some((PushProtocol::Webhook, "orders".to_owned()))
+        );
+    }
+
+    #[test]
+    fn sink_may_have_lanes_before_a_workflow_gives_it_a_shard_key() {
+        let sink = json!({"id": "crm", "type": "http", "lanes": 8, "config": {"url": "http://127.0.0.1:9"}});
+        let problems = validate_connection(ConnectorDirection::Sink, &sink);
+        assert!(
+            problems.iter().all(|problem| problem.warning),
+            "{problems:?}"
         );
     }
 }
