@@ -14,6 +14,7 @@ pub(crate) mod migration;
 pub(crate) mod orphaned;
 pub(crate) mod outcomes;
 pub(crate) mod ownership;
+pub(crate) mod parking;
 pub(crate) mod progress;
 pub(crate) mod remote;
 pub(crate) mod retention;

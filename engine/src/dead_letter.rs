@@ -20,7 +20,7 @@ mod kept;
 mod key_order;
 mod marks;
 mod overtaken;
-mod pending_replays;
+pub(crate) mod pending_replays;
 mod read;
 mod record;
 mod registry;

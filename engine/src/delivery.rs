@@ -38,6 +38,7 @@ mod shutdown;
 mod stop_conditions;
 mod tables;
 mod unconfirmed;
+mod waiting;
 mod writer;
 
 use std::{sync::Arc, time::Duration};
@@ -66,6 +67,7 @@ use tables::SinkTables;
 
 pub(crate) use consumer::FeedConsumer;
 pub(crate) use flow::FlowControl;
+pub(crate) use keyed::{KeyParking, KeyedSetup, TicketIssuer};
 pub use reauthenticating::OBJECT_SINK_KIND;
 pub(crate) use shutdown::SinkShutdown;
 
@@ -121,6 +123,8 @@ pub(crate) struct SinkDelivery {
     progress: Arc<DeliveryProgress>,
     buffer: WorkflowBuffer,
     shutdown: SinkShutdown,
+    /// Whether this copy writes parked records, which the cursor has passed.
+    is_behind_cursor: bool,
 }
 
 impl SinkDelivery {
@@ -152,6 +156,7 @@ impl SinkDelivery {
             progress: setup.progress,
             buffer: setup.buffer,
             shutdown: setup.shutdown,
+            is_behind_cursor: false,
         }
     }
 
@@ -172,7 +177,9 @@ impl SinkDelivery {
 
     /// Advances the cursor past messages that are written or durably dead-lettered (I3).
     fn advance(&self, mark: ProgressMark) {
-        self.progress.advance(self.index, mark);
+        if !self.is_behind_cursor {
+            self.progress.advance(self.index, mark);
+        }
     }
 
     /// Reports a failure and backs off. A non-retryable failure stops the workflow.

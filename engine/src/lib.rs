@@ -109,7 +109,7 @@ pub use validation::{TestOutcome, WorkflowTestResults, run_tests};
 pub mod internal {
     pub use crate::buffer::tombstone::{WorkflowDeletion, WorkflowTombstone};
     pub use crate::dead_letter::replay_tally::{AutomaticReplay, ReplayTrigger};
-    pub use crate::runtime::engine::allow_blocks;
+    pub use crate::primitives::limits::EngineLimits;
     pub use crate::runtime::engine::allow_deferred_truncates;
     pub use crate::runtime::engine::dead_letter_compaction::allow_dead_letter_compaction;
     pub use crate::runtime::engine::deletion::{
@@ -118,6 +118,9 @@ pub mod internal {
     pub use crate::runtime::engine::repeat::{EarlierRuns, RepeatScope, start_over};
     pub use crate::runtime::engine::salvage::{RecordDigest, SalvageReport, SurvivingLog, salvage};
     pub use crate::runtime::engine::take_automatic_replays;
+    pub use crate::runtime::engine::{
+        allow_blocks, allow_packed_keys, allow_parking, engine_with_limits,
+    };
     pub use crate::runtime::outcomes::{
         DeliveryOutcome, MessageOutcome, SinkOutcome, run_outcomes, set_run_version,
         stored_outcomes,

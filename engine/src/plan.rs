@@ -13,6 +13,7 @@ mod graph;
 mod lane_key;
 mod lanes;
 mod options;
+mod ordering_key;
 mod released;
 mod report;
 mod retry;
@@ -33,6 +34,7 @@ pub(crate) use options::{
     BufferLocation, IdempotencyPlan, RetentionPlan, SafetyChecks, SinkOptions, VerificationPlan,
     WorkflowOptions,
 };
+pub(crate) use ordering_key::OrderingKey;
 pub(crate) use released::encoded_option_keys;
 pub(crate) use report::ValidationReport;
 pub(crate) use section::{DocumentSection, UnparsedKeys, check_label, escape, is_empty};

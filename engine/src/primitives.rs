@@ -4,6 +4,7 @@
 pub(crate) mod backoff;
 pub(crate) mod clock;
 pub(crate) mod compute;
+pub(crate) mod limits;
 pub(crate) mod panics;
 pub(crate) mod request_pool;
 pub(crate) mod retry_log;

@@ -39,8 +39,8 @@ use state::TrackerState;
 use status::{DivergenceCause, TableStatus, TableSummary, TableTimelineEntry, TableVerification};
 use stored::StoredTables;
 
-/// Maximum number of tables (I9). As many again are admitted if they diverge.
-pub(crate) const TABLES_MAX: usize = 20_000;
+/// The default of `max_tables` (I9). As many again are admitted if they diverge.
+const TABLES_MAX: usize = 20_000;
 
 /// Number of diverged tables that a summary names.
 const SUMMARY_NAMES_MAX: usize = 3;
@@ -84,6 +84,14 @@ impl TableTracker {
             state: Mutex::new(state),
             progressed: Notify::new(),
         }
+    }
+
+    pub(crate) fn set_tables_max(&self, tables_max: usize) {
+        self.lock().tables_max = tables_max;
+    }
+
+    pub(crate) fn tables_max(&self) -> usize {
+        self.lock().tables_max
     }
 
     /// Compares the copies with the definition of this run.

@@ -151,7 +151,7 @@ async fn i3_crash_redelivers_messages_past_cursor_and_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i9_stuck_key_blocks_others_only_once_its_messages_fill_the_window() {
+async fn i9_stuck_key_that_cannot_be_parked_blocks_others_once_it_fills_the_window() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let messages = numbered_messages(40_000).into_iter().enumerate();
@@ -172,7 +172,9 @@ async fn i9_stuck_key_blocks_others_only_once_its_messages_fill_the_window() {
         WriteAction::Write
     });
     let plan = sharded_plan(&source, &sink, "key", 8);
-    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+    let engine = engine(Some(&log));
+    hermod_engine::internal::allow_parking(&engine, false);
+    let workflow = engine.start(plan).await.unwrap();
     wait_until("the status names the key", || {
         let bottleneck = workflow.flows().remove(0).bottleneck.unwrap_or_default();
         bottleneck.contains("key `k0` is failing; reading is paused")

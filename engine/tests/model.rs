@@ -11,6 +11,8 @@ mod generate;
 mod graph;
 mod join;
 mod json;
+mod limits;
+mod parking;
 mod per_key;
 mod run;
 mod service;

@@ -217,6 +217,9 @@ pub struct SinkStateExtension {
     /// How many requests may be in flight at present. Absent unless the sink is written per key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requests_max: Option<u64>,
+    /// How many messages of failing or slow keys wait outside the buffer. They are part of the backlog.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parked: Option<u64>,
     /// Sequence number of the oldest failing message, or of the first in a failing batch. Absent if
     /// there is none that could be sent to the dead-letter queue.
     #[serde(default, skip_serializing_if = "Option::is_none")]

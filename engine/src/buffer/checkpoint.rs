@@ -1,14 +1,17 @@
 //! Persists sink cursors and trims the messages that all sinks have passed.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use hermod_sdk::{Position, Text};
-use hermod_wal::{Batch, Seq};
+use hermod_wal::{Batch, Seq, StreamId};
 use tokio::sync::{Mutex, watch};
 
 use super::{
-    WorkflowBuffer, outcomes::LedgerUpdate, ownership::PositionReplica, progress::DeliveryProgress,
+    WorkflowBuffer,
+    outcomes::LedgerUpdate,
+    ownership::PositionReplica,
+    progress::{DeliveryProgress, ProgressSnapshot},
     retention::BufferRetention,
 };
 use crate::{
@@ -36,6 +39,8 @@ pub(crate) struct Checkpointer {
     level: AcknowledgmentLevel,
     epoch: u64,
     sinks: Arc<[Text]>,
+    /// The most bytes in a register of settled ranges.
+    settled_bytes: usize,
     buffer: WorkflowBuffer,
     /// Retention policy for delivered messages.
     retention: Option<Arc<BufferRetention>>,
@@ -62,6 +67,7 @@ pub(crate) struct CheckpointSetup<'a> {
     pub(crate) plan: &'a ExecutionPlan,
     pub(crate) scope: Text,
     pub(crate) epoch: u64,
+    pub(crate) settled_bytes: usize,
     pub(crate) buffer: WorkflowBuffer,
     /// Register for the source position, if the buffer does not store it with the data.
     pub(crate) position_key: Option<String>,
@@ -85,6 +91,7 @@ struct ResumePoint {
 #[derive(Default)]
 struct LastCheckpoint {
     cursors: Vec<u64>,
+    trims: HashMap<StreamId, u64>,
     position: Option<Position>,
     /// First sequence number retained in the buffer.
     first_retained: u64,
@@ -99,6 +106,7 @@ impl Checkpointer {
             plan,
             scope,
             epoch,
+            settled_bytes,
             buffer,
             position_key,
             progress,
@@ -114,6 +122,7 @@ impl Checkpointer {
             scope,
             level: plan.acknowledge,
             epoch,
+            settled_bytes,
             sinks: plan.sinks.iter().map(|sink| sink.id.clone()).collect(),
             retention: BufferRetention::new(plan, &buffer).map(Arc::new),
             buffer,
@@ -152,27 +161,30 @@ impl Checkpointer {
     /// Writes any changes and waits until they are durable.
     pub(crate) async fn write(&self) -> Result<(), StopReason> {
         let mut last_checkpoint = self.last_checkpoint.lock().await;
-        // The low mark comes first, so that the buffer is never trimmed past a stored cursor.
+        // The low mark comes first, so that the source is never acknowledged past a stored cursor.
         let low_mark = self.progress.low();
-        let (cursors, settled) = self.progress.checkpoint(self.buffer.stream(), self.epoch);
+        let snapshot = self.changes_since(&last_checkpoint);
+        let lowest_cursor = snapshot.cursors.iter().copied().min().unwrap_or(0);
         let first_retained = match &self.retention {
-            Some(retention) => retention.first_retained(low_mark.next).await,
-            None => low_mark.next,
+            Some(retention) => retention.first_retained(lowest_cursor).await,
+            None => lowest_cursor,
         };
         if let Some(log) = &self.log {
             self.check_epoch(log)?;
-            let settled = self.changed_ranges(settled);
+
             let changed = match &self.buffer {
                 WorkflowBuffer::File(file) => {
                     self.progress.outcomes().collect_changes(
                         log.log(),
                         &self.scope,
                         file.name(),
-                        &cursors,
+                        &snapshot.cursors,
                         first_retained,
                         &mut last_checkpoint.outcomes,
                     );
-                    cursors != last_checkpoint.cursors
+                    snapshot.cursors != last_checkpoint.cursors
+                        || !snapshot.trims.is_empty()
+                        || !snapshot.registers.is_empty()
                         || !last_checkpoint.outcomes.is_empty()
                         || first_retained != last_checkpoint.first_retained
                 }
@@ -180,16 +192,10 @@ impl Checkpointer {
                     self.position_key.is_some() && low_mark.position != last_checkpoint.position
                 }
             };
-            if changed || !settled.is_empty() {
+            if changed {
                 let result = log
                     .append(|| {
-                        self.build_batch(
-                            &cursors,
-                            &settled,
-                            first_retained,
-                            &last_checkpoint,
-                            &low_mark,
-                        )
+                        self.build_batch(&snapshot, first_retained, &last_checkpoint, &low_mark)
                     })
                     .await;
                 result.map_err(|error| match error {
@@ -207,7 +213,8 @@ impl Checkpointer {
         {
             self.record_position(low_mark.position.as_ref());
         }
-        last_checkpoint.cursors = cursors;
+        last_checkpoint.cursors = snapshot.cursors;
+        last_checkpoint.trims.extend(snapshot.trims);
         last_checkpoint.position = low_mark.position;
         last_checkpoint.first_retained = first_retained;
         last_checkpoint.outcomes.mark_written();
@@ -312,23 +319,28 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// Returns the registers of settled ranges that differ from the log's, with their new values.
-    fn changed_ranges(&self, settled: Vec<Option<Vec<u8>>>) -> Vec<(String, Option<Vec<u8>>)> {
-        let WorkflowBuffer::File(file) = &self.buffer else {
-            return Vec::new();
-        };
-        self.sinks
-            .iter()
-            .map(|sink| keys::settled(&self.scope, sink))
-            .zip(settled)
-            .filter(|(name, value)| file.log().register(name).as_deref() != value.as_deref())
-            .collect()
+    /// Returns the cursors, with the registers and trims that the log lacks.
+    fn changes_since(&self, last: &LastCheckpoint) -> ProgressSnapshot {
+        let mut snapshot = self
+            .progress
+            .snapshot(&self.scope, &self.sinks, |settled, cursor| {
+                settled.encode(self.buffer.stream(), self.epoch, cursor, self.settled_bytes)
+            });
+
+        snapshot
+            .trims
+            .retain(|stream, first| last.trims.get(stream) != Some(first));
+        if let WorkflowBuffer::File(file) = &self.buffer {
+            snapshot
+                .registers
+                .retain(|(name, value)| file.log().register(name).as_deref() != value.as_deref());
+        }
+        snapshot
     }
 
     fn build_batch(
         &self,
-        cursors: &[u64],
-        settled: &[(String, Option<Vec<u8>>)],
+        snapshot: &ProgressSnapshot,
         first_retained: u64,
         last_checkpoint: &LastCheckpoint,
         low_mark: &super::progress::ProgressMark,
@@ -336,7 +348,7 @@ impl Checkpointer {
         let mut batch = Batch::new();
         match &self.buffer {
             WorkflowBuffer::File(file) => {
-                for (index, (sink, next)) in self.sinks.iter().zip(cursors).enumerate() {
+                for (index, (sink, next)) in self.sinks.iter().zip(&snapshot.cursors).enumerate() {
                     if last_checkpoint.cursors.get(index) != Some(next) {
                         let stream = file.name().clone();
                         let cursor = StoredCursor {
@@ -347,7 +359,10 @@ impl Checkpointer {
                         batch.set(&keys::cursor(&self.scope, sink), &cursor.to_bytes());
                     }
                 }
-                for (name, value) in settled {
+                for (stream, first) in &snapshot.trims {
+                    batch.trim(*stream, Seq(*first));
+                }
+                for (name, value) in &snapshot.registers {
                     if let Some(value) = value {
                         batch.set(name, value);
                     } else {

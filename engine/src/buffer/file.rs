@@ -2,9 +2,12 @@
 
 mod reader;
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicI64, Ordering},
+use std::{
+    collections::HashMap,
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicI64, Ordering},
+    },
 };
 
 use hermod_sdk::{Message, Position, Text};
@@ -27,6 +30,9 @@ pub(crate) struct FileBuffer {
     row_schemas: Arc<BufferRowSchemas>,
     // 0 until the first message arrives.
     newest_ms: AtomicI64,
+    /// The replays among the parked records that are being delivered, which the stream may no longer
+    /// have. Each comes with the number of its records.
+    parked_replays: Mutex<HashMap<u64, (ReplayOf, usize)>>,
 }
 
 impl FileBuffer {
@@ -38,6 +44,7 @@ impl FileBuffer {
             stream,
             row_schemas,
             newest_ms: AtomicI64::new(0),
+            parked_replays: Mutex::default(),
         }
     }
 
@@ -148,7 +155,33 @@ impl FileBuffer {
         append.await.map(drop)
     }
 
+    pub(super) fn remember_parked_replay(&self, seq: u64, origin: ReplayOf) {
+        self.parked_replays().entry(seq).or_insert((origin, 0)).1 += 1;
+    }
+
+    /// Returns whether this was the last loaded record of a replay.
+    pub(super) fn forget_parked_replay(&self, seq: u64) -> bool {
+        let mut replays = self.parked_replays();
+        let Some((origin, records)) = replays.remove(&seq) else {
+            return false;
+        };
+        if records > 1 {
+            replays.insert(seq, (origin, records - 1));
+        }
+        records == 1
+    }
+
+    fn parked_replays(&self) -> MutexGuard<'_, HashMap<u64, (ReplayOf, usize)>> {
+        self.parked_replays
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(crate) fn replay_of(&self, seq: u64) -> Option<ReplayOf> {
+        if let Some((origin, _)) = self.parked_replays().get(&seq) {
+            return Some(*origin);
+        }
+
         let one_record = LogReadLimit {
             records: 1,
             bytes: 1,

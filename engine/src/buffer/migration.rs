@@ -99,7 +99,10 @@ fn workflow_streams(log: &Log, workflow: &str) -> Vec<LogStreamInfo> {
         .collect();
     let mut streams = log.streams();
     streams.retain(|stream| {
-        keys::scope_of(&stream.name) == Some(workflow) && !orphans.contains(&stream.name)
+        keys::scope_of(&stream.name) == Some(workflow)
+            && !orphans.iter().any(|orphan| {
+                stream.name == *orphan || stream.name.starts_with(&keys::parked_streams(orphan))
+            })
     });
     streams
 }

@@ -8,7 +8,7 @@ use hermod_wal::{Batch, Log, StreamId};
 
 use crate::{
     plan::AcknowledgmentLevel,
-    storage::{cursor::StoredCursor, epoch, held, keys, row_schemas},
+    storage::{cursor::StoredCursor, epoch, held, keys, parked, row_schemas},
 };
 
 /// A buffer stream, either active or orphaned.
@@ -54,17 +54,27 @@ pub(crate) fn backlog(log: &Log, scope: &str) -> Option<BufferBacklog> {
     let (stream, id) = stream_of(log, scope)?;
     let bounds = log.bounds(id)?;
     let prefix = keys::cursors(scope);
-    let cursors = log.registers(&prefix).into_iter().filter_map(|(_, bytes)| {
-        let cursor = StoredCursor::from_bytes(&bytes)?;
-        (*cursor.stream == *stream).then_some(cursor.next)
-    });
+    let cursors = log
+        .registers(&prefix)
+        .into_iter()
+        .filter_map(|(name, bytes)| {
+            let cursor =
+                StoredCursor::from_bytes(&bytes).filter(|cursor| *cursor.stream == *stream)?;
+            let parked = parked::oldest(log, scope, name.strip_prefix(&prefix)?);
+            Some(
+                cursor
+                    .next
+                    .max(bounds.first.0)
+                    .min(parked.unwrap_or(u64::MAX)),
+            )
+        });
     let cursor = cursors.min().unwrap_or(bounds.first.0);
     Some(BufferBacklog {
         workflow: scope.split('~').next().unwrap_or(scope).to_owned(),
         scope: scope.to_owned(),
         stream,
         epoch: epoch::latest(log, scope),
-        cursor: cursor.max(bounds.first.0),
+        cursor,
         end: bounds.durable.0,
     })
 }
@@ -171,6 +181,9 @@ pub(crate) fn retire(log: &Log, workflow: &str, outcome: &FencedBufferOutcome, b
 pub(crate) fn remove_buffer(log: &Log, scope: &str, batch: &mut Batch) {
     if let Some((name, stream)) = stream_of(log, scope) {
         row_schemas::remove_all(log, &name, batch);
+        for parked in parked::streams(log, &name) {
+            batch.remove(parked.id);
+        }
         batch.remove(stream);
     }
     let state_prefix = keys::operator_states(scope);
@@ -189,6 +202,7 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
     let fixed_names = [
         keys::buffer(scope),
         keys::epoch(scope),
+        keys::key_history(scope),
         keys::level(scope),
         keys::pending_replays(scope),
         keys::replayed(scope),
@@ -204,7 +218,9 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
         keys::graphs(scope),
         keys::held_by(scope, ""),
         keys::outcomes(scope, ""),
-        keys::parked(scope),
+        keys::oldest_parked(scope, ""),
+        keys::failure_clocks(scope, ""),
+        keys::waiting(scope),
         keys::settled(scope, ""),
         keys::sink_watermarks(scope),
     ];

@@ -1,20 +1,31 @@
 //! Tracks each sink's cursor and the low watermark of all sinks, on which every acknowledgment is
 //! based.
 
+mod sink;
 mod successes;
 
 use std::{
+    collections::HashMap,
     ops::Range,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use hermod_sdk::Position;
+use hermod_sdk::{Position, Text};
+use hermod_wal::StreamId;
 use prometheus::IntCounter;
 use tokio::sync::{Notify, watch};
 
 use super::{RingBuffer, outcomes::OutcomeLedger};
-use crate::storage::{settled::SettledRanges, source_position};
+use crate::storage::{
+    failure_clocks::{self, FailureClocks},
+    keys,
+    settled::SettledRanges,
+    source_position,
+};
+use sink::SinkProgress;
 use successes::SuccessCounter;
+
+pub(crate) use sink::ParkedUpdate;
 
 /// A point in the buffer. Everything below `next` is confirmed, dead-lettered or filtered out (I3).
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -53,8 +64,7 @@ pub(crate) struct DeliveryProgress {
 #[derive(Default)]
 struct ProgressState {
     sinks: Vec<SinkProgress>,
-    /// What each sink has settled ahead of its cursor.
-    settled: Vec<SettledRanges>,
+
     /// A position that arrived without messages. It applies once everything below its sequence
     /// number is passed.
     idle_mark: ProgressMark,
@@ -63,15 +73,29 @@ struct ProgressState {
     sent: u64,
 }
 
-/// Progress of one sink.
-#[derive(Clone, Debug, Default)]
-struct SinkProgress {
-    mark: ProgressMark,
-    /// Sequence number after the messages that the mark's position came from.
-    position_seq: u64,
+/// What a checkpoint stores of all sinks, as of one instant.
+#[derive(Default)]
+pub(super) struct ProgressSnapshot {
+    pub(super) cursors: Vec<u64>,
+    /// The registers that go with the cursors. One without a value is removed.
+    pub(super) registers: Vec<(String, Option<Vec<u8>>)>,
+    /// The first position that each stream of parked records still needs.
+    pub(super) trims: HashMap<StreamId, u64>,
 }
 
 impl ProgressState {
+    fn lowest_cursor(&self) -> u64 {
+        self.sinks.iter().map(|sink| sink.cursor).min().unwrap_or(0)
+    }
+
+    fn most_parked(&self) -> u64 {
+        self.sinks
+            .iter()
+            .map(|sink| sink.parked_records)
+            .max()
+            .unwrap_or(0)
+    }
+
     /// I3, I4: the shared mark is the minimum, so an acknowledgment never covers an undelivered
     /// message.
     fn low(&self) -> ProgressMark {
@@ -80,10 +104,8 @@ impl ProgressState {
 
     /// Returns a sink's mark, including a position that arrived without messages.
     fn mark_of(&self, sink: Option<&SinkProgress>) -> ProgressMark {
-        let SinkProgress {
-            mut mark,
-            position_seq,
-        } = sink.cloned().unwrap_or_default();
+        let mut mark = sink.map(|sink| sink.mark.clone()).unwrap_or_default();
+        let position_seq = sink.map_or(0, |sink| sink.position_seq);
         if let Some(position) = &self.idle_mark.position
             && (position_seq..=mark.next).contains(&self.idle_mark.next)
         {
@@ -96,16 +118,8 @@ impl ProgressState {
 impl DeliveryProgress {
     /// Creates the tracker from each sink's cursor.
     pub(crate) fn new(cursors: &[u64], ring: Option<Arc<RingBuffer>>) -> Self {
-        let at_cursor = |next: &u64| SinkProgress {
-            mark: ProgressMark {
-                next: *next,
-                position: None,
-            },
-            position_seq: 0,
-        };
         let state = ProgressState {
-            sinks: cursors.iter().map(at_cursor).collect(),
-            settled: vec![SettledRanges::default(); cursors.len()],
+            sinks: cursors.iter().copied().map(SinkProgress::new).collect(),
             idle_mark: ProgressMark::default(),
             successes: None,
             sent: 0,
@@ -122,7 +136,9 @@ impl DeliveryProgress {
         }
     }
 
+    /// Completes the tracker, after what earlier runs have parked is published.
     pub(crate) fn with_outcomes(self, outcomes: OutcomeLedger) -> Self {
+        self.low.send_replace(self.lock().low());
         Self { outcomes, ..self }
     }
 
@@ -151,8 +167,9 @@ impl DeliveryProgress {
     /// Counts the messages that all sinks pass from now on, except those that are [excluded](Self::exclude).
     pub(crate) fn count_successes(&self, counter: IntCounter) {
         let mut state = self.lock();
-        let from = state.low().next;
-        state.successes = Some(SuccessCounter::new(counter, from));
+        let from = state.lowest_cursor();
+        let parked = state.most_parked();
+        state.successes = Some(SuccessCounter::new(counter, from, parked));
     }
 
     /// Records that messages were not processed successfully. Must be called before a cursor passes
@@ -165,20 +182,25 @@ impl DeliveryProgress {
 
     /// Advances a sink's cursor. Everything that it passes must already be safe.
     pub(crate) fn advance(&self, sink: usize, mark: ProgressMark) {
+        self.update(sink, |progress| progress.advance(mark));
+    }
+
+    pub(crate) fn update_parked(&self, sink: usize, update: ParkedUpdate) {
+        self.update(sink, |progress| progress.update_parked(update));
+    }
+
+    fn update(&self, sink: usize, change: impl FnOnce(&mut SinkProgress)) {
         let mut state = self.lock();
         let Some(progress) = state.sinks.get_mut(sink) else {
             return;
         };
-        debug_assert!(mark.next >= progress.mark.next, "a cursor never moves back");
-        if mark.position.is_some() {
-            progress.position_seq = mark.next;
-        }
-        let cursor = mark.next;
-        progress.mark.advance_to(mark);
-        state.settled[sink].trim(cursor);
+        change(progress);
+
         let low = state.low();
+        let cursor = state.lowest_cursor();
+        let parked = state.most_parked();
         if let Some(successes) = &mut state.successes {
-            successes.advance(low.next);
+            successes.advance(cursor, parked);
         }
         drop(state);
         self.publish(low);
@@ -229,10 +251,32 @@ impl DeliveryProgress {
         self.moved.notify_one();
     }
 
-    /// Returns every sink's cursor.
+    /// Returns every sink's cursor. It may have passed parked records.
     pub(crate) fn cursors(&self) -> Vec<u64> {
-        let cursor = |cursor: &SinkProgress| cursor.mark.next;
-        self.lock().sinks.iter().map(cursor).collect()
+        self.lock().sinks.iter().map(|sink| sink.cursor).collect()
+    }
+
+    /// Returns how many messages below `end` are ahead of a sink's cursor or parked.
+    pub(crate) fn backlog(&self, sink: usize, end: u64) -> u64 {
+        self.lock().sinks[sink].backlog(end)
+    }
+
+    pub(crate) fn parked_records(&self, sink: usize) -> u64 {
+        self.lock().sinks[sink].parked_records
+    }
+
+    /// Returns whether a sink is done with a message, or `None` if the message may be parked.
+    pub(crate) fn has_finished(&self, sink: usize, seq: u64) -> Option<bool> {
+        self.lock().sinks[sink].has_finished(&(seq..seq.saturating_add(1)))
+    }
+
+    pub(crate) fn failure_clocks(&self, sink: usize) -> FailureClocks {
+        self.lock().sinks[sink].failure_clocks.clone()
+    }
+
+    /// Sets the times that the next checkpoint stores.
+    pub(crate) fn set_failure_clocks(&self, sink: usize, clocks: FailureClocks) {
+        self.lock().sinks[sink].failure_clocks = clocks;
     }
 
     /// Reads or changes what a sink has settled ahead of its cursor.
@@ -241,23 +285,36 @@ impl DeliveryProgress {
         sink: usize,
         access: impl FnOnce(&mut SettledRanges) -> T,
     ) -> T {
-        access(&mut self.lock().settled[sink])
+        access(&mut self.lock().sinks[sink].settled)
     }
 
-    /// Returns every sink's cursor and its encoded settled ranges, as of one instant.
-    pub(crate) fn checkpoint(&self, stream: &str, epoch: u64) -> (Vec<u64>, Vec<Option<Vec<u8>>>) {
-        let state = self.lock();
-        state
-            .sinks
-            .iter()
-            .zip(&state.settled)
-            .map(|(sink, settled)| {
+    /// Returns what a checkpoint stores. `encode_settled` is given a sink's ranges and its cursor.
+    pub(super) fn snapshot(
+        &self,
+        scope: &str,
+        sinks: &[Text],
+        encode_settled: impl Fn(&SettledRanges, u64) -> Option<Vec<u8>>,
+    ) -> ProgressSnapshot {
+        let mut snapshot = ProgressSnapshot::default();
+        for (id, sink) in sinks.iter().zip(&self.lock().sinks) {
+            snapshot.cursors.push(sink.cursor);
+            snapshot.trims.extend(&sink.trims);
+            snapshot.registers.extend([
                 (
-                    sink.mark.next,
-                    settled.encode(stream, epoch, sink.mark.next),
-                )
-            })
-            .unzip()
+                    keys::settled(scope, id),
+                    encode_settled(&sink.settled, sink.cursor),
+                ),
+                (
+                    keys::oldest_parked(scope, id),
+                    sink.oldest_parked.map(|seq| seq.to_le_bytes().into()),
+                ),
+                (
+                    keys::failure_clocks(scope, id),
+                    failure_clocks::encode(&sink.failure_clocks),
+                ),
+            ]);
+        }
+        snapshot
     }
 
     /// Records that a sink has received the blocks below `next`.
@@ -269,7 +326,7 @@ impl DeliveryProgress {
     /// Returns how far the fastest sink has come, including a write of blocks that is in progress.
     pub(crate) fn furthest(&self) -> u64 {
         let state = self.lock();
-        let cursors = state.sinks.iter().map(|sink| sink.mark.next);
+        let cursors = state.sinks.iter().map(|sink| sink.cursor);
         cursors.fold(state.sent, u64::max)
     }
 
@@ -309,10 +366,9 @@ impl DeliveryProgress {
         let mut behind = state
             .sinks
             .iter()
-            .zip(&state.settled)
-            .filter(|(sink, _)| sink.mark.next < seqs.end)
+            .filter(|sink| sink.mark.next < seqs.end)
             .peekable();
-        behind.peek().is_some() && behind.all(|(_, settled)| settled.covers(seqs))
+        behind.peek().is_some() && behind.all(|sink| sink.has_finished(seqs) == Some(true))
     }
 
     /// Waits until one sink has passed everything below `end()`, which may grow in the meantime.

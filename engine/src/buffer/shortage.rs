@@ -2,9 +2,10 @@
 
 use std::fmt;
 
-use hermod_wal::{AppendError, Log, LogWriteState};
+use hermod_wal::{AppendError, Log, LogWriteState, StreamId};
 
 use super::WorkflowBuffer;
+use crate::storage::parked;
 
 /// The resource that has no capacity for new messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +33,7 @@ impl CapacityShortage {
                 Self::Quota {
                     used,
                     limit: *max,
-                    is_mostly_backlog: log.stream_bytes(*stream).unwrap_or(0) > used / 2,
+                    is_mostly_backlog: has_backlog_above(log, *stream, used / 2),
                 }
             }
             AppendError::Busy => Self::Throughput,
@@ -67,6 +68,20 @@ impl CapacityShortage {
             _ => true,
         }
     }
+}
+
+/// Returns whether a buffer and its parked records exceed a size.
+fn has_backlog_above(log: &Log, buffer: StreamId, bytes: u64) -> bool {
+    let Some(rest) = bytes.checked_sub(log.stream_bytes(buffer).unwrap_or(0)) else {
+        return true;
+    };
+
+    let streams = log.streams();
+    let parked = streams
+        .iter()
+        .filter(|stream| stream.id == buffer)
+        .flat_map(|stream| parked::streams(log, &stream.name));
+    parked.map(|stream| stream.bytes).sum::<u64>() > rest
 }
 
 impl fmt::Display for CapacityShortage {

@@ -8,14 +8,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
-    hash::{BuildHasher, RandomState},
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use hermod_sdk::{Message, SinkOrdering, Text};
+use hermod_sdk::{Message, Text};
 
 use super::{APPROVAL, DeadLetter, DeadLetterEntry, OVERTAKEN};
-use crate::storage::envelope::ReplayOf;
+use crate::{plan::OrderingKey, storage::envelope::ReplayOf};
 
 /// Kind for a dead letter that is only waiting for an earlier one with the same key.
 pub(crate) const WAITS: &str = "waits";
@@ -47,8 +46,8 @@ struct KeyQueueState {
     queues: HashMap<(Text, u64), BTreeMap<QueueRank, KeyQueueItem>>,
     /// Queues that may make progress. Most dead letters wait for a user.
     active: HashSet<(Text, u64)>,
-    hasher: RandomState,
-    orderings: HashMap<Text, SinkOrdering>,
+
+    orderings: HashMap<Text, OrderingKey>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -73,19 +72,10 @@ pub(crate) struct KeyQueueBlocker {
 
 impl KeyQueueState {
     fn queue_key(&self, sink: &Text, message: &Message) -> Option<(Text, u64)> {
-        let hash_key = |key: &[u8]| {
-            let table = (&message.database, &message.schema, &message.table);
-            self.hasher.hash_one((table, key))
-        };
         // Store our own copy of the name: one read from the log would keep its entire read buffer
         // alive.
         let (sink, order) = self.orderings.get_key_value(sink)?;
-        let hash = match order {
-            SinkOrdering::Id => self.hasher.hash_one(message.id.as_bytes()),
-            SinkOrdering::Key => hash_key(message.key.as_ref()?),
-            _ => return None,
-        };
-        Some((sink.clone(), hash))
+        Some((sink.clone(), order.replay_queue(message)?))
     }
 
     fn add(
@@ -160,7 +150,7 @@ impl KeyQueues {
     pub(crate) fn start(
         &self,
         owner: KeyQueueOwner,
-        sinks: impl IntoIterator<Item = (Text, SinkOrdering)>,
+        sinks: impl IntoIterator<Item = (Text, OrderingKey)>,
     ) {
         let state = KeyQueueState {
             owner,
@@ -354,8 +344,8 @@ impl KeyQueues {
     }
 
     /// Removes the entries that the sinks have passed and returns, in order, the sequence numbers
-    /// of the dead letters this unblocks. The callback returns a sink's cursor.
-    pub(crate) fn release(&self, cursor_of: impl Fn(&str) -> u64) -> Vec<u64> {
+    /// of the dead letters this unblocks. The callback says whether a sink is done with a message.
+    pub(crate) fn release(&self, has_finished: impl Fn(&str, u64) -> bool) -> Vec<u64> {
         let mut state = self.lock();
         let Some(state) = &mut *state else {
             return Vec::new();
@@ -366,10 +356,10 @@ impl KeyQueues {
             let Some(queue) = queues.get_mut(queue_key) else {
                 return false;
             };
-            let cursor = cursor_of(&queue_key.0);
+
             queue.retain(|_, item| {
                 item.replay_seq
-                    .is_none_or(|replay_seq| replay_seq >= cursor)
+                    .is_none_or(|replay_seq| !has_finished(&queue_key.0, replay_seq))
             });
             let is_waiting = |item: &&KeyQueueItem| !item.has_failed && item.replay_seq.is_none();
             let heads = queue.iter().take_while(|(_, item)| is_waiting(item));

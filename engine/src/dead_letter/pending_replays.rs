@@ -10,10 +10,13 @@ use hermod_wal::{Batch, Log, LogReadError, LogReadLimit, Seq};
 
 use super::DeadLetterQueue;
 use crate::{
-    buffer::orphaned,
+    buffer::{
+        orphaned,
+        parking::{ParkedReadError, ParkedStream},
+    },
     storage::{
         envelope::{self, MessageEnvelope, ReplayOf, ReplayTarget},
-        keys,
+        keys, parked,
     },
 };
 
@@ -23,7 +26,7 @@ const READ_LIMIT: LogReadLimit = LogReadLimit {
 };
 
 /// Returns a range of the backlog that includes all its replays, unless it has none.
-pub(super) fn range(log: &Log, scope: &str) -> Option<Range<u64>> {
+pub(crate) fn range(log: &Log, scope: &str) -> Option<Range<u64>> {
     let value = log.register(&keys::pending_replays(scope))?;
     let (start, end) = (value.first_chunk()?, value.last_chunk()?);
     let backlog = orphaned::backlog(log, scope)?;
@@ -51,7 +54,7 @@ impl DeadLetterQueue {
     }
 
     /// Adds the undelivered replays of a buffer to the key queues. Blocks on disk I/O.
-    pub(crate) fn index_pending_replays(&self, scope: &str) -> Result<(), LogReadError> {
+    pub(crate) fn index_pending_replays(&self, scope: &str) -> Result<(), ParkedReadError> {
         self.visit_pending_replays(scope, |origin, seq, target, message| {
             if let ReplayTarget::Sinks(sinks) = target {
                 self.key_queues.load_replay(origin, seq, sinks, message);
@@ -65,12 +68,29 @@ impl DeadLetterQueue {
         &self,
         scope: &str,
         mut visit: impl FnMut(ReplayOf, u64, &ReplayTarget, &Message),
-    ) -> Result<(), LogReadError> {
+    ) -> Result<(), ParkedReadError> {
         let log = self.log.log();
-        let Some((range, (_, stream))) = range(log, scope).zip(orphaned::stream_of(log, scope))
+        let Some((range, (name, stream))) = range(log, scope).zip(orphaned::stream_of(log, scope))
         else {
             return Ok(());
         };
+
+        for info in parked::streams(log, &name) {
+            let target = ReplayTarget::Sinks(vec![parked::sink_of(&info).into()]);
+            let parked = ParkedStream::new(log, &info);
+            let mut next = parked.partition_point(|seq| seq < range.start)?;
+            while let Some((position, records)) = parked.read_undamaged(next, READ_LIMIT)?
+                && records[0].id.seq < range.end
+            {
+                next = position + records.len() as u64;
+                for record in records {
+                    if let Some(origin) = record.replay_of {
+                        visit(origin, record.id.seq, &target, &record.message);
+                    }
+                }
+            }
+        }
+
         let mut reader = log.reader(stream, Seq(range.start));
         while reader.position().0 < range.end {
             let records = match reader.read(READ_LIMIT) {
@@ -81,7 +101,7 @@ impl DeadLetterQueue {
                     reader.seek(to);
                     continue;
                 }
-                Err(error) => return Err(error),
+                Err(error) => return Err(error.into()),
             };
             for record in records {
                 // A replay carries its row schema, so it needs no lookup.

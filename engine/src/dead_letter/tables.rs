@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     storage::{keys, log::LogError},
-    tables::{TABLES_MAX, is_table_change},
+    tables::is_table_change,
 };
 
 /// Number of dead letters to read at a time.
@@ -168,7 +168,7 @@ pub(crate) struct DeadLetterCensus {
 }
 
 impl DeadLetterCensus {
-    pub(crate) async fn update(&mut self, queue: &DeadLetterQueue) {
+    pub(crate) async fn update(&mut self, queue: &DeadLetterQueue, tables_max: usize) {
         if queue.count_between(0, self.end) != self.open {
             *self = Self::default();
         }
@@ -181,7 +181,7 @@ impl DeadLetterCensus {
             match queue.list(from, SCAN_CHUNK.min((end - from) as usize)) {
                 Ok(dead_letters) => {
                     from = dead_letters.last().map_or(end, |last| last.seq + 1);
-                    self.add(&dead_letters);
+                    self.add(&dead_letters, tables_max);
                 }
                 // I6: listing the queue reports the damage.
                 Err(DeadLetterError::Damaged { seq, .. }) => from = seq.max(from) + 1,
@@ -191,7 +191,7 @@ impl DeadLetterCensus {
         }
     }
 
-    fn add(&mut self, dead_letters: &[DeadLetter]) {
+    fn add(&mut self, dead_letters: &[DeadLetter], tables_max: usize) {
         for dead_letter in dead_letters {
             if dead_letter.seq >= self.end
                 || dead_letter.state != DeadLetterState::Open
@@ -202,7 +202,7 @@ impl DeadLetterCensus {
             let table = dead_letter.message.qualified_table();
             if let Some(count) = self.counts.get_mut(&table) {
                 *count += 1;
-            } else if self.counts.len() < TABLES_MAX {
+            } else if self.counts.len() < tables_max {
                 // A name read from the log would keep its entire read buffer alive.
                 self.counts.insert(table.to_string().into(), 1);
             }

@@ -96,9 +96,9 @@ impl SinkDelivery {
             || self.reporter.is_unreachable()
             || self
                 .dead_letters
-                .parked
+                .waiting
                 .as_ref()
-                .is_some_and(|parked| parked.has_earlier())
+                .is_some_and(|waiting| waiting.has_earlier())
             || self
                 .dead_letters
                 .queue

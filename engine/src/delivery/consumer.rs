@@ -1,11 +1,11 @@
 //! The ways in which a sink consumes its feed.
 
 use super::{SinkDelivery, dispatcher::SinkFeed, keyed::KeyedDelivery, read_ahead::FeedReadAhead};
-use crate::primitives::stop::StopReason;
+use crate::{buffer::parking::ParkingLot, primitives::stop::StopReason};
 
 pub(crate) enum FeedConsumer {
-    /// A single writer.
-    Single(Box<SinkDelivery>),
+    /// A single writer, with what earlier runs have parked.
+    Single(Box<SinkDelivery>, Option<Box<ParkingLot>>),
     /// A queue per key, and a pool of writers.
     Keyed(Box<KeyedDelivery>),
     /// A single writer in a task of its own.
@@ -16,7 +16,7 @@ impl FeedConsumer {
     /// Runs until the feed ends.
     pub(crate) async fn run(self, feed: SinkFeed) -> Result<(), StopReason> {
         let delivery = match &self {
-            Self::Single(delivery) => &**delivery,
+            Self::Single(delivery, _) => &**delivery,
             Self::Keyed(keyed) => &*keyed.delivery,
             Self::ReadAhead(reader) => &reader.delivery,
         };
@@ -28,7 +28,7 @@ impl FeedConsumer {
         }
 
         match self {
-            Self::Single(delivery) => delivery.run(feed.into()).await,
+            Self::Single(delivery, lot) => delivery.run(feed.into(), lot.map(|lot| *lot)).await,
             Self::Keyed(keyed) => keyed.run(feed).await,
             Self::ReadAhead(reader) => reader.run(feed).await,
         }

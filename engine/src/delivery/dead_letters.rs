@@ -7,8 +7,8 @@ use hermod_sdk::{ErrorKind, Message, Text};
 use hermod_wal::Batch;
 
 use super::{
-    DeliverySetup, SinkDelivery, order::load_parked, parked::ParkedRecords,
-    pending_batch::PendingRecord,
+    DeliverySetup, SinkDelivery, order::load_waiting, pending_batch::PendingRecord,
+    waiting::WaitingRecords,
 };
 use crate::{
     buffer::{LostRange, progress::ProgressMark},
@@ -24,7 +24,7 @@ pub(super) struct SinkDeadLetters {
     /// `None` if the engine has no log.
     pub(super) queue: Option<DeadLetterQueue>,
     /// `None` with a ring buffer.
-    pub(super) parked: Option<Arc<ParkedRecords>>,
+    pub(super) waiting: Option<Arc<WaitingRecords>>,
     /// Set if the previous process crashed.
     pub(super) crash_watch: Option<CrashWatch>,
 }
@@ -33,7 +33,7 @@ impl SinkDeadLetters {
     pub(super) fn new(setup: &DeliverySetup) -> Self {
         Self {
             queue: setup.dead_letters.clone(),
-            parked: load_parked(&setup.buffer, &setup.scope, &setup.plan.id),
+            waiting: load_waiting(&setup.buffer, &setup.scope, &setup.plan.id),
             crash_watch: setup.crash_watch.clone(),
         }
     }
@@ -54,8 +54,13 @@ impl SinkDelivery {
 
     /// Writes a dead letter for messages lost to log corruption.
     pub(super) async fn record_lost(&self, range: &LostRange) -> Result<(), StopReason> {
-        let entry = self.lost_range_entry(range);
         self.progress.exclude(range.from..range.to);
+        self.report_lost(range).await
+    }
+
+    /// Like [`Self::record_lost`], for a range of any stream.
+    pub(super) async fn report_lost(&self, range: &LostRange) -> Result<(), StopReason> {
+        let entry = self.lost_range_entry(range);
         tracing::error!(
             name: "messages were lost to write-ahead log damage",
             code = "HMD-0012", workflow = %self.workflow, sink = %self.id, stream = %range.stream,

@@ -61,11 +61,12 @@ impl FlowControl {
     }
 
     /// Returns the state shown to users.
-    pub(crate) fn snapshot(&self) -> SinkFlow {
+    pub(crate) fn snapshot(&self, parked: u64) -> SinkFlow {
         let keyed = self.keyed().clone();
         SinkFlow {
             breaker: keyed.breaker.unwrap_or_else(|| self.breaker.state()),
             requests_max: keyed.requests_max,
+            parked,
             blocking_seq: self.eviction.blocking_seq(),
             bottleneck: keyed.bottleneck,
             batch_messages: self.batch_size.current(),

@@ -3,18 +3,21 @@
 //! Records wait in the [`queues`] of their keys. The [`scheduler`] takes them out as the request
 //! pool allows, and each [`attempt`] runs in a task of its own. A request that fails backs off with
 //! its keys, and holds no slot meanwhile (I14). The [`window`] moves the cursor behind the oldest
-//! unsettled message, and records what is settled ahead of it.
+//! unsettled message, and records what is settled ahead of it. [`parking`] moves a key that holds up
+//! others to disk.
 
 mod attempt;
+mod parking;
 mod queues;
 mod request;
 mod scheduler;
 mod status;
+mod tickets;
 mod window;
 
 use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
-use hermod_sdk::{Message, RequestUnit, Sink, SinkOrdering, fingerprint};
+use hermod_sdk::{RequestUnit, Sink};
 use prometheus::Counter;
 use tokio::{
     sync::mpsc,
@@ -29,27 +32,53 @@ use super::{
 };
 use crate::{
     buffer::{LostRange, progress::ProgressMark},
-    plan::{LaneKey, LanePlan, LaneRoute, SinkOptions},
+    plan::SinkOptions,
     primitives::{panics, request_pool::PoolOptions, stop::StopReason},
+    storage::settled::RecordId,
 };
 use attempt::TaskOutput;
-use queues::{BARRIERS, KEYLESS, QueuedRecord, RecordTicket};
+use parking::InFlightRecords;
+use queues::{BARRIERS, KEYLESS, QueueBlockage};
 use scheduler::{KeyScheduler, SchedulerOptions, SchedulerStep};
 use status::FailingRequest;
-use window::{DeliveryWindow, RecordId};
+use window::DeliveryWindow;
+
+pub(crate) use parking::KeyParking;
+pub(crate) use tickets::TicketIssuer;
+
+/// How many records are skipped at a time. Parked ones are read for that.
+const SKIP_RECORDS: usize = 256;
+
+/// A crash costs a failing message at most this fraction of `dead_letter_after`.
+const CLOCK_SAVES_PER_PERIOD: u32 = 20;
+
+/// The share of the quota from which a source's next batch may not fit.
+const FULL_QUOTA_SHARE: f64 = 0.9;
+
+/// What delivery per key needs besides the sink.
+pub(crate) struct KeyedSetup {
+    pub(crate) requests_max: usize,
+    pub(crate) issuer: TicketIssuer,
+    pub(crate) parking: KeyParking,
+    /// Whether the source stops sending while too many of its messages are undelivered.
+    pub(crate) source_awaits_delivery: bool,
+}
 
 /// Writes one sink per key.
 pub(crate) struct KeyedDelivery {
     pub(super) delivery: Arc<SinkDelivery>,
-    key: LaneKey,
+    issuer: TicketIssuer,
+    parking: KeyParking,
+    source_awaits_delivery: bool,
     scheduler: KeyScheduler,
     window: DeliveryWindow,
     input: FeedState,
     idle_writers: Vec<Box<dyn Sink>>,
     tasks: JoinSet<Result<TaskOutput, StopReason>>,
     failing: BTreeMap<RecordId, FailingRequest>,
-    /// The queue of the latest record that is in no order with others.
-    free_key: u64,
+    /// Whether any record of this run had a key.
+    has_seen_keys: bool,
+    clocks_saved_at: Instant,
     rate_limit_waits: Option<Counter>,
     /// When the rate limit or a pause last held back a record.
     paced_at: Option<Instant>,
@@ -64,12 +93,13 @@ enum FeedState {
 }
 
 impl SinkDelivery {
-    pub(crate) fn into_keyed(mut self, lanes: LanePlan, options: &SinkOptions) -> KeyedDelivery {
+    pub(crate) fn into_keyed(mut self, setup: KeyedSetup, options: &SinkOptions) -> KeyedDelivery {
         let requests = self.target.factory.terms().requests;
         let scheduling = SchedulerOptions {
             plan: self.plan.clone(),
+            limits: setup.parking.limits,
             pool: PoolOptions {
-                requests_max: lanes.count,
+                requests_max: setup.requests_max,
                 is_adaptive: requests.is_some(),
                 rate_limit: options.rate_limit,
                 pause_max: self.plan.retry.interval_max(),
@@ -83,15 +113,21 @@ impl SinkDelivery {
         self.tables = self.tables.for_lane();
         self.target.host = self.target.host.for_writers();
 
+        let mut scheduler = KeyScheduler::new(scheduling, self.flow.clone(), Instant::now());
+        scheduler.clocks = self.progress.failure_clocks(self.index);
+
         KeyedDelivery {
-            key: lanes.key,
-            scheduler: KeyScheduler::new(scheduling, self.flow.clone(), Instant::now()),
+            issuer: setup.issuer,
+            parking: setup.parking,
+            source_awaits_delivery: setup.source_awaits_delivery,
+            scheduler,
             window: DeliveryWindow::new(self.index, self.progress.clone()),
             input: FeedState::Open,
             idle_writers: Vec::new(),
             tasks: JoinSet::new(),
             failing: BTreeMap::new(),
-            free_key: BARRIERS,
+            has_seen_keys: false,
+            clocks_saved_at: Instant::now(),
             // The pool keeps the rate instead, so that no request waits while it holds a slot.
             rate_limit_waits: self
                 .rate_limiter
@@ -139,10 +175,19 @@ impl KeyedDelivery {
     async fn write(&mut self, mut feed: mpsc::Receiver<SinkWork>) -> Result<(), StopReason> {
         let mut controls = self.delivery.flow.watch_controls();
         let mut retry_requests = *controls.borrow();
+        self.restore_parked();
         loop {
+            self.load_parked().await?;
             self.skip_requested().await?;
+            let mut send_at = self.dispatch(Instant::now());
+            if self.next_review().is_some_and(|due| due <= Instant::now()) {
+                self.review(Instant::now()).await?;
+                self.save_clocks(Instant::now());
+                send_at = self.dispatch(Instant::now());
+            }
+
             let now = Instant::now();
-            let wake_at = self.dispatch(now);
+            let wake_at = send_at.into_iter().chain(self.next_review()).min();
             self.publish_status(now);
 
             if self.scheduler.queues.is_empty() {
@@ -165,11 +210,13 @@ impl KeyedDelivery {
 
             let expects_more = self.expects_more();
             tokio::select! {
-                Some(first) = self.tasks.join_next() => {
+                Some(first) = self.tasks.join_next_with_id() => {
                     let mut joined = Some(first);
                     while let Some(output) = joined {
-                        self.apply(output.map_err(|_| StopReason::Cancelled)??);
-                        joined = self.tasks.try_join_next();
+                        let (task, output) = output.map_err(|_| StopReason::Cancelled)?;
+                        self.parking.in_flight.remove(&task);
+                        self.apply(output?);
+                        joined = self.tasks.try_join_next_with_id();
                     }
                 }
                 work = feed.recv(), if expects_more => match work {
@@ -191,6 +238,37 @@ impl KeyedDelivery {
         matches!(self.input, FeedState::Open) && !self.scheduler.queues.is_holding()
     }
 
+    /// Returns whether no new message can be counted on until a failing one is settled.
+    fn is_starved(&self) -> bool {
+        let is_stopping = self.delivery.shutdown.drain.borrow().is_some();
+        !is_stopping
+            && (self.source_awaits_delivery
+                || self.parking.refusal.is_some()
+                || self.parking.quota_share >= FULL_QUOTA_SHARE
+                || !matches!(self.input, FeedState::Open)
+                || self.scheduler.queues.blockage() == Some(QueueBlockage::Order))
+    }
+
+    /// Hands the times of the failing messages to the next checkpoint, and prompts one now and then.
+    fn save_clocks(&mut self, now: Instant) {
+        let Some(limit) = self.scheduler.dead_letter_after() else {
+            return;
+        };
+        let progress = &self.delivery.progress;
+        let index = self.delivery.index;
+        let clocks = &mut self.scheduler.clocks;
+        *clocks = clocks.split_off(&RecordId {
+            seq: progress.mark_of(index).next,
+            part: 0,
+        });
+        progress.set_failure_clocks(index, clocks.clone());
+
+        if !clocks.is_empty() && now - self.clocks_saved_at >= limit / CLOCK_SAVES_PER_PERIOD {
+            self.clocks_saved_at = now;
+            progress.notify_moved();
+        }
+    }
+
     /// Queues the records of a unit of work.
     async fn accept(&mut self, work: SinkWork) -> Result<(), StopReason> {
         if let Some(lost) = work.lost {
@@ -210,67 +288,41 @@ impl KeyedDelivery {
         self.delivery.tables.screen(&mut records).await?;
 
         let arrived = Instant::now();
-        let may_reorder = self.delivery.plan.ordered && self.delivery.target.factory.spec().partial;
         for (id, record) in self.window.extend(records, &until) {
-            let key = self.queue_of(&record.message);
-            let conflict = may_reorder
-                .then(|| self.conflict_of(&record.message, key))
-                .flatten();
-            let ticket = RecordTicket {
-                id,
-                key,
-                bytes: record.message.size(),
-                arrived,
-                conflict,
-                is_isolated: false,
-                is_chosen: false,
-            };
-            self.scheduler.queues.push(QueuedRecord {
-                ticket,
-                record,
-                rejections: 0,
-            });
+            let key = self.issuer.queue_of(id, &record);
+            self.has_seen_keys |= ![KEYLESS, BARRIERS].contains(&key);
+            let mut queued = self
+                .issuer
+                .issue(id, key, record, &self.scheduler.clocks, arrived);
+
+            // A lookup has given it another key than before a restart, so it has no place in that order.
+            let definition = queued.ticket.era.definition;
+            if self
+                .parking
+                .lot
+                .as_ref()
+                .is_some_and(|lot| lot.has_passed(key, definition, id))
+            {
+                queued.ticket.key = tickets::own_queue(id);
+            }
+            self.scheduler.queues.push(queued);
         }
         Ok(())
-    }
-
-    fn queue_of(&mut self, message: &Message) -> u64 {
-        match self.key.route(message) {
-            // I4: a `shard_key` is the user's own answer to what must stay in order.
-            LaneRoute::Key(_)
-                if self.key == LaneKey::Key
-                    && !self.delivery.target.factory.is_ordered_by_key(message) =>
-            {
-                KEYLESS
-            }
-            LaneRoute::Key(hash) => hash,
-            LaneRoute::Keyless => KEYLESS,
-            LaneRoute::Barrier => BARRIERS,
-            LaneRoute::Free => {
-                self.free_key += 1;
-                self.free_key
-            }
-        }
-    }
-
-    /// Returns what a record must not share with another of its batch, if the sink can accept a
-    /// later record without an earlier one. A store only cares about the order of each document.
-    fn conflict_of(&self, message: &Message, queue: u64) -> Option<u64> {
-        let terms = self.delivery.target.factory.terms();
-        match (terms.order, &message.key) {
-            (SinkOrdering::Nothing, _) => None,
-            (SinkOrdering::Id, _) => Some(fingerprint(message.id.as_bytes())),
-            (_, Some(key)) if terms.requests.is_none() => Some(fingerprint(key)),
-            _ => Some(queue),
-        }
     }
 
     /// Starts all tasks that may start. Returns when the next one may, if that is only a matter of
     /// time.
     fn dispatch(&mut self, now: Instant) -> Option<Instant> {
-        for abandoned in mem::take(&mut self.scheduler.abandoned) {
+        for mut abandoned in mem::take(&mut self.scheduler.abandoned) {
             let delivery = self.delivery.clone();
-            self.spawn(async move { delivery.abandon(abandoned).await });
+            let fetch = self.parking.fetch(&abandoned.records);
+            self.spawn(
+                self.parking.copy(&abandoned.records, now, false),
+                async move {
+                    let _memory = fetch.fill(&mut abandoned.records).await?;
+                    delivery.abandon(abandoned).await
+                },
+            );
         }
         if self.delivery.flow.is_paused() {
             return None;
@@ -278,7 +330,7 @@ impl KeyedDelivery {
 
         let expects_more = self.expects_more();
         loop {
-            let (request, share) = match self.scheduler.next(expects_more, now) {
+            let (mut request, share) = match self.scheduler.next(expects_more, now) {
                 SchedulerStep::Send(request, share) => (request, share),
                 SchedulerStep::Wait(until) => {
                     if until.is_some() && until == self.scheduler.pool.next_slot() {
@@ -295,30 +347,51 @@ impl KeyedDelivery {
 
             let delivery = self.delivery.clone();
             let writer = self.idle_writers.pop();
-            self.spawn(async move { delivery.attempt(writer, *request, now).await });
+            let fetch = self.parking.fetch(&request.records);
+            let copy =
+                self.parking
+                    .copy(&request.records, request.created, request.error.is_some());
+            self.spawn(copy, async move {
+                let memory = fetch.fill(&mut request.records).await?;
+                let started = if memory.is_some() {
+                    Instant::now()
+                } else {
+                    now
+                };
+                delivery.attempt(writer, *request, started).await
+            });
         }
     }
 
     fn spawn(
         &mut self,
+        records: InFlightRecords,
         task: impl Future<Output = Result<TaskOutput, StopReason>> + Send + 'static,
     ) {
         let sink = self.delivery.id.clone();
         let task = Box::pin(task);
-        self.tasks.spawn(async move {
+        let handle = self.tasks.spawn(async move {
             // I13: a task that dies fails its workflow.
             let caught = panics::catch_async(task).await;
             caught.unwrap_or_else(|panic| Err(panic.stop(&format!("sink `{sink}`"))))
         });
+        self.parking.in_flight.insert(handle.id(), records);
     }
 
     fn apply(&mut self, output: TaskOutput) {
         let was_failing = !self.failing.is_empty();
         let mut ids = Vec::with_capacity(output.settled.len());
         for ticket in &output.settled {
-            self.scheduler.queues.settle(ticket);
+            let was_parked = self.parking.release(ticket.key, ticket.id);
+            self.scheduler.queues.settle(ticket, was_parked);
+            self.scheduler.clocks.remove(&ticket.id);
             self.failing.remove(&ticket.id);
-            ids.push(ticket.id);
+            if !was_parked {
+                ids.push(ticket.id);
+            }
+        }
+        if let Some(lot) = &mut self.parking.lot {
+            lot.publish(&self.delivery.progress, self.delivery.index);
         }
         if was_failing && self.failing.is_empty() {
             self.delivery
@@ -328,9 +401,11 @@ impl KeyedDelivery {
         }
         self.window.settle(&ids);
 
-        if let Some(attempt) = output.attempt {
+        if let Some(mut attempt) = output.attempt {
             self.idle_writers.push(attempt.writer);
             self.report_failure(&attempt.request, attempt.verdict);
+            self.parking.unload(&mut attempt.request.records);
+            self.scheduler.is_starved = self.is_starved();
             self.scheduler.finish(
                 attempt.request,
                 attempt.verdict,
@@ -342,13 +417,19 @@ impl KeyedDelivery {
 
     async fn skip_requested(&mut self) -> Result<(), StopReason> {
         let until = self.delivery.flow.skip_until();
-        while self.window.cursor() < until {
-            let records = self.scheduler.take_below(until);
-            if records.is_empty() {
+        while until > 0 && self.delivery.progress.mark_of(self.delivery.index).next < until {
+            let mut records = self.scheduler.take_below(until).into_iter().peekable();
+            if records.peek().is_none() {
                 break;
             }
-            let output = self.delivery.skip(records).await?;
-            self.apply(output);
+
+            while records.peek().is_some() {
+                let mut chunk: Vec<_> = records.by_ref().take(SKIP_RECORDS).collect();
+                let _memory = self.parking.fetch(&chunk).fill(&mut chunk).await?;
+                let output = self.delivery.skip(chunk).await?;
+                self.apply(output);
+            }
+            self.load_parked().await?;
         }
         Ok(())
     }

@@ -6,8 +6,8 @@ use hermod_sdk::{ErrorKind, Text};
 
 use super::{
     SinkDelivery,
-    parked::{ParkedId, ParkedRecords},
     pending_batch::PendingBatch,
+    waiting::{WaitingId, WaitingRecords},
 };
 use crate::{
     buffer::WorkflowBuffer,
@@ -15,16 +15,16 @@ use crate::{
     primitives::stop::StopReason,
 };
 
-pub(super) fn load_parked(
+pub(super) fn load_waiting(
     buffer: &WorkflowBuffer,
     scope: &str,
     sink: &str,
-) -> Option<Arc<ParkedRecords>> {
+) -> Option<Arc<WaitingRecords>> {
     let WorkflowBuffer::File(file) = buffer else {
         return None;
     };
     let stream = buffer.stream().clone();
-    Some(Arc::new(ParkedRecords::load(
+    Some(Arc::new(WaitingRecords::load(
         file.log(),
         scope,
         sink,
@@ -36,7 +36,7 @@ pub(super) fn load_parked(
 #[derive(Default)]
 struct WaitingMessages {
     entries: Vec<DeadLetterEntry>,
-    ids: Vec<ParkedId>,
+    ids: Vec<WaitingId>,
     keys: HashSet<Option<u64>>,
 }
 
@@ -47,7 +47,7 @@ impl SinkDelivery {
         &self,
         batch: &mut PendingBatch,
     ) -> Result<(), StopReason> {
-        self.drop_parked(batch);
+        self.drop_waiting(batch);
         let queues = self
             .dead_letters
             .queue
@@ -64,7 +64,7 @@ impl SinkDelivery {
             let (key, mut blocker) = (queues.key_hash(&self.id, message), find_blocker());
             if blocker.is_none() && waiting.keys.contains(&key) {
                 // I4: it may have to wait behind a message of this batch.
-                self.park(mem::take(&mut waiting)).await?;
+                self.store_waiting(mem::take(&mut waiting)).await?;
                 blocker = find_blocker();
             }
             let Some(blocker) = blocker else {
@@ -75,8 +75,8 @@ impl SinkDelivery {
                 "waiting for dead letter {}, which has the same key",
                 blocker.seq
             );
-            let parked = self.dead_letters.parked.as_ref();
-            let id = parked.map(|parked| parked.id_of(&pending.record));
+            let records = self.dead_letters.waiting.as_ref();
+            let id = records.map(|records| records.id_of(&pending.record));
             let mut entry = self.dead_letter_entry(pending, ErrorKind::Rejected, &reason);
             entry.kind = Text::from_static(WAITS);
             entry.time_ms = entry.time_ms.max(blocker.since_ms);
@@ -84,32 +84,32 @@ impl SinkDelivery {
             waiting.ids.extend(id);
             waiting.keys.insert(key);
         }
-        self.park(waiting).await
+        self.store_waiting(waiting).await
     }
 
-    async fn park(&self, waiting: WaitingMessages) -> Result<(), StopReason> {
+    async fn store_waiting(&self, waiting: WaitingMessages) -> Result<(), StopReason> {
         let WaitingMessages { entries, ids, .. } = waiting;
         let stored = self.dead_letter_with(entries, |chunk, batch| {
-            if let Some(parked) = &self.dead_letters.parked {
-                parked.record(&ids[chunk], batch);
+            if let Some(records) = &self.dead_letters.waiting {
+                records.record(&ids[chunk], batch);
             }
         });
         stored.await
     }
 
     /// Removes the records that an earlier run has already dead-lettered.
-    fn drop_parked(&self, batch: &mut PendingBatch) {
-        let Some(parked) = self
+    fn drop_waiting(&self, batch: &mut PendingBatch) {
+        let Some(records) = self
             .dead_letters
-            .parked
+            .waiting
             .as_ref()
-            .filter(|parked| parked.has_earlier())
+            .filter(|records| records.has_earlier())
         else {
             return;
         };
         for pending in batch.drain() {
             let seq = pending.record.seq;
-            if parked.take_earlier(&pending.record) {
+            if records.take_earlier(&pending.record) {
                 self.progress.exclude(seq..seq + 1);
             } else {
                 batch.push(pending);

@@ -1,111 +1,123 @@
-//! Remembers which messages ahead of a sink's cursor are already waiting behind a dead letter.
-//!
-//! They are dead-lettered before the rest of their batch is written, which can take as long as an
-//! outage. After a restart in between, they would otherwise be queued and delivered twice.
+//! Delivers parked records to a sink that is no longer written per key. They all precede its cursor.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, PoisonError},
+use std::collections::{BTreeMap, VecDeque};
+
+use hermod_sdk::SinkRecord;
+use hermod_wal::LogReadLimit;
+use tokio::sync::mpsc;
+
+use super::{SinkDelivery, dispatcher::SinkWork, input::WriterInput};
+use crate::{
+    buffer::parking::{ParkedRead, ParkingLot},
+    primitives::stop::StopReason,
+    storage::{parked::ParkedRecord, settled::RecordId},
 };
 
-use hermod_sdk::{SinkRecord, Text, fingerprint};
-use hermod_wal::{Batch, Log};
+/// How much of all keys together is read ahead.
+const READ_AHEAD_BYTES: usize = 4 << 20;
 
-use crate::storage::{cursor::StoredCursor, epoch, keys, settled::SettledRanges};
-
-/// A record's sequence number, and a hash of what tells it from others with that number.
-pub(super) type ParkedId = (u64, u64);
-
-/// Maximum number of IDs per register.
-const REGISTER_IDS: usize = 2048;
-
-pub(super) struct ParkedRecords {
-    log: Log,
-    stream: Text,
-    prefix: String,
-    cursor_name: String,
-    settled_name: String,
-    epoch: u64,
-    /// How often earlier runs parked each record that this run has yet to read.
-    earlier: Mutex<HashMap<ParkedId, u32>>,
+/// Merges the parked keys into log order (I4).
+pub(super) struct ParkedBacklog {
+    lot: ParkingLot,
+    /// The loaded records of each key, by the first of them.
+    heads: BTreeMap<RecordId, VecDeque<ParkedRecord>>,
+    /// The keys that have no entry in `heads`.
+    drained: Vec<u64>,
+    /// The records that are being written.
+    chunk: Vec<ParkedRecord>,
 }
 
-impl ParkedRecords {
-    pub(super) fn load(log: &Log, scope: &str, sink: &str, stream: Text) -> Self {
-        let prefix = format!("{}{sink}/", keys::parked(scope));
-        let mut earlier = HashMap::new();
-        for (_, value) in log.registers(&prefix) {
-            for id in decode(&value) {
-                *earlier.entry(id).or_default() += 1;
-            }
-        }
+impl ParkedBacklog {
+    pub(super) fn new(lot: ParkingLot) -> Self {
         Self {
-            log: log.clone(),
-            stream,
-            prefix,
-            cursor_name: keys::cursor(scope, sink),
-            settled_name: keys::settled(scope, sink),
-            epoch: epoch::latest(log, scope),
-            earlier: Mutex::new(earlier),
+            drained: lot.definitions().map(|(key, _)| key).collect(),
+            lot,
+            heads: BTreeMap::new(),
+            chunk: Vec::new(),
         }
     }
 
-    pub(super) fn id_of(&self, record: &SinkRecord) -> ParkedId {
-        let message = &record.message;
-        let key = message.key.as_deref().unwrap_or_default();
-        let parts = [self.stream.as_bytes(), message.id.as_bytes(), key];
-        (record.seq, fingerprint(&parts.join(&0)))
-    }
-
-    /// Returns whether an earlier run left any records.
-    pub(super) fn has_earlier(&self) -> bool {
-        let earlier = self.earlier.lock();
-        !earlier.unwrap_or_else(PoisonError::into_inner).is_empty()
-    }
-
-    /// Returns whether an earlier run has dead-lettered a record, which must then be skipped.
-    pub(super) fn take_earlier(&self, record: &SinkRecord) -> bool {
-        let id = self.id_of(record);
-        let mut earlier = self.earlier.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(count) = earlier.remove(&id) else {
-            return false;
+    /// Returns the next records, and the same ones again until they are [confirmed](Self::confirm).
+    pub(super) async fn next(
+        &mut self,
+        delivery: &SinkDelivery,
+    ) -> Result<Option<WriterInput>, StopReason> {
+        if self.chunk.is_empty() {
+            self.fill_chunk(delivery).await?;
+            self.lot.publish(&delivery.progress, delivery.index);
+        }
+        let Some(last) = self.chunk.last() else {
+            return Ok(None);
         };
-        if count > 1 {
-            earlier.insert(id, count - 1);
-        }
-        true
+
+        let work = SinkWork {
+            records: self.chunk.iter().cloned().map(SinkRecord::from).collect(),
+            next: last.id.seq + 1,
+            ..SinkWork::default()
+        };
+        let (sender, receiver) = mpsc::channel(1);
+        sender.try_send(work).expect("the channel is new");
+        Ok(Some(WriterInput::ReadAhead(receiver)))
     }
 
-    /// Adds records to the batch that dead-letters them (I3), and removes those that are checkpointed.
-    pub(super) fn record(&self, ids: &[ParkedId], batch: &mut Batch) {
-        let cursor = self.log.register(&self.cursor_name);
-        let cursor = cursor.and_then(|bytes| StoredCursor::from_bytes(&bytes));
-        let next = cursor.map_or(0, |cursor| cursor.next);
-        let settled = self
-            .log
-            .register(&self.settled_name)
-            .and_then(|bytes| {
-                SettledRanges::decode(&bytes, &self.stream, self.epoch, &(next..u64::MAX))
-            })
-            .unwrap_or_default();
+    pub(super) fn confirm(&mut self, delivery: &SinkDelivery) {
+        for record in self.chunk.drain(..) {
+            self.lot.release(record.key, record.id);
+        }
+        self.lot.publish(&delivery.progress, delivery.index);
+    }
 
-        for (name, value) in self.log.registers(&self.prefix) {
-            if decode(&value).all(|(seq, _)| seq < next || settled.contains(seq)) {
-                batch.unset(&name);
+    async fn fill_chunk(&mut self, delivery: &SinkDelivery) -> Result<(), StopReason> {
+        let batch = &delivery.plan.batch;
+        let mut bytes = 0;
+        loop {
+            self.load(delivery).await?;
+            let Some(head) = self.heads.first_entry() else {
+                return Ok(());
+            };
+
+            // A transactional sink must get the records of one message together.
+            let is_full = self.chunk.len() >= batch.messages || bytes >= batch.bytes;
+            if is_full
+                && self
+                    .chunk
+                    .last()
+                    .is_some_and(|last| last.id.seq != head.key().seq)
+            {
+                return Ok(());
+            }
+
+            let mut records = head.remove();
+            let first = records.pop_front().expect("no head is empty");
+            self.keep(first.key, records);
+            bytes += first.message.size();
+            self.chunk.push(first);
+        }
+    }
+
+    async fn load(&mut self, delivery: &SinkDelivery) -> Result<(), StopReason> {
+        while let Some(key) = self.drained.pop() {
+            let limit = LogReadLimit {
+                records: usize::MAX,
+                bytes: READ_AHEAD_BYTES / self.lot.keys().max(1),
+            };
+            match self.lot.load(key, limit).await? {
+                Some(ParkedRead::Records(records)) => self.keep(key, records.into()),
+                Some(ParkedRead::Lost(lost)) => {
+                    delivery.report_lost(&lost).await?;
+                    self.drained.push(key);
+                }
+                None => {}
             }
         }
-        for ids in ids.chunks(REGISTER_IDS) {
-            let words = ids.iter().flat_map(|(seq, hash)| [seq, hash]);
-            let value: Vec<u8> = words.flat_map(|word| word.to_le_bytes()).collect();
-            let name = format!("{}{:016x}", self.prefix, fingerprint(&value));
-            batch.set(&name, &value);
+        Ok(())
+    }
+
+    fn keep(&mut self, key: u64, records: VecDeque<ParkedRecord>) {
+        if let Some(first) = records.front() {
+            self.heads.insert(first.id, records);
+        } else {
+            self.drained.push(key);
         }
     }
-}
-
-fn decode(value: &[u8]) -> impl Iterator<Item = ParkedId> {
-    let (words, _) = value.as_chunks::<8>();
-    let (pairs, _) = words.as_chunks::<2>();
-    let decode = |[seq, hash]: &[[u8; 8]; 2]| (u64::from_le_bytes(*seq), u64::from_le_bytes(*hash));
-    pairs.iter().map(decode)
 }

@@ -61,6 +61,8 @@ impl ReadAheadWriter {
         if self.queue.recv().await.is_none() {
             return Ok(());
         }
-        self.delivery.run(WriterInput::ReadAhead(self.queue)).await
+        self.delivery
+            .run(WriterInput::ReadAhead(self.queue), None)
+            .await
     }
 }

@@ -8,15 +8,21 @@ use super::{
     batcher::{DeliveryAction, SinkBatcher},
     block_stream,
     input::WriterInput,
+    parked::ParkedBacklog,
     pending_batch::{self, PendingBatch},
     unconfirmed::UnconfirmedWrites,
     writer::{BatchRetryState, BatchWriteEnd},
 };
-use crate::primitives::stop::StopReason;
+use crate::{buffer::parking::ParkingLot, primitives::stop::StopReason};
 
 impl SinkDelivery {
     /// Writes until the feed ends, then flushes and closes the sink.
-    pub(super) async fn run(self, feed: WriterInput) -> Result<(), StopReason> {
+    pub(super) async fn run(
+        self,
+        feed: WriterInput,
+        lot: Option<ParkingLot>,
+    ) -> Result<(), StopReason> {
+        let mut parked = lot.map(ParkedBacklog::new);
         let capabilities = self.target.factory.terms();
         let partial = self.target.factory.spec().partial;
         let is_connector = matches!(feed, WriterInput::Whole(_));
@@ -30,9 +36,10 @@ impl SinkDelivery {
             if is_connector {
                 self.reconcile_offset(&mut *sink).await?;
             }
-            if self
-                .write_all(&mut *sink, &mut batcher, &mut unconfirmed)
-                .await?
+            if Box::pin(self.write_parked(&mut *sink, parked.as_mut(), &mut unconfirmed)).await?
+                && self
+                    .write_all(&mut *sink, &mut batcher, &mut unconfirmed)
+                    .await?
                 && self.finish(&mut *sink, &mut unconfirmed).await?
             {
                 return Ok(());
@@ -43,6 +50,35 @@ impl SinkDelivery {
             let cursors = self.progress.cursors();
             batcher.restart(cursors.get(self.index).copied().unwrap_or_default());
         }
+    }
+
+    /// Like [`Self::write_all`], for what the sink parked while it was written per key.
+    async fn write_parked(
+        &self,
+        sink: &mut dyn Sink,
+        parked: Option<&mut ParkedBacklog>,
+        unconfirmed: &mut UnconfirmedWrites,
+    ) -> Result<bool, StopReason> {
+        let Some(parked) = parked else {
+            return Ok(true);
+        };
+        let factory = &self.target.factory;
+        let writer = Self {
+            is_behind_cursor: true,
+            ..self.clone()
+        };
+
+        while let Some(input) = parked.next(self).await? {
+            let mut batcher =
+                SinkBatcher::new(input, &self.plan, factory.spec().partial, factory.terms());
+            let is_confirmed = writer.write_all(sink, &mut batcher, unconfirmed).await?
+                && (!unconfirmed.has_pending() || writer.flush(sink, unconfirmed).await?);
+            if !is_confirmed {
+                return Ok(false);
+            }
+            parked.confirm(self);
+        }
+        Ok(true)
     }
 
     /// Writes until the feed ends. Returns false if the sink lost accepted messages and must be

@@ -24,8 +24,8 @@ impl SinkShutdown {
     pub(crate) async fn wait_until_drained(&self) {
         drain_requested(self.drain.clone()).await;
         let mut end = self.end.clone();
-        let cursor = self.progress.cursors().get(self.sink).copied();
-        let is_passed = |end: &Option<u64>| end.is_some_and(|end| cursor >= Some(end));
+        let next = self.progress.mark_of(self.sink).next;
+        let is_passed = |end: &Option<u64>| end.is_some_and(|end| next >= end);
         // The sender is dropped only after the workflow has stopped.
         if end.wait_for(is_passed).await.is_err() {
             std::future::pending::<()>().await;

@@ -43,6 +43,8 @@ pub struct SinkFlow {
     /// Sequence number of the oldest failing message, which an operator can send to the dead-letter
     /// queue. If a whole batch fails, this is its first message.
     pub blocking_seq: Option<u64>,
+    /// How many messages of failing or slow keys wait outside the buffer. They are part of the backlog.
+    pub parked: u64,
     /// The key or the ordering rule that holds the sink back, and what to do about it.
     pub bottleneck: Option<String>,
 }

@@ -1,12 +1,9 @@
 //! The key by which a sink's messages are kept in order.
 
-use std::{
-    fmt,
-    hash::{DefaultHasher, Hash, Hasher},
-};
+use std::fmt;
 
 use bytes::Bytes;
-use hermod_sdk::{Message, Operation, Payload, get_path};
+use hermod_sdk::{Message, Operation, Payload, fingerprint, get_path};
 use serde_json::Value;
 
 /// The valid key forms, for error messages.
@@ -112,11 +109,8 @@ impl LaneKey {
         if self.may_change_key(message, key.as_ref()) {
             return LaneRoute::Barrier;
         }
-        key.map_or(LaneRoute::Keyless, |key| {
-            let mut hasher = DefaultHasher::new();
-            key.hash(&mut hasher);
-            LaneRoute::Key(hasher.finish())
-        })
+        // Parked records store the hash, so it must not change between releases.
+        key.map_or(LaneRoute::Keyless, |key| LaneRoute::Key(fingerprint(&key)))
     }
 
     /// I4: returns whether earlier changes of the message's row may be queued under another key.

@@ -16,6 +16,10 @@ pub(crate) struct WorkflowOptions {
     /// Whether a message that is too large for the log stops the workflow, instead of becoming a
     /// dead letter.
     pub(crate) stops_at_oversized: bool,
+    /// A fingerprint of the sources' settings that give messages their keys, or 0 if there are none.
+    pub(crate) key_settings: u64,
+    /// How many tables have a status, if not the default.
+    pub(crate) max_tables: Option<usize>,
     pub(crate) checks: SafetyChecks,
     pub(crate) retention: Option<RetentionPlan>,
     pub(crate) idempotency: IdempotencyPlan,
@@ -30,6 +34,7 @@ impl WorkflowOptions {
 }
 
 /// What happens to a condition that lacks the old row, and to a write that might start a loop.
+/// Strict checks also order an event without a key against all others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum SafetyChecks {
     /// They go ahead, with a warning.

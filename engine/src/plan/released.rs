@@ -24,7 +24,9 @@ const DEAD_LETTER_AFTER: &str = "dead_letter_after";
 const DEAD_LETTER_SINK: &str = "dead_letter_sink_id";
 const IDEMPOTENCY: &str = "idempotency";
 const KEEP: &str = "keep";
+const KEY_SETTINGS: &str = "key_settings";
 const LANES: &str = "lanes";
+const MAX_TABLES: &str = "max_tables";
 const ON_OVERSIZED: &str = "on_oversized";
 const ON_TABLE_EVENT: &str = "on_table_event";
 const PRIORITIZE_DEAD_LETTERS: &str = "prioritize_dlq";
@@ -44,6 +46,8 @@ pub(crate) fn encoded_option_keys(step_type: &str) -> &'static [&'static str] {
             DEAD_LETTER_SINK,
             IDEMPOTENCY,
             KEEP,
+            KEY_SETTINGS,
+            MAX_TABLES,
             ON_OVERSIZED,
             PRIORITIZE_DEAD_LETTERS,
             STRICT_CHECKS,
@@ -186,6 +190,8 @@ impl WorkflowPlan {
             } else {
                 SafetyChecks::Lenient
             },
+            key_settings: decode(config, KEY_SETTINGS).unwrap_or(0),
+            max_tables: decode(config, MAX_TABLES),
             retention: decode(config, KEEP),
             idempotency: decode(config, IDEMPOTENCY).unwrap_or_default(),
             verification: decode(config, VERIFY),
@@ -206,6 +212,8 @@ fn encode_workflow_options(options: &WorkflowOptions, config: &mut Map<String, V
         dead_letter_sink,
         prioritizes_dead_letters,
         stops_at_oversized,
+        key_settings,
+        max_tables,
         checks,
         retention,
         idempotency,
@@ -232,6 +240,12 @@ fn encode_workflow_options(options: &WorkflowOptions, config: &mut Map<String, V
         STRICT_CHECKS,
         (*checks == SafetyChecks::Strict).then_some(true),
     );
+    encode(
+        config,
+        KEY_SETTINGS,
+        Some(*key_settings).filter(|settings| *settings != 0),
+    );
+    encode(config, MAX_TABLES, *max_tables);
     encode(config, KEEP, *retention);
     encode(config, VERIFY, verification.as_ref());
     if *idempotency != IdempotencyPlan::default() {

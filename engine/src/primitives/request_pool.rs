@@ -141,6 +141,17 @@ impl RequestPool {
         self.health.is_down()
     }
 
+    /// Returns for how long a message has failed among successes, without real or suspected outages.
+    pub(crate) fn proven_blame(&self, history: &RetryHistory, now: Instant) -> Option<Duration> {
+        self.health
+            .blamed_until(history, now - self.health.suspected_for(now))
+    }
+
+    /// Announces that the next success is that of a request that had failed.
+    pub(crate) fn record_recovery(&mut self, now: Instant) {
+        self.health.record_recovery(now);
+    }
+
     /// Returns how many requests have succeeded.
     pub(crate) fn successes(&self) -> u64 {
         self.health.successes()
@@ -215,15 +226,24 @@ impl RequestPool {
             self.pause(now + failure.retry_after);
         }
 
+        if failure.class == FailureClass::Refused {
+            self.health.record_refusal(now);
+        }
+
         match failure.class {
             FailureClass::Throttled if is_own_limit => {}
             FailureClass::Throttled => self.throttle(key, failure.retry_after, started, now),
             FailureClass::Unreachable => self.health.record_failure(None, now),
-            // The message is to blame, which says nothing about the destination.
-            _ if history.is_to_blame() => {}
+            _ if history.is_to_blame() => self.health.record_suspicion(Some(key), now),
             FailureClass::TimedOut => {
                 self.limit.shrink(started, now);
                 self.health.record_failure(Some(key), now);
+            }
+            // Or the retries of many failing keys would open the breaker after each success.
+            FailureClass::Uncertain | FailureClass::Refused
+                if history.failures_among_successes() > 0 =>
+            {
+                self.health.record_suspicion(Some(key), now);
             }
             FailureClass::Uncertain | FailureClass::Refused => {
                 self.health.record_failure(Some(key), now);

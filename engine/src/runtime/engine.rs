@@ -37,7 +37,7 @@ use crate::{
     },
     observe::{metrics::EngineMetrics, status::WorkflowRunState},
     plan::{ExecutionPlan, SinkPlan, WorkflowPlan},
-    primitives::{compute::ComputePool, tasks::TaskGroup},
+    primitives::{compute::ComputePool, limits::EngineLimits, tasks::TaskGroup},
     state,
     storage::{keys, log::DataLog},
 };
@@ -79,6 +79,25 @@ pub fn allow_deferred_truncates(engine: &Engine, is_allowed: bool) {
     gate.store(is_allowed, Ordering::Relaxed);
 }
 
+/// Sets whether sinks may park keys, as they may by default. In a cluster, every member must be able
+/// to deliver parked records.
+pub fn allow_parking(engine: &Engine, is_allowed: bool) {
+    let gate = &engine.inner.resources.parking_gate;
+    gate.store(is_allowed, Ordering::Relaxed);
+}
+
+/// Sets whether `deduplicate` packs its keys, as it does by default. In a cluster, every member must
+/// be able to read them.
+pub fn allow_packed_keys(engine: &Engine, is_allowed: bool) {
+    let gate = &engine.inner.resources.packed_key_gate;
+    gate.store(is_allowed, Ordering::Relaxed);
+}
+
+/// Creates an engine with other limits than the usual ones.
+pub fn engine_with_limits(options: EngineOptions, limits: EngineLimits) -> Engine {
+    Engine::with_limits(options, limits)
+}
+
 /// Returns the automatic replays of dead letters since the last call.
 pub fn take_automatic_replays(engine: &Engine) -> Vec<AutomaticReplay> {
     engine.inner.resources.replay_tally.take()
@@ -87,7 +106,14 @@ pub fn take_automatic_replays(engine: &Engine) -> Vec<AutomaticReplay> {
 impl Engine {
     /// Creates an engine.
     pub fn new(options: EngineOptions) -> Self {
+        Self::with_limits(options, EngineLimits::default())
+    }
+
+    fn with_limits(options: EngineOptions, limits: EngineLimits) -> Self {
         let resources = EngineResources {
+            limits,
+            packed_key_gate: Arc::new(AtomicBool::new(true)),
+            parking_gate: Arc::new(AtomicBool::new(true)),
             host: SinkHost::default(),
             block_gate: Arc::new(AtomicBool::new(true)),
             deferred_truncate_gate: Arc::new(AtomicBool::new(true)),

@@ -15,7 +15,7 @@ use crate::{
         outcomes::{OutcomeLedger, RunSink, SinkEvidence},
     },
     dead_letter::{DeadLetterQueue, DeadLetterState},
-    storage::{cursor::StoredCursor, keys, settled::SettledRanges},
+    storage::{cursor::StoredCursor, keys, parked},
 };
 
 /// What became of a message.
@@ -89,19 +89,11 @@ pub fn run_outcomes(workflow: &Workflow, epoch: u64, seqs: &[u64]) -> Vec<Messag
         .iter()
         .map(|sink| sink.id.clone());
     let reader = OutcomeReader {
-        // Read first: whatever a cursor has passed is in the ledger by then.
         cursors: sinks.clone().zip(workflow.progress().cursors()).collect(),
-        settled: sinks
-            .enumerate()
-            .map(|(index, sink)| {
-                (
-                    sink,
-                    workflow
-                        .progress()
-                        .with_settled(index, |settled| settled.clone()),
-                )
-            })
-            .collect(),
+        has_finished: &|sink, seq, _| {
+            let index = sinks.clone().position(|id| id == *sink)?;
+            workflow.progress().has_finished(index, seq)
+        },
         ledger: workflow.progress().outcomes(),
         dead_letters: workflow.dead_letters(),
         end: workflow.next_seq(),
@@ -130,7 +122,11 @@ pub fn stored_outcomes(log: &Log, workflow: &str, epoch: u64, seqs: &[u64]) -> V
         });
     let reader = OutcomeReader {
         cursors: cursors.collect(),
-        settled: BTreeMap::new(),
+        has_finished: &|sink, seq, cursor| {
+            let oldest = parked::oldest(log, workflow, sink);
+            let may_be_parked = oldest.is_some_and(|oldest| (oldest..cursor).contains(&seq));
+            (!may_be_parked).then_some(seq < cursor)
+        },
         ledger: &OutcomeLedger::load(log, workflow, &name, end),
         dead_letters: DeadLetterQueue::open(log, workflow),
         end,
@@ -154,7 +150,8 @@ impl MessageOutcome {
 
 struct OutcomeReader<'a> {
     cursors: BTreeMap<Text, u64>,
-    settled: BTreeMap<Text, SettledRanges>,
+    /// Whether a sink is done with a message, given its cursor. `None` if the message may be parked.
+    has_finished: &'a dyn Fn(&Text, u64, u64) -> Option<bool>,
     ledger: &'a OutcomeLedger,
     dead_letters: Option<DeadLetterQueue>,
     end: u64,
@@ -218,16 +215,11 @@ impl OutcomeReader<'_> {
     }
 
     fn at_sink(&self, sink: &Text, seq: u64) -> SinkOutcome {
-        let ahead = self
-            .cursors
-            .get(sink)
-            .and_then(|cursor| seq.checked_sub(*cursor))
-            .filter(|_| {
-                !self
-                    .settled
-                    .get(sink)
-                    .is_some_and(|settled| settled.contains(seq))
-            });
+        // Read first: whatever a sink is done with is in the ledger by then.
+        let cursor = self.cursors.get(sink).copied();
+        let has_finished =
+            cursor.map_or(Some(true), |cursor| (self.has_finished)(sink, seq, cursor));
+        let ahead = cursor.and_then(|cursor| seq.checked_sub(cursor));
         let mut dead_letter = None;
         let outcome = match self.ledger.evidence(sink, seq) {
             SinkEvidence::DeadLettered(numbers) => {
@@ -247,7 +239,8 @@ impl OutcomeReader<'_> {
             }
             SinkEvidence::Filtered => DeliveryOutcome::Filtered,
             SinkEvidence::Skipped => DeliveryOutcome::Skipped,
-            _ if ahead.is_some() => DeliveryOutcome::Pending,
+            _ if has_finished == Some(false) => DeliveryOutcome::Pending,
+            _ if has_finished.is_none() => DeliveryOutcome::Unknown,
             // I3: the cursor has passed the message, and every other reason for that is recorded.
             SinkEvidence::Routed => DeliveryOutcome::Delivered,
             SinkEvidence::Missing => DeliveryOutcome::Unknown,

@@ -34,7 +34,7 @@ use tokio_util::sync::CancellationToken;
 use super::options::EngineOptions;
 use crate::{
     buffer::{
-        WorkflowBuffer, checkpoint::Checkpointer, ownership::PositionReplica,
+        WorkflowBuffer, checkpoint::Checkpointer, ownership::PositionReplica, parking::ParkingLot,
         progress::DeliveryProgress, table_store::TableStore,
     },
     dead_letter::{
@@ -61,9 +61,11 @@ use crate::{
         tap::TapRegistry,
     },
     plan::{ExecutionPlan, SinkPlan, WorkflowPlan},
-    primitives::{compute::ComputePool, panics, stop::StopReason, tasks::TaskGroup},
+    primitives::{
+        compute::ComputePool, limits::EngineLimits, panics, stop::StopReason, tasks::TaskGroup,
+    },
     state::OperatorRunner,
-    storage::log::DataLog,
+    storage::{key_history::KeyHistory, log::DataLog},
 };
 
 pub use outcome::{DrainOutcome, WorkflowOutcome};
@@ -127,6 +129,11 @@ pub(crate) struct EngineResources {
     pub(crate) block_gate: Arc<AtomicBool>,
     /// Whether a truncate may be deferred until the end of its snapshot.
     pub(crate) deferred_truncate_gate: Arc<AtomicBool>,
+    /// Whether every node that may read this engine's buffers delivers parked records.
+    pub(crate) parking_gate: Arc<AtomicBool>,
+    /// The same for the packed keys of `deduplicate`.
+    pub(crate) packed_key_gate: Arc<AtomicBool>,
+    pub(crate) limits: EngineLimits,
     pub(crate) replay_tally: Arc<ReplayTally>,
 }
 
@@ -138,6 +145,11 @@ pub(crate) struct Pipeline {
     host: SinkHost,
     block_gate: Arc<AtomicBool>,
     deferred_truncate_gate: Arc<AtomicBool>,
+    parking_gate: Arc<AtomicBool>,
+    limits: EngineLimits,
+    /// What earlier runs have parked, by sink. Empty with a ring buffer.
+    parked: Vec<ParkingLot>,
+    key_history: KeyHistory,
     replay_tally: Arc<ReplayTally>,
     log: Option<DataLog>,
     source: Option<Arc<dyn SourceFactory>>,

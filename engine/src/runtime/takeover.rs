@@ -6,20 +6,22 @@ mod restored_state;
 use std::{collections::BTreeMap, sync::Arc};
 
 use hermod_sdk::{Position, Text};
-use hermod_wal::{Batch, Log};
+use hermod_wal::{Batch, Log, Seq};
 
 use crate::{
     buffer::{
         FileBuffer, RingBuffer, RingLimits, WorkflowBuffer,
         orphaned::{self, FencedBufferOutcome},
         ownership::{PositionReplica, WorkflowOwnership},
+        parking::recovery::RecoveredProgress,
         sink_watermark,
     },
     delivery::dispatcher::GraphVersions,
     graph::{CompiledGraph, GraphTarget},
     plan::{BufferPlan, ExecutionPlan, GraphDocument},
     storage::{
-        cursor::StoredCursor, epoch, held, keys, log::DataLog, row_schemas, source_position,
+        cursor::StoredCursor, epoch, held, key_history::KeyHistory, keys, log::DataLog, parked,
+        row_schemas, source_position,
     },
 };
 use restored_state::RestoredOperatorState;
@@ -79,8 +81,8 @@ pub enum StartError {
 /// The state that an owner acquires when it takes over a workflow.
 pub(crate) struct WorkflowTakeover {
     pub(crate) epoch: u64,
-    /// Epoch of the last run in this log, or 0.
-    pub(crate) previous_epoch: u64,
+    pub(crate) recovered: RecoveredProgress,
+    pub(crate) key_history: KeyHistory,
     /// Scope of the buffer's data in the log: the workflow ID, or the name of an orphaned buffer.
     pub(crate) scope: Text,
     pub(crate) buffer: WorkflowBuffer,
@@ -111,7 +113,8 @@ pub(crate) fn in_memory(plan: &ExecutionPlan) -> Result<WorkflowTakeover, StartE
     let epoch = epoch::next(0);
     Ok(WorkflowTakeover {
         epoch,
-        previous_epoch: 0,
+        recovered: RecoveredProgress::default(),
+        key_history: KeyHistory::default(),
         scope: plan.id.clone(),
         buffer: ring_buffer(RingLimits { messages, bytes }),
         cursors: vec![0; plan.sinks.len()],
@@ -128,6 +131,10 @@ pub(crate) fn in_memory(plan: &ExecutionPlan) -> Result<WorkflowTakeover, StartE
 /// # Durability
 /// On return, the epoch, buffer, cursors and graph version are on disk, and any fenced buffer has
 /// been orphaned or discarded.
+#[expect(
+    clippy::too_many_lines,
+    reason = "gathers the parts of one atomic write"
+)]
 pub(crate) async fn take_over(
     log: &DataLog,
     plan: &ExecutionPlan,
@@ -157,6 +164,9 @@ pub(crate) async fn take_over(
     };
     let low = cursors.iter().copied().min().unwrap_or(end);
     let versions = versions(log, plan, &plan.id, is_fenced, &buffer, low)?;
+    let recovered = recover(log, &buffer, plan, &plan.id, &cursors).await?;
+    let mut key_history = KeyHistory::read(log.log(), &plan.id);
+    key_history.continue_with(plan.key_fingerprint(), &(low..end));
     let watermarks = sink_watermark::registers(log.log(), plan, &buffer, epoch, end);
     let savepoint = ownership.filter(|_| fresh);
     let savepoint = savepoint.and_then(|owner| owner.replica.remembered());
@@ -174,6 +184,8 @@ pub(crate) async fn take_over(
                 row_schemas::remove_all(log.log(), file.name(), &mut batch);
             }
             record_buffer(plan, file, epoch, &cursors, &mut batch);
+            recovered.record(&mut batch);
+            key_history.record(&plan.id, &mut batch);
         }
         for name in &removed {
             batch.unset(name);
@@ -194,7 +206,8 @@ pub(crate) async fn take_over(
     tracing::debug!(workflow = %plan.id, epoch, fresh, end, low, "took over the workflow");
     Ok(WorkflowTakeover {
         epoch,
-        previous_epoch: latest,
+        recovered,
+        key_history,
         scope: plan.id.clone(),
         buffer,
         cursors,
@@ -319,19 +332,21 @@ pub(crate) async fn take_over_orphan(
         droppable_sinks,
     )?;
     let cursors = cursors(log.log(), plan, scope, &buffer, end);
-    let previous_epoch = epoch::latest(log.log(), scope);
+    let recovered = recover(log, &buffer, plan, scope, &cursors).await?;
     let min_cursor = cursors.iter().copied().min().unwrap_or(end);
     let versions = versions(log, plan, scope, false, &buffer, min_cursor)?;
     log.append(|| {
         let mut batch = Batch::new();
         batch.set(&keys::epoch(scope), &epoch.to_le_bytes());
+        recovered.record(&mut batch);
         batch.reserved();
         batch
     })
     .await?;
     Ok(WorkflowTakeover {
         epoch,
-        previous_epoch,
+        recovered,
+        key_history: KeyHistory::read(log.log(), scope),
         scope: scope.into(),
         buffer,
         cursors,
@@ -341,6 +356,37 @@ pub(crate) async fn take_over_orphan(
         only_replays: orphaned::is_level_delivered(log.log(), scope),
         replica: None,
     })
+}
+
+async fn recover(
+    log: &DataLog,
+    buffer: &WorkflowBuffer,
+    plan: &ExecutionPlan,
+    scope: &str,
+    cursors: &[u64],
+) -> Result<RecoveredProgress, StartError> {
+    let WorkflowBuffer::File(file) = buffer.clone() else {
+        return Ok(RecoveredProgress::default());
+    };
+    let name = keys::parked_streams(file.name());
+    // An aborted run may have left a write that is not yet durable, and thus not readable.
+    for stream in parked::streams(log.log(), file.name()) {
+        if stream.first < stream.next {
+            let arrival = log.log().arrival(stream.id, Seq(stream.next.0 - 1));
+            arrival.await.map_err(|error| corrupt(&name, &error))?;
+        }
+    }
+
+    let only_replays = scope != &*plan.id && orphaned::is_level_delivered(log.log(), scope);
+    let plan = plan.clone();
+    let scope = scope.to_owned();
+    let cursors = cursors.to_vec();
+    tokio::task::spawn_blocking(move || {
+        RecoveredProgress::read(&file, &plan, &scope, &cursors, only_replays)
+    })
+    .await
+    .map_err(|error| corrupt(&name, &error))?
+    .map_err(|error| corrupt(&name, &error))
 }
 
 /// Logs what happened to a fenced buffer.
@@ -477,7 +523,12 @@ fn removed_sinks(
         }
         let cursor = StoredCursor::from_bytes(&bytes).filter(|cursor| cursor.stream == *stream);
         let backlog = cursor.map_or(0, |cursor| end.saturating_sub(cursor.next));
-        let backlog = backlog + held::by_step(log, scope, sink);
+        let parked: u64 = parked::streams(log, stream)
+            .iter()
+            .filter(|info| parked::sink_of(info) == sink)
+            .map(|info| info.next.0 - info.first.0)
+            .sum();
+        let backlog = backlog + parked + held::by_step(log, scope, sink);
         if backlog > 0 && !droppable_sinks.iter().any(|name| &**name == sink) {
             return Err(StartError::RemovedSink {
                 sink: sink.to_owned(),
@@ -490,6 +541,8 @@ fn removed_sinks(
         removed.push(keys::sink_watermark(scope, sink));
         removed.push(keys::held_by(scope, sink));
         removed.push(keys::settled(scope, sink));
+        removed.push(keys::oldest_parked(scope, sink));
+        removed.push(keys::failure_clocks(scope, sink));
         removed.push(name);
     }
     Ok(removed)

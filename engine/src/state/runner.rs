@@ -6,7 +6,10 @@ mod processing;
 mod sink;
 mod timer;
 
-use std::sync::{Arc, Mutex as StdMutex, Once, PoisonError};
+use std::sync::{
+    Arc, Mutex as StdMutex, Once, PoisonError,
+    atomic::{AtomicBool, Ordering},
+};
 
 use hermod_sdk::{ConnectorError, Message, Text};
 use hermod_wal::StreamId;
@@ -36,6 +39,9 @@ const WRITE_BYTES: usize = 1 << 20;
 /// Dependencies of a stateful operator.
 pub(crate) struct OperatorSetup {
     pub(crate) operator: StatefulStep,
+    /// I9: above this size, the operator accepts no input until some state expires.
+    pub(crate) state_bytes_max: usize,
+    pub(crate) packed_key_gate: Arc<AtomicBool>,
     /// The operator's index among the sinks.
     pub(crate) index: usize,
     pub(crate) workflow: Text,
@@ -243,6 +249,7 @@ impl OperatorRunnerInner {
             id_prefix: &self.id_prefix,
             output_labels: &operator.output_labels,
             write_bytes_max: self.write_bytes_max(),
+            may_pack_keys: self.setup.packed_key_gate.load(Ordering::Relaxed),
             timing,
             inputs: &state.input_tracker.inputs,
             late_events: &mut state.late_events,

@@ -27,6 +27,10 @@
 //! | `mem/{workflow}/{node}` | stream | state of a stateful operator ([`crate::state`]) |
 //! | `held/{workflow}/{node}` | register | number of messages that a stateful operator holds, u64 ([`super::held`]) |
 //! | `parked/{workflow}/{sink}/{hash}` | register | messages ahead of the cursor that are waiting behind a dead letter |
+//! | `park/{workflow}/{instance}/{sink}/{slot}` | stream | the parked records of one key ([`super::parked`]) |
+//! | `parking/{workflow}/{sink}` | register | the oldest parked sequence number of a sink |
+//! | `failing/{workflow}/{sink}` | register | how long records have been failing ([`super::failure_clocks`]) |
+//! | `keying/{workflow}` | register | where the source's key settings changed ([`super::key_history`]) |
 //! | `replaying/{workflow}` | register | range of the buffer that may hold undelivered replays |
 //! | `adopted/{workflow}` | register | IDs of the last chunks of dead letters received from former owners |
 //! | `idem/{workflow}` | stream | new idempotency keys ([`crate::ingest::idempotency`]) |
@@ -173,7 +177,24 @@ pub(crate) fn held_by(scope: &str, step: &str) -> String {
     format!("held/{scope}/{step}")
 }
 
-pub(crate) fn parked(scope: &str) -> String {
+/// Returns the prefix of the streams with the parked records of a buffer.
+pub(crate) fn parked_streams(buffer_stream: &str) -> String {
+    format!("{}/", buffer_stream.replacen("buf/", "park/", 1))
+}
+
+pub(crate) fn oldest_parked(scope: &str, sink: &str) -> String {
+    format!("parking/{scope}/{sink}")
+}
+
+pub(crate) fn failure_clocks(scope: &str, sink: &str) -> String {
+    format!("failing/{scope}/{sink}")
+}
+
+pub(crate) fn key_history(scope: &str) -> String {
+    format!("keying/{scope}")
+}
+
+pub(crate) fn waiting(scope: &str) -> String {
     format!("parked/{scope}/")
 }
 

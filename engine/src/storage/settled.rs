@@ -14,8 +14,12 @@ use hermod_sdk::fingerprint;
 
 const FORMAT: u64 = 1;
 
-/// A register holds 64 KiB (I9). The entries that do not fit are left out.
-const BYTES_MAX: usize = 63 << 10;
+/// Identifies a record. The steps may make several records of one message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RecordId {
+    pub(crate) seq: u64,
+    pub(crate) part: usize,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SettledRanges(BTreeMap<u64, SettledEntry>);
@@ -118,7 +122,14 @@ impl SettledRanges {
     }
 
     /// Returns the register that belongs to a cursor, or `None` if nothing is settled ahead of it.
-    pub(crate) fn encode(&self, stream: &str, epoch: u64, cursor: u64) -> Option<Vec<u8>> {
+    /// The entries that do not fit are left out (I9).
+    pub(crate) fn encode(
+        &self,
+        stream: &str,
+        epoch: u64,
+        cursor: u64,
+        bytes_max: usize,
+    ) -> Option<Vec<u8>> {
         if self.0.is_empty() {
             return None;
         }
@@ -139,7 +150,7 @@ impl SettledRanges {
                     start + 1
                 }
             };
-            if bytes.len() > BYTES_MAX {
+            if bytes.len() > bytes_max {
                 bytes.truncate(complete);
                 break;
             }
@@ -216,6 +227,8 @@ mod tests {
 
     use super::*;
 
+    const BYTES_MAX: usize = 63 << 10;
+
     proptest! {
         #[test]
         fn i3_register_holds_exactly_what_was_settled(ranges in vec((0..200_u64, 0..9_u64), 0..40), cursor in 0..100_u64) {
@@ -231,7 +244,7 @@ mod tests {
                 let expected = ranges.iter().any(|(start, length)| (*start..start + length).contains(&seq));
                 prop_assert_eq!(settled.contains(seq), expected);
             }
-            let bytes = settled.encode("a", 1, cursor).unwrap();
+            let bytes = settled.encode("a", 1, cursor, BYTES_MAX).unwrap();
             prop_assert_eq!(SettledRanges::decode(&bytes, "a", 1, &(cursor..400)), Some(settled));
             prop_assert_eq!(SettledRanges::decode(&bytes, "b", 1, &(cursor..400)), None);
             prop_assert_eq!(SettledRanges::decode(&bytes, "a", 2, &(cursor..400)), None);
@@ -247,7 +260,7 @@ mod tests {
             settled.insert(gap * 1000 + 1..gap * 1000 + 1000);
         }
 
-        let bytes = settled.encode("a", 1, 0).unwrap();
+        let bytes = settled.encode("a", 1, 0, BYTES_MAX).unwrap();
         let stored = SettledRanges::decode(&bytes, "a", 1, &(0..u64::MAX)).unwrap();
         assert!(bytes.len() <= BYTES_MAX);
         assert!(stored.contains(16_384_001) && !stored.contains(29_999_001));

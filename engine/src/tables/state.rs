@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use hermod_sdk::{TableNotice, Text};
 
 use super::{
-    SaveUrgency, TABLES_MAX,
+    SaveUrgency,
     basis::CopyDefinition,
     copy::CopyEvent,
     entry::{DEAD_LETTERS_REASON, RepairProgress, TableEntry},
@@ -39,6 +39,8 @@ const MARKED_REPAIRED: &str = "a user marked it as repaired";
 pub(super) struct TrackerState {
     workflow: String,
     stream: String,
+    pub(super) tables_max: usize,
+    has_reported_limit: bool,
     pub(super) tables: BTreeMap<String, TableEntry>,
     /// Whether the source lists its tables, as far as this or an earlier run has seen.
     pub(super) is_listed: bool,
@@ -73,6 +75,7 @@ impl TrackerState {
         Self {
             workflow: workflow.to_owned(),
             stream: stream.to_owned(),
+            tables_max: super::TABLES_MAX,
             ..Self::default()
         }
     }
@@ -140,12 +143,19 @@ impl TrackerState {
 
     /// Returns a table's entry, creating it unless there are too many.
     pub(super) fn entry(&mut self, table: &str) -> Option<&mut TableEntry> {
-        self.entry_within(table, TABLES_MAX)
+        self.entry_within(table, self.tables_max)
     }
 
     fn entry_within(&mut self, table: &str, tables_max: usize) -> Option<&mut TableEntry> {
-        if self.tables.len() < tables_max && !self.tables.contains_key(table) {
-            self.tables.insert(table.to_owned(), TableEntry::default());
+        if !self.tables.contains_key(table) {
+            if self.tables.len() < tables_max {
+                self.tables.insert(table.to_owned(), TableEntry::default());
+            } else if !std::mem::replace(&mut self.has_reported_limit, true) {
+                tracing::warn!(
+                    workflow = %self.workflow, max_tables = self.tables_max,
+                    "further tables are delivered, but have no status; raise the workflow's `max_tables`"
+                );
+            }
         }
         let entry = self.tables.get_mut(table)?;
         (entry.is_unseen, entry.record.is_retired) = (false, false);
@@ -227,7 +237,7 @@ impl TrackerState {
         sink: Option<&str>,
         reason: &str,
     ) {
-        let entry = self.entry_within(table, 2 * TABLES_MAX);
+        let entry = self.entry_within(table, 2 * self.tables_max);
         if entry.is_none_or(|entry| entry.diverge(cause, sink, shorten(reason), now_ms())) {
             self.announce_divergence(table, sink, reason);
         } else {
@@ -390,7 +400,7 @@ impl TrackerState {
     pub(super) fn set_dead_letters(&mut self, counts: &BTreeMap<Text, u64>) {
         for table in counts.keys() {
             if !self.tables.contains_key(&**table) {
-                self.entry_within(table, 2 * TABLES_MAX);
+                self.entry_within(table, 2 * self.tables_max);
             }
         }
         let mut changed = Vec::new();

@@ -246,3 +246,17 @@ fn i12_target_that_lacks_its_last_commit_has_diverged() {
         );
     }
 }
+
+#[test]
+fn i9_max_tables_limits_the_tables_with_a_status() {
+    let tables: Vec<_> = (0..TABLES_MAX + 2)
+        .map(|n| TableReport::new(format!("t{n}"), TablePhase::Streaming))
+        .collect();
+    let tracker = tracker();
+    tracker.apply_listing(&tables);
+    assert_eq!(tracker.lock().tables.len(), TABLES_MAX);
+
+    tracker.set_tables_max(TABLES_MAX + 1);
+    tracker.apply_listing(&tables);
+    assert_eq!(tracker.lock().tables.len(), TABLES_MAX + 1);
+}

@@ -47,6 +47,8 @@ pub(super) struct ConnectorSettings {
     /// `decode` or `encode`, as the connector's step stores it.
     pub(super) format: Map<String, Value>,
     pub(super) stops_at_oversized: Option<bool>,
+    /// A fingerprint of a source's [`KEY_SETTINGS`].
+    pub(super) key_settings: u64,
     pub(super) ignores_table_events: Option<bool>,
     pub(super) rate_limit: Option<u64>,
     pub(super) lanes: Option<u64>,
@@ -80,6 +82,7 @@ impl ConnectorSettings {
                 report,
             ),
             stops_at_oversized: None,
+            key_settings: 0,
             ignores_table_events: section.one_of(
                 "on_table_event",
                 &[("stop", false), ("ignore", true)],
@@ -131,7 +134,7 @@ pub(super) fn sources(
         if entry.is_some_and(|entry| entry.push.is_some()) {
             warn_of_push_state(&mut section, report);
         }
-        let settings = ConnectorSettings::of_source(&mut section, report);
+        let mut settings = ConnectorSettings::of_source(&mut section, report);
         section.check_unread_keys(&keys::SOURCE, report);
         let Some(mut fields) = fields else { continue };
         if let Some(entry) = entry {
@@ -143,6 +146,7 @@ pub(super) fn sources(
                 report,
             );
         }
+        settings.key_settings = fingerprint_key_settings(&fields.config);
         let config = Value::Object(fields.config);
         let opener = entry.and_then(|entry| {
             let configure = |config: &Value| entry.configure(config);
@@ -173,6 +177,18 @@ pub(super) fn sources(
         );
     }
     declared
+}
+
+/// The keys of a source's `config` that say what a message's key is.
+const KEY_SETTINGS: [&str; 4] = ["key", "key_field", "key_header", "key_metadata"];
+
+fn fingerprint_key_settings(config: &Map<String, Value>) -> u64 {
+    KEY_SETTINGS
+        .iter()
+        .filter_map(|name| config.get_key_value(*name))
+        .filter(|(_, value)| !is_empty(value))
+        .map(|(name, value)| hermod_sdk::fingerprint(format!("{name}={value}").as_bytes()))
+        .fold(0, u64::wrapping_add)
 }
 
 /// Valid range of a sink's rate limit, in messages per second.

@@ -187,6 +187,7 @@ fn assemble(
     );
 
     let source = source?;
+    settings.options.key_settings = key_settings(sources);
     settings.options.checks = edition.checks();
     settings.options.stops_at_oversized = sources.iter().any(|declared| {
         *declared.id == *source.id && declared.settings.stops_at_oversized == Some(true)
@@ -205,6 +206,13 @@ fn assemble(
         auxiliary_sinks: used.auxiliary,
         graph: graph?,
     })
+}
+
+fn key_settings(sources: &[DeclaredConnector<SourcePlan>]) -> u64 {
+    sources
+        .iter()
+        .map(|source| source.settings.key_settings)
+        .fold(0, u64::wrapping_add)
 }
 
 /// Rejects stateful operators that have no durable buffer for their state, or whose ID collides

@@ -28,6 +28,9 @@ const RING_BYTES: RangeInclusive<u64> = 1..=(4 << 30);
 /// Valid backlog limit in the log, in bytes. The largest batch must fit in an empty buffer.
 const FILE_BYTES: RangeInclusive<u64> = (64 << 20)..=(1 << 50);
 
+/// Valid number of tables with a status. It must fit into 256 MiB of JSON (I9).
+const TABLES: RangeInclusive<u64> = 1..=200_000;
+
 /// Valid number of replicas of a remote buffer.
 const REPLICAS: RangeInclusive<u64> = 1..=5;
 
@@ -89,6 +92,9 @@ pub(super) fn read(
     let options = WorkflowOptions {
         dead_letter_sink: section.text("dead_letter_sink_id", report).map(Text::from),
         prioritizes_dead_letters: section.flag("prioritize_dlq", report) == Some(true),
+        max_tables: section
+            .number("max_tables", TABLES, report)
+            .map(|count| count as usize),
         retention: retention::read(section, &buffer, &buffer_location, report),
         idempotency: super::idempotency::read(section, &buffer, report),
         verification: super::verification::read(section, report),

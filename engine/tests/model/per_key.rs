@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_engine::{OnOutage, Workflow, WorkflowPlan, WorkflowRunState};
+use hermod_engine::{OnOutage, Workflow, WorkflowPlan, WorkflowRunState, internal::EngineLimits};
 use hermod_sdk::{
     Message,
     RequestFailure::{Answered, Interrupted, NotSent},
@@ -19,25 +19,27 @@ use tempfile::TempDir;
 use tokio::time::sleep;
 
 use super::{
+    limits,
     run::{runtime, with_ticking_clock},
     service::KeyedService,
 };
 use crate::kit::{
-    MemorySink, MemorySource, engine, numbered_messages, open_log, plan, pull_source, push_source,
+    MemorySink, MemorySource, numbered_messages, open_log, plan, pull_source, push_source,
     sink_plan,
 };
 
-const UNITS: [RequestUnit; 2] = [RequestUnit::Message, RequestUnit::Batch];
+pub(super) const UNITS: [RequestUnit; 2] = [RequestUnit::Message, RequestUnit::Batch];
 
-struct KeyedScenario {
-    dir: TempDir,
-    source: MemorySource,
+pub(super) struct KeyedScenario {
+    pub(super) dir: TempDir,
+    pub(super) source: MemorySource,
     service: KeyedService,
-    plan: WorkflowPlan,
+    pub(super) plan: WorkflowPlan,
+    pub(super) limits: EngineLimits,
 }
 
 impl KeyedScenario {
-    fn new(service: &KeyedService, messages: usize, lanes: usize) -> Self {
+    pub(super) fn new(service: &KeyedService, messages: usize, lanes: usize) -> Self {
         let keyed = numbered_messages(messages)
             .into_iter()
             .enumerate()
@@ -56,14 +58,22 @@ impl KeyedScenario {
             source,
             service: service.clone(),
             plan,
+            limits: EngineLimits::default(),
         }
     }
 
+    /// Sets an option of the sink.
+    pub(super) fn set(&mut self, name: &str, value: impl Into<serde_json::Value>) {
+        self.plan.graph.nodes[1]
+            .config
+            .insert(name.to_owned(), value.into());
+    }
+
     /// Runs the workflow during `script`, then kills it. Returns what the service accepted.
-    fn run(&self, script: impl AsyncFnOnce(&Workflow)) -> Vec<usize> {
+    pub(super) fn run(&self, script: impl AsyncFnOnce(&Workflow)) -> Vec<usize> {
         let log = open_log(self.dir.path());
         runtime().block_on(with_ticking_clock(async {
-            let engine = engine(Some(&log));
+            let engine = limits::engine(&log, self.limits);
             script(&engine.start(self.plan.clone()).await.unwrap()).await;
         }));
         log.close().unwrap();
@@ -73,7 +83,7 @@ impl KeyedScenario {
         mem::take(&mut state.accepted)
     }
 
-    async fn completion(&self, workflow: &Workflow) {
+    pub(super) async fn completion(&self, workflow: &Workflow) {
         until(workflow, || {
             self.source.acknowledged() as usize == self.source.count()
         })
@@ -81,7 +91,7 @@ impl KeyedScenario {
     }
 }
 
-async fn until(workflow: &Workflow, condition: impl Fn() -> bool) {
+pub(super) async fn until(workflow: &Workflow, condition: impl Fn() -> bool) {
     let started = Instant::now();
     while !condition() {
         assert!(
@@ -96,7 +106,7 @@ async fn until(workflow: &Workflow, condition: impl Fn() -> bool) {
 
 /// I4: checks that a run has continued each key without a gap, after repeating at most a suffix.
 /// `next` holds the message that follows the one that the service got last for each key.
-fn check_order(next: &mut [usize], accepted: &[usize], seed: u64) {
+pub(super) fn check_order(next: &mut [usize], accepted: &[usize], seed: u64) {
     let mut resumed = BTreeSet::new();
     for &n in accepted {
         let key = n % next.len();
@@ -320,4 +330,60 @@ fn i1_sender_waits_only_for_its_own_messages() {
         }
     });
     assert_eq!(accepted, [1]);
+}
+
+#[test]
+fn i14_keys_that_were_failing_before_an_outage_outlast_it() {
+    let service = KeyedService::new(RequestUnit::Message, 20);
+    let mut scenario = KeyedScenario::new(&service, 400, 4);
+    scenario.set("dead_letter_after", 20_000);
+    service.fail(|numbers| [5, 10, 15].contains(&numbers[0]).then_some(Interrupted));
+
+    let accepted = scenario.run(async |workflow| {
+        until(workflow, || service.state().accepted.len() == 340).await;
+        sleep(Duration::from_secs(30)).await;
+        service.fail(|_| None);
+        scenario.completion(workflow).await;
+    });
+    assert_eq!(accepted.len(), 400);
+}
+
+#[test]
+fn i9_failing_keys_expire_once_the_source_has_ended() {
+    let service = KeyedService::new(RequestUnit::Message, 20);
+    let mut scenario = KeyedScenario::new(&service, 400, 4);
+    scenario.plan.source = pull_source(&scenario.source.clone().finite());
+    scenario.set("dead_letter_after", 20_000);
+    service.fail(|numbers| [5, 10, 15].contains(&numbers[0]).then_some(Answered));
+
+    let accepted = scenario.run(async |workflow| {
+        until(workflow, || workflow.state() == WorkflowRunState::Completed).await;
+    });
+    assert_eq!(accepted.len(), 397);
+}
+
+#[test]
+fn i9_one_refused_message_yields_to_a_barrier() {
+    for (refused, expected) in [(0..1, vec![1, 2, 3]), (0..4, vec![])] {
+        let mut messages = ["0", "1", "2", "3"].map(|id| Message::new(id, r#"{"team":1}"#));
+        messages[2].payload = hermod_sdk::Payload::absent();
+        let service = KeyedService::new(RequestUnit::Message, 4);
+        let mut scenario = KeyedScenario::new(&service, 0, 4);
+        scenario.plan.source = pull_source(&MemorySource::new(messages));
+        let config = &mut scenario.plan.graph.nodes[1].config;
+        config.insert("shard_key".to_owned(), "team".into());
+        config.insert("dead_letter_after".to_owned(), 500.into());
+        service.fail(move |numbers| refused.contains(&numbers[0]).then_some(Answered));
+
+        let accepted = scenario.run(async |workflow| {
+            until(workflow, || workflow.status().dead_letters == Some(1)).await;
+            until(workflow, || {
+                service.state().accepted.len() == expected.len()
+            })
+            .await;
+            sleep(Duration::from_secs(5)).await;
+            assert_eq!(workflow.status().dead_letters, Some(1));
+        });
+        assert_eq!(accepted, expected);
+    }
 }

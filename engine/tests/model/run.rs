@@ -9,7 +9,7 @@ use std::{
 
 use hermod_engine::{
     AcknowledgmentLevel, DeadLetter, DeadLetterError, DeadLetterQueue, Engine, OnSlowSink,
-    SinkPlan, Workflow, WorkflowOutcome, WorkflowPlan,
+    SinkPlan, Workflow, WorkflowOutcome, WorkflowPlan, internal::EngineLimits,
 };
 use hermod_sdk::{Message, RequestUnit};
 use hermod_wal::Log;
@@ -19,6 +19,7 @@ use super::{
     compare::ModelComparison,
     expected::{ExpectedOutput, ModelMessage},
     graph::ModelGraph,
+    limits,
     sink::{FaultyTarget, SinkBehavior},
 };
 use crate::{
@@ -42,6 +43,7 @@ pub(super) struct ModelScenario {
     pub(super) behaviors: Vec<SinkBehavior>,
     pub(super) targets: Vec<FaultyTarget>,
     plan: WorkflowPlan,
+    limits: EngineLimits,
     source: MemorySource,
     /// Number of times the source has been opened.
     opened: usize,
@@ -131,6 +133,7 @@ impl ModelScenario {
             behaviors,
             targets,
             plan,
+            limits: limits::shrink(rng),
             source,
             opened: 0,
             cluster,
@@ -247,7 +250,7 @@ impl ModelScenario {
         targets.for_each(|target| target.set_may_hang(may_hang));
         let runtime = runtime();
         let result = runtime.block_on(with_ticking_clock(async {
-            let workflow = self.start(&engine(Some(&log))).await?;
+            let workflow = self.start(&limits::engine(&log, self.limits)).await?;
             if self.can_fail_over() {
                 // Long enough for one or more savepoints.
                 tokio::time::sleep(Duration::from_millis(rng.random_range(0..4000))).await;
@@ -288,7 +291,7 @@ impl ModelScenario {
         self.feed_source(usize::MAX);
         drop(self.source.clone().finite());
         let runtime = runtime();
-        let engine = engine(Some(&log));
+        let engine = limits::engine(&log, self.limits);
         runtime.block_on(with_ticking_clock(self.run_to_completion(&engine)))?;
         self.record_graph_version();
         self.source.add(round_messages(&self.messages, 1));

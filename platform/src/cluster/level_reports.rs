@@ -16,8 +16,8 @@ use crate::{
     base::node_id::hex,
     context::PlatformContext,
     documents::compatibility::{
-        BLOCKS, FIRST, KEPT_DEAD_LETTERS, NEWEST, OutdatedMember, REPORT_POLL_INTERVAL,
-        SNAPSHOT_ENDS,
+        BLOCKS, FIRST, KEPT_DEAD_LETTERS, NEWEST, OutdatedMember, PACKED_KEYS, PARKING,
+        REPORT_POLL_INTERVAL, SNAPSHOT_ENDS,
     },
 };
 
@@ -154,6 +154,8 @@ async fn refresh(context: &PlatformContext) -> bool {
 pub(crate) fn allow_formats(engine: &hermod_engine::Engine, all_support: impl Fn(u32) -> bool) {
     hermod_engine::internal::allow_blocks(engine, all_support(BLOCKS));
     hermod_engine::internal::allow_deferred_truncates(engine, all_support(SNAPSHOT_ENDS));
+    hermod_engine::internal::allow_parking(engine, all_support(PARKING));
+    hermod_engine::internal::allow_packed_keys(engine, all_support(PACKED_KEYS));
     hermod_engine::internal::allow_dead_letter_compaction(engine, all_support(KEPT_DEAD_LETTERS));
 }
 

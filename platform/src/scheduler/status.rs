@@ -57,6 +57,7 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
         sink.more.batch_messages = Some(flow.batch_messages as u64);
         sink.more.paused = flow.is_paused;
         sink.more.requests_max = flow.requests_max.map(|requests| requests as u64);
+        sink.more.parked = Some(flow.parked).filter(|parked| *parked > 0);
         sink.more.blocking_seq = flow.blocking_seq;
         sink.more.bottleneck = flow.bottleneck;
         sink.more.error_kind = error_kind.map(str::to_owned);

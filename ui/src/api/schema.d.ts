@@ -2862,6 +2862,11 @@ export interface components {
             requests_max?: number | null;
             /**
              * Format: uint64
+             * @description How many messages of failing or slow keys wait outside the buffer. They are part of the backlog.
+             */
+            parked?: number | null;
+            /**
+             * Format: uint64
              * @description Sequence number of the oldest failing message, or of the first in a failing batch. Absent if
              *     there is none that could be sent to the dead-letter queue.
              */

@@ -150,6 +150,7 @@ impl From<FileSourceConfig> for LocalFilesConfig {
             oversized: config.oversized,
             poll_interval_ms: config.poll_interval_ms,
             rotate_wait_ms: config.rotate_wait_ms,
+            max_files: None,
             skips_detection: true,
             own_output: None,
         }

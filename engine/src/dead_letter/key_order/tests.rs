@@ -1,3 +1,5 @@
+use hermod_sdk::SinkOrdering;
+
 use super::*;
 use crate::dead_letter::DeadLetterOrigin;
 
@@ -37,7 +39,10 @@ fn dead_letter(seq: u64, entry: DeadLetterEntry) -> DeadLetter {
 
 fn key_ordered_queues() -> KeyQueues {
     let queues = KeyQueues::default();
-    queues.start(("orders".into(), 1), [(SINK, SinkOrdering::Key)]);
+    queues.start(
+        ("orders".into(), 1),
+        [(SINK, OrderingKey::of_store(SinkOrdering::Key))],
+    );
     queues
 }
 
@@ -77,14 +82,14 @@ fn i4_blocked_messages_are_released_once_first_is_settled() {
         6,
         &[entry("a", WAITS, 10, None), entry("a", WAITS, 10, None)],
     );
-    assert!(queues.release(|_| 100).is_empty());
+    assert!(queues.release(|_, seq| seq < 100).is_empty());
     // The first dead letter is replayed as message 50, and is not blocked by the dead letters
     // queued behind it.
     queues.on_replayed(&dead_letter(5, first), 50);
     assert_eq!(blocked_by(&queues, 40, "a", None), Some(5));
     assert_eq!(blocked_by(&queues, 50, "a", Some(5)), None);
-    assert!(queues.release(|_| 50).is_empty());
-    assert_eq!(queues.release(|_| 51), [6, 7]);
+    assert!(queues.release(|_, seq| seq < 50).is_empty());
+    assert_eq!(queues.release(|_, seq| seq < 51), [6, 7]);
     // New messages stay blocked until those two have been replayed ahead of them.
     assert_eq!(blocked_by(&queues, 60, "a", None), Some(6));
     let blocked = [6, 7].map(|seq| dead_letter(seq, entry("a", WAITS, 10, None)));
@@ -93,7 +98,7 @@ fn i4_blocked_messages_are_released_once_first_is_settled() {
         .unwrap();
     assert_eq!(blocked_by(&queues, 71, "a", Some(7)), None);
     assert_eq!(blocked_by(&queues, 72, "a", None), None);
-    assert!(queues.release(|_| 72).is_empty());
+    assert!(queues.release(|_, seq| seq < 72).is_empty());
     assert!(queues.is_idle());
 }
 
@@ -108,7 +113,7 @@ fn i4_dead_letter_that_fails_again_keeps_its_position() {
     // The second was replayed manually, so it waits for the first under the first's new sequence
     // number.
     assert_eq!(blocked_by(&queues, 60, "a", Some(6)), Some(7));
-    assert!(queues.release(|_| 100).is_empty());
+    assert!(queues.release(|_, seq| seq < 100).is_empty());
 }
 
 #[test]

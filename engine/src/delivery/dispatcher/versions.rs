@@ -13,7 +13,7 @@ use crate::{
 /// A graph version and its counters for this run.
 pub(crate) struct GraphVersion {
     /// Sequence number of the first message accepted under this version.
-    from: u64,
+    pub(crate) from: u64,
     pub(crate) graph: Arc<CompiledGraph>,
     /// Whether evaluation may have to wait for external lookups.
     pub(crate) has_lookups: bool,

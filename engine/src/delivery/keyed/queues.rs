@@ -3,23 +3,20 @@
 //! Taking a key's records makes it *busy* until they are settled or put back, so a key is in at most
 //! one request (I4).
 
+mod parked;
+
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
 use hermod_sdk::SinkRecord;
 use tokio::time::Instant;
 
-use super::window::RecordId;
-use crate::plan::BatchPlan;
+use crate::{plan::BatchPlan, primitives::limits::EngineLimits, storage::settled::RecordId};
 
 /// The queue of the messages that have no key.
 pub(super) const KEYLESS: u64 = 0;
 
 /// The queue of the barriers. It never exists together with another.
 pub(super) const BARRIERS: u64 = 1;
-
-/// The most records and bytes that wait or are in flight (I9).
-const RECORDS_MAX: usize = 16_384;
-const BYTES_MAX: usize = 16 << 20;
 
 /// The limits are raised for large batches, so that this many can be in flight.
 const BATCHES_IN_FLIGHT: usize = 4;
@@ -29,6 +26,7 @@ const BATCHES_IN_FLIGHT: usize = 4;
 pub(super) struct RecordTicket {
     pub(super) id: RecordId,
     pub(super) key: u64,
+    pub(super) era: KeyEra,
     pub(super) bytes: usize,
     pub(super) arrived: Instant,
     /// Records with the same value must not share a batch, because the sink may accept the later
@@ -38,8 +36,31 @@ pub(super) struct RecordTicket {
     pub(super) is_isolated: bool,
     /// Whether it was in a batch that an operator chose to evict a message from.
     pub(super) is_chosen: bool,
+    /// Whether it failed by itself in an earlier run.
+    pub(super) is_blamed: bool,
 }
 
+/// What a record's key was computed from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct KeyEra {
+    /// Identifies the settings that define the key.
+    pub(super) definition: u64,
+    /// The first sequence number of the graph version. Another version may give a message another key.
+    pub(super) version: u64,
+}
+
+/// What keeps the next record out of the queues.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum QueueBlockage {
+    /// All earlier records must be settled first.
+    Order,
+    /// The steps were edited, so all earlier records must be settled or parked.
+    Edit,
+    Capacity,
+}
+
+/// The message of a parked record is empty, except while a task has it.
+#[derive(Clone)]
 pub(super) struct QueuedRecord {
     pub(super) ticket: RecordTicket,
     pub(super) record: SinkRecord,
@@ -52,7 +73,7 @@ impl QueuedRecord {
     }
 
     fn goes_alone(&self) -> bool {
-        self.ticket.is_isolated || self.is_table_event()
+        self.ticket.is_isolated || self.ticket.is_blamed || self.is_table_event()
     }
 }
 
@@ -68,6 +89,8 @@ struct KeyQueue {
     waiting: VecDeque<QueuedRecord>,
     /// How many of the key's records are in a request.
     taken: usize,
+    /// Set if the key is parked. These records follow the parked ones, and have yet to join them.
+    tail: Option<Vec<QueuedRecord>>,
 }
 
 pub(super) struct KeyedQueues {
@@ -76,27 +99,35 @@ pub(super) struct KeyedQueues {
     queues: HashMap<u64, KeyQueue>,
     /// The keys that are not busy, by their first record.
     ready: BTreeMap<RecordId, u64>,
+    /// That of the newest record in the queues.
+    era: KeyEra,
+    /// The number and size of the records that are not parked.
     records: usize,
     bytes: usize,
-    records_max: usize,
-    bytes_max: usize,
+    pub(super) records_max: usize,
+    pub(super) bytes_max: usize,
 }
 
 impl KeyedQueues {
-    pub(super) fn new(batch: &BatchPlan) -> Self {
+    pub(super) fn new(batch: &BatchPlan, limits: &EngineLimits) -> Self {
         Self {
             held: VecDeque::new(),
             queues: HashMap::new(),
             ready: BTreeMap::new(),
+            era: KeyEra::default(),
             records: 0,
             bytes: 0,
-            records_max: RECORDS_MAX.max(batch.messages.saturating_mul(BATCHES_IN_FLIGHT)),
-            bytes_max: BYTES_MAX.max(batch.bytes.saturating_mul(BATCHES_IN_FLIGHT)),
+            records_max: limits
+                .window_records
+                .max(batch.messages.saturating_mul(BATCHES_IN_FLIGHT)),
+            bytes_max: limits
+                .window_bytes
+                .max(batch.bytes.saturating_mul(BATCHES_IN_FLIGHT)),
         }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.records == 0
+        self.queues.is_empty()
     }
 
     pub(super) fn keys(&self) -> usize {
@@ -120,25 +151,27 @@ impl KeyedQueues {
             .flat_map(|key| &self.queues[key].waiting)
     }
 
+    pub(super) fn ready_keys(&self) -> impl Iterator<Item = u64> {
+        self.ready.values().rev().copied()
+    }
+
     pub(super) fn push(&mut self, record: QueuedRecord) {
         self.held.push_back(record);
         self.admit();
     }
 
-    /// Takes the records for a request, in log order. It begins with the oldest ready key, or else
-    /// with the newest.
-    pub(super) fn take(&mut self, size: RequestSize, from_oldest: bool) -> Vec<QueuedRecord> {
+    /// Takes the records for a request, in log order. It passes over a fraction of the ready keys:
+    /// with 0 it begins with the oldest, and with 1 with the newest.
+    pub(super) fn take(&mut self, size: RequestSize, passed_over: f64) -> Vec<QueuedRecord> {
         let mut records: Vec<QueuedRecord> = Vec::new();
         let mut bytes = 0;
         let mut conflicts = HashSet::new();
 
         for _ in 0..size.keys.min(size.messages) {
-            let next = if from_oldest {
-                self.ready.first_key_value()
-            } else {
-                self.ready.last_key_value()
+            let index = (self.ready.len().saturating_sub(1) as f64 * passed_over) as usize;
+            let Some(&key) = self.ready.values().nth(index) else {
+                break;
             };
-            let Some((_, &key)) = next else { break };
 
             let before = records.len();
             self.take_while(key, &mut records, |taken, record| {
@@ -210,9 +243,10 @@ impl KeyedQueues {
     }
 
     /// Forgets a record that was taken and is now settled.
-    pub(super) fn settle(&mut self, ticket: &RecordTicket) {
-        self.records -= 1;
-        self.bytes -= ticket.bytes;
+    pub(super) fn settle(&mut self, ticket: &RecordTicket, was_parked: bool) {
+        if !was_parked {
+            self.discount(ticket);
+        }
         self.update(ticket.key, |queue| queue.taken -= 1);
         self.admit();
     }
@@ -231,19 +265,45 @@ impl KeyedQueues {
         });
     }
 
-    /// I4: a barrier waits for all earlier records, and all later ones wait for it.
-    fn admit(&mut self) {
-        while self.records < self.records_max && self.bytes < self.bytes_max {
-            let is_empty = self.is_empty();
-            let is_in_barrier = self.queues.contains_key(&BARRIERS);
-            let next = self.held.pop_front_if(|record| {
-                is_empty || is_in_barrier == (record.ticket.key == BARRIERS)
-            });
-            let Some(record) = next else { return };
+    /// Returns why reading must pause, if it must.
+    pub(super) fn blockage(&self) -> Option<QueueBlockage> {
+        let next = self.held.front().filter(|_| !self.is_empty())?.ticket;
+        let is_edited = next.era.version != self.era.version;
 
+        // I4: a barrier waits for all earlier records, and all later ones wait for it. So does a new
+        // definition of the key, and an edit that may have given keys to messages that had none.
+        if self.queues.contains_key(&BARRIERS) != (next.key == BARRIERS)
+            || next.era.definition != self.era.definition
+            || (is_edited && self.queues.contains_key(&KEYLESS))
+        {
+            Some(QueueBlockage::Order)
+        } else if is_edited && self.records > 0 {
+            Some(QueueBlockage::Edit)
+        } else {
+            (self.records >= self.records_max || self.bytes >= self.bytes_max)
+                .then_some(QueueBlockage::Capacity)
+        }
+    }
+
+    /// Returns whether records of other keys wait for nothing but this one's, and no limit is the cause.
+    pub(super) fn is_only_obstacle(&self, ticket: &RecordTicket) -> bool {
+        let has_key = |ticket: &RecordTicket| ![KEYLESS, BARRIERS].contains(&ticket.key);
+        self.keys() == 1
+            && self.blockage() == Some(QueueBlockage::Order)
+            && (has_key(ticket) || self.held.iter().any(|next| has_key(&next.ticket)))
+    }
+
+    pub(super) fn admit(&mut self) {
+        while self.blockage().is_none()
+            && let Some(record) = self.held.pop_front()
+        {
+            self.era = record.ticket.era;
             self.records += 1;
             self.bytes += record.ticket.bytes;
-            self.update(record.ticket.key, |queue| queue.waiting.push_back(record));
+            self.update(record.ticket.key, |queue| match &mut queue.tail {
+                Some(tail) => tail.push(record),
+                None => queue.waiting.push_back(record),
+            });
         }
     }
 
@@ -253,12 +313,13 @@ impl KeyedQueues {
             // Most keys have a single record, and a record is large.
             waiting: VecDeque::with_capacity(1),
             taken: 0,
+            tail: None,
         });
         let before = queue.ready_id();
         change(queue);
         let after = queue.ready_id();
 
-        if queue.taken == 0 && queue.waiting.is_empty() {
+        if queue.taken == 0 && queue.waiting.is_empty() && queue.tail.is_none() {
             self.queues.remove(&key);
         }
         if before != after {

@@ -10,7 +10,7 @@ use crate::{
     observe::fault::Fault,
     primitives::{
         backoff::Backoff,
-        request_pool::{RetryHistory, TransientFailure},
+        request_pool::{FailureClass, RetryHistory, TransientFailure},
     },
 };
 
@@ -26,6 +26,8 @@ pub(super) struct KeyedRequest {
     pub(super) failures: u32,
     /// How many attempts in a row the service answered with a failure of its own.
     pub(super) refusals: u32,
+    /// When the first of them ended.
+    pub(super) refused_since: Option<Instant>,
     /// Whether the service may have processed one of the attempts.
     pub(super) is_uncertain: bool,
     /// Whether it was split from a batch, in search of a bad record.
@@ -47,9 +49,21 @@ impl KeyedRequest {
             successes_before,
             failures: 0,
             refusals: 0,
+            refused_since: None,
             is_uncertain: false,
             is_half: false,
             error: None,
+        }
+    }
+
+    pub(super) fn record_failure(&mut self, class: FailureClass, now: Instant) {
+        self.is_uncertain |= matches!(class, FailureClass::TimedOut | FailureClass::Uncertain);
+        if class == FailureClass::Refused {
+            self.refusals = self.refusals.saturating_add(1);
+            self.refused_since.get_or_insert(now);
+        } else {
+            self.refusals = 0;
+            self.refused_since = None;
         }
     }
 

@@ -9,15 +9,16 @@ use tokio::time::Instant;
 use super::{
     queues::{KeyedQueues, QueuedRecord, RequestSize},
     request::{AbandonedRecords, KeyedRequest},
-    window::RecordId,
 };
 use crate::{
     delivery::FlowControl,
     plan::{DeliveryPlan, OnOutage},
     primitives::{
         backoff::Backoff,
-        request_pool::{AttemptKind, PoolOptions, RequestPool},
+        limits::EngineLimits,
+        request_pool::{AttemptKind, FailureClass, PoolOptions, RequestPool},
     },
+    storage::{failure_clocks::FailureClocks, settled::RecordId},
 };
 
 /// The waiting keys are spread over this many batches, so that a few are in flight even without a
@@ -27,6 +28,7 @@ const SPREAD: usize = 4;
 pub(super) struct SchedulerOptions {
     pub(super) plan: DeliveryPlan,
     pub(super) pool: PoolOptions,
+    pub(super) limits: EngineLimits,
     /// Whether a request carries one message, instead of a batch.
     pub(super) sends_each: bool,
     /// How long a message may fail while others succeed.
@@ -55,15 +57,22 @@ pub(super) struct KeyScheduler {
     suspects_in_flight: usize,
     /// How many keys were taken out of refused batches since the last success.
     trial_keys: u32,
-    /// Whether the latest failure had no response.
-    is_silent: bool,
-    probes_oldest: bool,
+    /// The class of the latest failure, if nothing has succeeded since.
+    pub(super) last_failure: Option<FailureClass>,
+    /// For how long each message has failed by itself, in this and earlier runs.
+    pub(super) clocks: FailureClocks,
+    /// Whether a message that would show if the service works may never come.
+    pub(super) is_starved: bool,
+    /// The number of successes when a message last gave way to a barrier.
+    yielded_after: Option<u64>,
+    /// How many new requests have probed an outage.
+    probes: u32,
 }
 
 impl KeyScheduler {
     pub(super) fn new(options: SchedulerOptions, flow: Arc<FlowControl>, now: Instant) -> Self {
         Self {
-            queues: KeyedQueues::new(&options.plan.batch),
+            queues: KeyedQueues::new(&options.plan.batch, &options.limits),
             pool: RequestPool::new(options.pool, now),
             options,
             flow,
@@ -72,8 +81,11 @@ impl KeyScheduler {
             exhausted: None,
             suspects_in_flight: 0,
             trial_keys: 0,
-            is_silent: false,
-            probes_oldest: true,
+            last_failure: None,
+            clocks: FailureClocks::new(),
+            is_starved: false,
+            yielded_after: None,
+            probes: 0,
         }
     }
 
@@ -136,6 +148,23 @@ impl KeyScheduler {
         }
     }
 
+    pub(super) fn dead_letter_after(&self) -> Option<Duration> {
+        self.options.dead_letter_after
+    }
+
+    /// Returns the requests that are backing off.
+    pub(super) fn retries(&mut self) -> impl Iterator<Item = &mut KeyedRequest> {
+        self.retries.values_mut()
+    }
+
+    /// Returns whether the latest failure had no response.
+    fn is_silent(&self) -> bool {
+        matches!(
+            self.last_failure,
+            Some(FailureClass::Unreachable | FailureClass::TimedOut)
+        )
+    }
+
     fn schedule(&mut self, request: KeyedRequest, due: Instant) {
         if !request.records.is_empty() {
             self.retries.insert((due, request.first().id), request);
@@ -158,7 +187,7 @@ impl KeyScheduler {
 
     fn next_first_at(&self, expects_more: bool) -> Option<Instant> {
         let is_idle = self.retries.is_empty() && self.pool.in_flight() == 0;
-        let tries_all = self.gives_up_in_outage() && !self.is_silent;
+        let tries_all = self.gives_up_in_outage() && !self.is_silent();
         let start = if is_idle || tries_all {
             self.pool.next_slot()?
         } else {
@@ -195,15 +224,36 @@ impl KeyScheduler {
             keys: self.queues.keys().div_ceil(spread),
         };
 
-        // Probes alternate between both ends, because a run of bad messages looks like an outage.
-        self.probes_oldest = !(self.pool.is_down() && self.probes_oldest);
-        let records = self.queues.take(size, self.probes_oldest);
+        let passed_over = if self.pool.is_down() {
+            self.next_probe()
+        } else {
+            0.0
+        };
+        let records = self.queues.take(size, passed_over);
         self.request_for(records, now)
+    }
+
+    /// Returns where among the ready keys to probe, from 0 to 1. A run of bad messages looks like an
+    /// outage, so probes take turns between both ends and points that are spread over the middle.
+    fn next_probe(&mut self) -> f64 {
+        self.probes = self.probes.wrapping_add(1);
+        match self.probes % 3 {
+            1 => 1.0,
+            2 => 0.0,
+            _ => f64::from((self.probes / 3).reverse_bits()) / f64::from(u32::MAX),
+        }
     }
 
     fn request_for(&self, records: Vec<QueuedRecord>, now: Instant) -> KeyedRequest {
         let retry = &self.options.plan.retry;
         let backoff = Backoff::new(retry.interval(), retry.interval_max());
-        KeyedRequest::new(records, backoff, self.pool.successes(), now)
+        let mut request = KeyedRequest::new(records, backoff, self.pool.successes(), now);
+
+        if let [record] = request.records.as_slice()
+            && let Some(elapsed) = self.clocks.get(&record.ticket.id)
+        {
+            request.history.resume(*elapsed);
+        }
+        request
     }
 }

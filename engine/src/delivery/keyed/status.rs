@@ -6,10 +6,13 @@ use tokio::time::Instant;
 
 use super::{
     KeyedDelivery,
-    queues::KEYLESS,
+    queues::{KEYLESS, QueueBlockage},
     request::{AttemptVerdict, KeyedRequest},
 };
-use crate::{delivery::flow::KeyedFlow, observe::flow::BreakerState, plan::LaneKey};
+use crate::{
+    buffer::parking::ParkingLot, delivery::flow::KeyedFlow, observe::flow::BreakerState,
+    plan::LaneKey,
+};
 
 /// While other requests are in flight, one is reported once it has failed this often before.
 const FAILURES_BEFORE_REPORT: u32 = 2;
@@ -63,7 +66,7 @@ impl KeyedDelivery {
             .status
             .set_sink_error(self.delivery.index, Some(error.fault.clone()));
 
-        let key = self.key.value_of(&first.record.message);
+        let key = self.issuer.key.lanes.value_of(&first.record.message);
         let failing = FailingRequest {
             seqs: (!first.is_table_event()).then_some(first.ticket.id.seq..=last.ticket.id.seq),
             key: key.map(|key| {
@@ -81,10 +84,11 @@ impl KeyedDelivery {
         let delivery = &self.delivery;
         let pool = &self.scheduler.pool;
         let oldest = self.failing.values().next();
-        delivery
-            .reporter
-            .status
-            .set_oldest_in_flight(delivery.index, self.window.oldest_ms());
+        let parked_ms = self.parking.lot.as_ref().and_then(ParkingLot::oldest_ms);
+        delivery.reporter.status.set_oldest_in_flight(
+            delivery.index,
+            self.window.oldest_ms().into_iter().chain(parked_ms).min(),
+        );
         delivery
             .flow
             .eviction
@@ -96,12 +100,17 @@ impl KeyedDelivery {
             (true, _) => BreakerState::HalfOpen,
         };
         let bottleneck = match oldest {
-            _ if pool.is_down() || delivery.flow.is_paused() => None,
+            _ if delivery.flow.is_paused() => None,
+            _ if pool.is_down() && self.parking.keys() == 0 => None,
             Some(FailingRequest {
                 key: Some(key),
                 is_batch,
                 ..
             }) => Some(self.describe_failing_key(key, *is_batch)),
+            None if self.parking.keys() > 0 => Some(format!(
+                "keys that are behind the others: {}; their messages are parked",
+                self.parking.keys()
+            )),
             _ => self
                 .describe_order(oldest.is_some(), now)
                 .map(str::to_owned),
@@ -136,7 +145,18 @@ impl KeyedDelivery {
         } else {
             "later messages with that key wait for it"
         };
-        format!("{subject} key `{key}` is failing; {effect}")
+        let cause = match (queues.blockage(), &self.parking.refusal) {
+            (Some(QueueBlockage::Order), _) => {
+                " (a barrier or a new definition of the key follows it)".to_owned()
+            }
+            (_, Some(refusal)) => format!(" ({refusal})"),
+            _ if self.parking.keys() > 0 => format!(
+                " (parked messages: {})",
+                self.delivery.progress.parked_records(self.delivery.index)
+            ),
+            _ => String::new(),
+        };
+        format!("{subject} key `{key}` is failing; {effect}{cause}")
     }
 
     fn describe_order(&self, is_failing: bool, now: Instant) -> Option<&'static str> {
@@ -151,7 +171,7 @@ impl KeyedDelivery {
             return None;
         }
 
-        Some(match self.key {
+        Some(match self.issuer.key.lanes {
             LaneKey::Total => {
                 "all messages are sent in order, one request at a time; to send them concurrently, \
                  allow several `lanes` and set `shard_key`, or `ordered: false` in edition 2"

@@ -6,15 +6,8 @@ use hermod_sdk::{Position, SinkRecord, fingerprint};
 
 use crate::{
     buffer::progress::{DeliveryProgress, ProgressMark},
-    storage::source_position,
+    storage::{settled::RecordId, source_position},
 };
-
-/// Identifies a record. The steps may make several records of one message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct RecordId {
-    pub(super) seq: u64,
-    pub(super) part: usize,
-}
 
 /// I9: its size depends only on the number of unsettled messages, however far apart they are.
 pub(super) struct DeliveryWindow {
@@ -39,7 +32,7 @@ impl DeliveryWindow {
     pub(super) fn new(sink: usize, progress: Arc<DeliveryProgress>) -> Self {
         Self {
             sink,
-            end: progress.mark_of(sink).next,
+            end: progress.cursors()[sink],
             progress,
             unsettled: BTreeMap::new(),
             position_at_end: None,
@@ -120,7 +113,7 @@ impl DeliveryWindow {
         }
     }
 
-    /// Marks records as confirmed, durably dead-lettered or deliberately skipped.
+    /// Marks records as confirmed, durably dead-lettered, parked or deliberately skipped.
     pub(super) fn settle(&mut self, ids: &[RecordId]) {
         for &RecordId { seq, part } in ids {
             let message = self

@@ -43,6 +43,8 @@ pub(crate) struct OperatorContext<'a> {
     pub(crate) output_labels: &'a [Text],
     /// Maximum number of bytes that processing one message can write.
     pub(crate) write_bytes_max: usize,
+    /// Whether every node that may load the state reads the buckets of `deduplicate`.
+    pub(crate) may_pack_keys: bool,
     pub(crate) timing: OperatorTiming,
     pub(crate) inputs: &'a [OperatorInput],
     pub(crate) late_events: &'a mut u64,

@@ -32,6 +32,7 @@ impl<'a> OperatorSimulator<'a> {
 
     fn with_context<T>(&mut self, action: impl FnOnce(&mut OperatorContext<'_>) -> T) -> T {
         action(&mut OperatorContext {
+            may_pack_keys: true,
             store: &mut self.store,
             out: &mut self.out,
             step_id: &self.operator.step_id,

@@ -1,5 +1,7 @@
 //! The `deduplicate` step: passes only the first message with each key.
 
+mod buckets;
+
 use hermod_sdk::{ConnectorConfig, Message, TransformError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -15,6 +17,7 @@ use crate::graph::{
     images,
     operator::{OperatorContext, StatefulOperator},
 };
+use buckets::HashedKey;
 
 /// The optional branch for duplicates.
 const DUPLICATE: &str = "duplicate";
@@ -101,17 +104,25 @@ impl StatefulOperator for DeduplicateOperator {
         };
 
         let time_ms = message.ingest_time_ms;
+        let hashed = HashedKey::new(&keys[0]);
         let is_duplicate = keys
             .iter()
-            .filter_map(|key| expiry::get(key, cx))
-            .any(|(expires_at, _)| time_ms < expires_at);
+            .filter_map(|key| Some(expiry::get(key, cx)?.0))
+            .chain(hashed.expires_at(cx))
+            .any(|expires_at| time_ms < expires_at);
         if is_duplicate {
             if cx.has_output(DUPLICATE) {
                 cx.emit(DUPLICATE, message);
             }
             return Ok(());
         }
-        expiry::put(&keys[0], time_ms, time_ms + self.within, |entry| entry, cx);
+
+        expiry::observe(time_ms, cx);
+        if cx.may_pack_keys {
+            hashed.insert(time_ms + self.within, cx);
+        } else {
+            expiry::store(&keys[0], time_ms + self.within, |entry| entry, cx);
+        }
         cx.emit("", message);
         Ok(())
     }
@@ -121,11 +132,13 @@ impl StatefulOperator for DeduplicateOperator {
     }
 
     fn expire_overdue(&self, cx: &mut OperatorContext<'_>) -> bool {
-        expiry::remove_overdue(cx)
+        expiry::first_overdue(cx)
+            .inspect(|name| buckets::expire_oldest(name, cx))
+            .is_some()
     }
 
     fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
-        expiry::remove_expired(cx)
+        expiry::expire_with(buckets::expire_oldest, cx)
     }
 }
 
@@ -185,6 +198,28 @@ mod tests {
         let passed =
             ["overdue", "recent"].map(|id| simulator.process(order(id, 1, 22_000)).unwrap().len());
         assert_eq!(passed, [1, 0]);
+    }
+
+    #[test]
+    fn keys_that_share_a_bucket_expire_separately() {
+        // Among this many keys, about 24 pairs share one.
+        let fixture = OperatorFixture::new("deduplicate", &json!({"within": "1m"}), &[]);
+        let mut simulator = fixture.start(62_499);
+        for n in 0..5000 {
+            assert_eq!(
+                simulator
+                    .process(order(&n.to_string(), 1, n))
+                    .unwrap()
+                    .len(),
+                1
+            );
+        }
+
+        while simulator.expire_overdue() {}
+        for n in 0..5000 {
+            let passed = simulator.process(order(&n.to_string(), 1, 5000)).unwrap();
+            assert_eq!(passed.len(), usize::from(n < 2500), "{n}");
+        }
     }
 
     #[test]

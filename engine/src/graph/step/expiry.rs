@@ -11,7 +11,7 @@ const DUE: u8 = 17;
 const NEWEST: u8 = 18;
 
 /// Number of entries expired before yielding to other work.
-const EXPIRE_BATCH: usize = 1024;
+const EXPIRE_BATCH: usize = 256;
 
 /// Returns an entry's expiry time and contents.
 pub(super) fn get<'a>(name: &[u8], cx: &'a OperatorContext<'_>) -> Option<(i64, StateDecoder<'a>)> {
@@ -28,6 +28,16 @@ pub(super) fn put(
     cx: &mut OperatorContext<'_>,
 ) {
     observe(time_ms, cx);
+    store(name, expires_at, write_value, cx);
+}
+
+/// Like [`put`], without a message.
+pub(super) fn store(
+    name: &[u8],
+    expires_at: i64,
+    write_value: impl FnOnce(StateEncoder) -> StateEncoder,
+    cx: &mut OperatorContext<'_>,
+) {
     let previous = get(name, cx).map(|(previous, _)| previous);
     if previous != Some(expires_at) {
         if let Some(previous) = previous {
@@ -89,11 +99,19 @@ pub(super) fn remove(name: &[u8], cx: &mut OperatorContext<'_>) {
 
 /// Removes a batch of expired entries and returns whether more may remain.
 pub(super) fn remove_expired(cx: &mut OperatorContext<'_>) -> bool {
+    expire_with(remove, cx)
+}
+
+/// Like [`remove_expired`], but `expire` either removes an entry or gives it a later time.
+pub(super) fn expire_with(
+    expire: fn(&[u8], &mut OperatorContext<'_>),
+    cx: &mut OperatorContext<'_>,
+) -> bool {
     for _ in 0..EXPIRE_BATCH {
         let Some(name) = first_expired(cx) else {
             return false;
         };
-        remove(&name, cx);
+        expire(&name, cx);
     }
     true
 }

@@ -2,6 +2,9 @@
 //!
 //! A failure between other requests' successes counts against its message. No connection, or
 //! failures of several keys with no success between them, is an outage. Only probes are sent then.
+//!
+//! If those keys were already failing, the outage is only *suspected*, and the next success decides:
+//! it was one if a retry succeeds first, and none if a new message does.
 
 use std::time::Duration;
 
@@ -27,6 +30,7 @@ pub(crate) struct RetryHistory {
     /// The first failure that counted against the message, and the total downtime by then.
     first_blamed: Option<(Instant, Duration)>,
     blamed_for: Option<Duration>,
+    inherited: Option<Duration>,
 }
 
 impl RetryHistory {
@@ -37,7 +41,14 @@ impl RetryHistory {
             failures_among_successes: 0,
             first_blamed: None,
             blamed_for: None,
+            inherited: None,
         }
+    }
+
+    /// Continues the time for which an earlier run has blamed the message.
+    pub(crate) fn resume(&mut self, elapsed: Duration) {
+        self.failures_among_successes = 2;
+        self.inherited = Some(elapsed);
     }
 
     /// Returns how often the request failed again after another had succeeded.
@@ -68,11 +79,35 @@ pub(super) struct DestinationHealth {
     is_serial: bool,
     probe_backoff: Backoff,
     successes: u64,
-    consecutive_failures: u32,
-    failed_keys: Vec<u64>,
+    /// Without the failures for which a message is to blame.
+    unexplained_failures: FailureStreak,
+    all_failures: FailureStreak,
+    /// Set during an outage, also a suspected one.
+    suspected_since: Option<Instant>,
     outage: Option<DestinationOutage>,
     /// The total length of the outages that have ended.
     downtime: Duration,
+}
+
+/// Failures with no success or rejection between them.
+#[derive(Debug, Default)]
+struct FailureStreak {
+    count: u32,
+    keys: Vec<u64>,
+}
+
+impl FailureStreak {
+    /// Adds a failure, and returns whether the streak now looks like an outage.
+    fn add(&mut self, key: Option<u64>) -> bool {
+        self.count = self.count.saturating_add(1);
+        if let Some(key) = key
+            && self.keys.len() < OUTAGE_KEYS
+            && !self.keys.contains(&key)
+        {
+            self.keys.push(key);
+        }
+        self.count >= OUTAGE_FAILURES && (key.is_none() || self.keys.len() >= OUTAGE_KEYS)
+    }
 }
 
 #[derive(Debug)]
@@ -92,8 +127,9 @@ impl DestinationHealth {
                 options.pause_max.min(PROBE_INTERVAL_MAX),
             ),
             successes: 0,
-            consecutive_failures: 0,
-            failed_keys: Vec::new(),
+            unexplained_failures: FailureStreak::default(),
+            all_failures: FailureStreak::default(),
+            suspected_since: None,
             outage: None,
             downtime: Duration::ZERO,
         }
@@ -123,6 +159,14 @@ impl DestinationHealth {
         }
     }
 
+    /// I13: a service that answers may refuse only a run of keys, so untried ones do not back off.
+    pub(super) fn record_refusal(&mut self, now: Instant) {
+        if let Some(outage) = &mut self.outage {
+            let (due, _) = &mut outage.probes[AttemptKind::First as usize];
+            *due = (*due).min(now + PROBE_INTERVAL_INITIAL);
+        }
+    }
+
     pub(super) fn record_start(&mut self, kind: AttemptKind, now: Instant) {
         if let Some(outage) = &mut self.outage {
             let (due, backoff) = &mut outage.probes[kind as usize];
@@ -133,9 +177,37 @@ impl DestinationHealth {
     pub(super) fn record_success(&mut self, now: Instant) {
         self.successes += 1;
         self.end_streak();
-        if let Some(outage) = self.outage.take() {
-            self.downtime += now - outage.since;
+        if self.outage.take().is_some() {
+            self.record_recovery(now);
         }
+        self.suspected_since = None;
+    }
+
+    /// Confirms a suspected outage, which has just ended.
+    pub(super) fn record_recovery(&mut self, now: Instant) {
+        self.downtime += self.suspected_for(now);
+        self.suspected_since = None;
+    }
+
+    pub(super) fn suspected_for(&self, now: Instant) -> Duration {
+        self.suspected_since
+            .map_or(Duration::ZERO, |since| now - since)
+    }
+
+    /// Counts a failure toward a suspected outage only.
+    pub(super) fn record_suspicion(&mut self, key: Option<u64>, now: Instant) {
+        if self.all_failures.add(key) {
+            self.suspected_since.get_or_insert(now);
+        }
+    }
+
+    /// Returns for how long a message was blamed by the given time, without the outages that have ended.
+    pub(super) fn blamed_until(&self, history: &RetryHistory, time: Instant) -> Option<Duration> {
+        let Some((since, downtime)) = history.first_blamed else {
+            return history.inherited;
+        };
+        let elapsed = (time - since + downtime).saturating_sub(self.downtime);
+        Some(elapsed + history.inherited.unwrap_or_default())
     }
 
     pub(super) fn record_rejection(&mut self, now: Instant) {
@@ -149,15 +221,9 @@ impl DestinationHealth {
             return;
         }
 
-        self.consecutive_failures = self.consecutive_failures.saturating_add(1);
-        if let Some(key) = key
-            && !self.failed_keys.contains(&key)
-        {
-            self.failed_keys.push(key);
-        }
-
-        let is_general = key.is_none() || self.is_serial || self.failed_keys.len() >= OUTAGE_KEYS;
-        if is_general && self.consecutive_failures >= OUTAGE_FAILURES {
+        let key = key.filter(|_| !self.is_serial);
+        self.record_suspicion(key, now);
+        if self.unexplained_failures.add(key) {
             let mut backoff = self.probe_backoff;
             let due = now + backoff.next_delay();
             self.outage = Some(DestinationOutage {
@@ -183,17 +249,15 @@ impl DestinationHealth {
             return;
         }
 
-        if have_others_succeeded {
+        if have_others_succeeded || history.inherited.is_some() {
             history.first_blamed.get_or_insert((now, self.downtime));
         }
         // The blame stays when other requests cease, because the message itself may have stopped them.
-        history.blamed_for = history
-            .first_blamed
-            .map(|(since, downtime)| (now - since + downtime).saturating_sub(self.downtime));
+        history.blamed_for = self.blamed_until(history, now);
     }
 
     fn end_streak(&mut self) {
-        self.consecutive_failures = 0;
-        self.failed_keys.clear();
+        self.unexplained_failures = FailureStreak::default();
+        self.all_failures = FailureStreak::default();
     }
 }

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_wal::{Batch, Log, Seq};
+use hermod_wal::{Batch, Log, LogStreamInfo, Seq};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -16,12 +16,14 @@ use crate::{
     buffer::{
         migration::{self, MigrationError, write},
         orphaned::{self, BufferBacklog},
+        parking::ParkedStream,
     },
     dead_letter::DeadLetterQueue,
     storage::{
         cursor::StoredCursor,
         held, keys,
         log::{DataLog, LogError},
+        parked,
     },
 };
 
@@ -80,13 +82,19 @@ pub async fn salvage(
     let mut report = SalvageReport::default();
 
     for mut backlog in orphaned::backlogs(copy) {
-        backlog.cursor = backlog
-            .cursor
-            .max(shared_end(copy, surviving, &backlog.stream).await?);
-        if backlog.messages() > 0 {
-            copy_backlog(copy, &target, &backlog).await?;
+        let shared = shared_end(copy, surviving, &backlog.stream).await?;
+        let parked = unshared_parked(copy, surviving, &backlog.stream, shared).await?;
+        backlog.cursor = backlog.cursor.max(shared);
+
+        let messages = backlog.messages()
+            + parked
+                .iter()
+                .map(|stream| stream.next.0 - stream.first.0)
+                .sum::<u64>();
+        if messages > 0 {
+            copy_backlog(copy, &target, &backlog, &parked).await?;
         }
-        report.messages += backlog.messages();
+        report.messages += messages;
         report.held += held::total(copy, &backlog.scope);
         report.dead_letters +=
             move_dead_letters(engine, copy, surviving, &backlog.workflow).await?;
@@ -115,13 +123,39 @@ async fn shared_end(
     Ok(unknown.start)
 }
 
+/// Returns the parts of a buffer's parked streams that the surviving log is not known to have had.
+async fn unshared_parked(
+    copy: &Log,
+    surviving: &dyn SurvivingLog,
+    buffer: &str,
+    shared_in_buffer: u64,
+) -> Result<Vec<LogStreamInfo>, MigrationError> {
+    let has_shared_messages = shared_in_buffer > stored_range(copy, buffer).start;
+    let mut streams = parked::streams(copy, buffer);
+    for stream in &mut streams {
+        stream.first = Seq(if has_shared_messages {
+            ParkedStream::new(copy, stream)
+                .partition_point(|seq| seq < shared_in_buffer)
+                .map_err(|error| MigrationError::Source(error.to_string()))?
+        } else {
+            shared_end(copy, surviving, &stream.name).await?
+        });
+    }
+    streams.retain(|stream| stream.first < stream.next);
+    Ok(streams)
+}
+
 async fn copy_backlog(
     copy: &Log,
     target: &DataLog,
     backlog: &BufferBacklog,
+    parked: &[LogStreamInfo],
 ) -> Result<(), MigrationError> {
     // Each attempt derives the same name, so transactional sinks recognize a repetition.
-    let last = read(copy, &backlog.stream, backlog.end - 1).await?;
+    let last = match parked.first() {
+        Some(stream) => read(copy, &stream.name, stream.next.0 - 1).await?,
+        None => read(copy, &backlog.stream, backlog.end - 1).await?,
+    };
     let instance = format!(
         "{:016x}-{}",
         hermod_sdk::fingerprint(&last[0]),
@@ -133,21 +167,28 @@ async fn copy_backlog(
         return Ok(());
     }
 
-    if let Some(incomplete) = target.log().find_stream(&name) {
-        write(target, |batch| batch.remove(incomplete)).await?;
-    }
-    let stream = target.log().stream(&name).map_err(LogError::from)?;
-    let mut next = backlog.cursor;
-    write(target, |batch| batch.start_at(stream, Seq(next))).await?;
-    while next < backlog.end {
-        let records = read(copy, &backlog.stream, next).await?;
-        write(target, |batch| {
-            for record in &records {
-                batch.append(stream, record);
-            }
-        })
+    copy_stream(
+        copy,
+        &backlog.stream,
+        backlog.cursor..backlog.end,
+        target,
+        &name,
+    )
+    .await?;
+    for stream in parked {
+        let renamed = stream.name.replacen(
+            &keys::parked_streams(&backlog.stream),
+            &keys::parked_streams(&name),
+            1,
+        );
+        copy_stream(
+            copy,
+            &stream.name,
+            stream.first.0..stream.next.0,
+            target,
+            &renamed,
+        )
         .await?;
-        next += records.len() as u64;
     }
 
     // The backlog exists only once it has its registers.
@@ -155,6 +196,32 @@ async fn copy_backlog(
         copy_registers(copy, backlog, &scope, &name, batch);
     })
     .await?)
+}
+
+async fn copy_stream(
+    copy: &Log,
+    original: &str,
+    mut seqs: Range<u64>,
+    target: &DataLog,
+    name: &str,
+) -> Result<(), MigrationError> {
+    if let Some(incomplete) = target.log().find_stream(name) {
+        write(target, |batch| batch.remove(incomplete)).await?;
+    }
+    let stream = target.log().stream(name).map_err(LogError::from)?;
+    write(target, |batch| batch.start_at(stream, Seq(seqs.start))).await?;
+
+    while !seqs.is_empty() {
+        let records = read(copy, original, seqs.start).await?;
+        write(target, |batch| {
+            for record in &records {
+                batch.append(stream, record);
+            }
+        })
+        .await?;
+        seqs.start += records.len() as u64;
+    }
+    Ok(())
 }
 
 fn copy_registers(
@@ -165,10 +232,17 @@ fn copy_registers(
     batch: &mut Batch,
 ) {
     let original = &backlog.scope;
-    let unchanged = [keys::epoch, keys::level, keys::replayed, keys::store]
-        .into_iter()
-        .filter_map(|key| Some((key(original), copy.register(&key(original))?)))
-        .chain(copy.registers(&keys::graphs(original)));
+    let unchanged = [
+        keys::epoch,
+        keys::key_history,
+        keys::level,
+        keys::replayed,
+        keys::store,
+    ]
+    .into_iter()
+    .filter_map(|key| Some((key(original), copy.register(&key(original))?)))
+    .chain(copy.registers(&keys::oldest_parked(original, "")))
+    .chain(copy.registers(&keys::graphs(original)));
     for (name, value) in unchanged {
         batch.set(&keys::rescoped(&name, original, scope), &value);
     }

@@ -1,6 +1,6 @@
 //! Builds a pipeline from a plan and the state that was taken over, without starting anything.
 
-use std::sync::Arc;
+use std::{mem, sync::Arc};
 
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -25,20 +25,20 @@ use crate::{
     ingest::{position_tracker::IngestPositionTracker, source_mailbox::SourceMailbox},
     observe::{metrics::EngineMetrics, run_series::RunSeries, status::WorkflowStatusReporter},
     plan::ExecutionPlan,
-    primitives::{clock, compute::ComputePool},
+    primitives::{clock, compute::ComputePool, limits::EngineLimits},
     runtime::{
         options::EngineOptions,
         takeover::{StartError, WorkflowTakeover},
     },
     state::{self, OperatorRunner, savepoint},
-    storage::{keys, log::DataLog, settled::SettledRanges},
+    storage::{failure_clocks, keys, log::DataLog},
 };
 
 impl Pipeline {
     #[expect(clippy::too_many_lines, reason = "mostly two lists of fields")]
     pub(crate) fn new(
         plan: ExecutionPlan,
-        takeover: WorkflowTakeover,
+        mut takeover: WorkflowTakeover,
         log: Option<DataLog>,
         dead_letters: Option<DeadLetterQueue>,
         options: EngineOptions,
@@ -47,7 +47,7 @@ impl Pipeline {
         let is_draining_orphan = takeover.is_draining_orphan(&plan);
         let stopped = CancellationToken::new();
         let tables = tables::open(&plan, &takeover, log.as_ref());
-        let progress = delivery_progress(&plan, &takeover);
+        let progress = delivery_progress(&plan, &mut takeover);
         let buffer = takeover.buffer;
         let position = takeover.position;
         let status = WorkflowStatusReporter::new(plan.sinks.len());
@@ -95,13 +95,19 @@ impl Pipeline {
         };
 
         let has_reader = source.is_some();
-        let checkpoint = checkpointer(&shared, log.clone(), position.clone(), has_reader);
+        let checkpoint = checkpointer(
+            &shared,
+            log.clone(),
+            position.clone(),
+            has_reader,
+            resources.limits,
+        );
         let crash_registration = resources.crash_guard.as_ref().map(CrashGuard::register);
-        let compute = resources.compute;
+        let compute = resources.compute.clone();
         let registration = crash_registration.as_ref();
         let only_replays = takeover.only_replays;
         Ok(Self {
-            operators: operator_runners(&shared, log.as_ref(), metrics)?,
+            operators: operator_runners(&shared, log.as_ref(), metrics, &resources)?,
             evaluator: evaluator(&shared, only_replays, compute, registration, metrics),
             shared: Arc::new(shared),
             source: source.filter(|_| !checkpoint.has_source_ended()),
@@ -110,6 +116,10 @@ impl Pipeline {
             host: resources.host,
             block_gate: resources.block_gate,
             deferred_truncate_gate: resources.deferred_truncate_gate,
+            parking_gate: resources.parking_gate,
+            limits: resources.limits,
+            parked: takeover.recovered.lots,
+            key_history: takeover.key_history,
             replay_tally: resources.replay_tally,
             log,
             position_tracker: Arc::new(IngestPositionTracker::new(position.clone())),
@@ -129,6 +139,7 @@ fn checkpointer(
     log: Option<DataLog>,
     start_position: Option<hermod_sdk::Position>,
     has_reader: bool,
+    limits: EngineLimits,
 ) -> Checkpointer {
     let plan = &shared.plan;
     let stores_position = matches!(shared.buffer, WorkflowBuffer::Ring(_)) && has_reader;
@@ -137,6 +148,7 @@ fn checkpointer(
         plan,
         scope: shared.scope.clone(),
         epoch: shared.epoch,
+        settled_bytes: limits.settled_bytes,
         buffer: shared.buffer.clone(),
         position_key: stores_position.then(|| keys::position(&plan.id, &plan.source.id)),
         progress: &shared.progress,
@@ -146,23 +158,34 @@ fn checkpointer(
     })
 }
 
-fn delivery_progress(plan: &ExecutionPlan, takeover: &WorkflowTakeover) -> Arc<DeliveryProgress> {
+fn delivery_progress(
+    plan: &ExecutionPlan,
+    takeover: &mut WorkflowTakeover,
+) -> Arc<DeliveryProgress> {
     let outcomes = OutcomeLedger::open(plan, &takeover.scope, &takeover.buffer);
     let progress = DeliveryProgress::new(&takeover.cursors, takeover.buffer.ring());
 
+    let WorkflowBuffer::File(file) = &takeover.buffer else {
+        return Arc::new(progress.with_outcomes(outcomes));
+    };
     for (index, sink) in plan.sinks.iter().enumerate() {
-        if let WorkflowBuffer::File(file) = &takeover.buffer
-            && plan.lanes_of(sink).is_some()
-            && let Some(bytes) = file
+        progress.with_settled(index, |settled| {
+            *settled = mem::take(&mut takeover.recovered.settled[index]);
+        });
+        if plan.lanes_of(sink).is_some() {
+            let clocks = file
                 .log()
-                .register(&keys::settled(&takeover.scope, &sink.id))
-        {
-            let backlog = takeover.cursors[index]..file.bounds().1;
-            let stored =
-                SettledRanges::decode(&bytes, file.name(), takeover.previous_epoch, &backlog);
-            progress.with_settled(index, |settled| *settled = stored.unwrap_or_default());
-            // The next checkpoint stores them under this run's epoch.
+                .register(&keys::failure_clocks(&takeover.scope, &sink.id));
+            progress.set_failure_clocks(index, failure_clocks::decode(&clocks.unwrap_or_default()));
+            // The next checkpoint stores the ranges under this run's epoch.
             progress.notify_moved();
+        }
+
+        let lot = &mut takeover.recovered.lots[index];
+        lot.publish(&progress, index);
+        // The messages that had the last positions are not read again.
+        if let Some(position) = takeover.position.as_ref().filter(|_| lot.keys() > 0) {
+            progress.record_position(file.bounds().1, position);
         }
     }
     Arc::new(progress.with_outcomes(outcomes))
@@ -207,6 +230,7 @@ fn operator_runners(
     shared: &PipelineShared,
     log: Option<&DataLog>,
     metrics: &EngineMetrics,
+    resources: &EngineResources,
 ) -> Result<Vec<OperatorRunner>, StartError> {
     let current = shared.versions.current();
     let steps = current.map_or_else(Vec::new, |current| current.graph.stateful_operators());
@@ -221,6 +245,8 @@ fn operator_runners(
     let operators = steps.into_iter().map(|(index, step)| {
         let operator = OperatorRunner::new(state::OperatorSetup {
             operator: step,
+            state_bytes_max: resources.limits.state_bytes,
+            packed_key_gate: resources.packed_key_gate.clone(),
             alignment: shared.alignment.clone(),
             statuses: shared.operator_statuses.clone(),
             index,

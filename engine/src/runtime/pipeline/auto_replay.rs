@@ -129,7 +129,7 @@ impl AutoReplayer {
 
     fn start_key_queues(&self) {
         let sinks = self.plan().sinks.iter();
-        let orders = sinks.map(|sink| (sink.id.clone(), sink.factory.terms().order));
+        let orders = sinks.map(|sink| (sink.id.clone(), self.plan().ordering_key(sink)));
         let run = (self.workflow.scope().clone(), self.workflow.epoch());
         self.dead_letters.key_queues().start(run, orders);
     }
@@ -209,14 +209,11 @@ impl AutoReplayer {
         if self.dead_letters.key_queues().is_idle() {
             return Ok(());
         }
-        let status = self.workflow.status();
-        let cursor_of = |id: &str| {
-            let mut sinks = status.sinks.iter();
-            sinks
-                .find(|sink| *sink.id == *id)
-                .map_or(0, |sink| sink.next)
-        };
-        let released = self.dead_letters.key_queues().release(cursor_of);
+        let progress = self.workflow.progress();
+        let released = self.dead_letters.key_queues().release(|id, seq| {
+            let index = self.plan().sinks.iter().position(|sink| *sink.id == *id);
+            index.and_then(|index| progress.has_finished(index, seq)) == Some(true)
+        });
         for seqs in released.chunks(CHUNK) {
             self.replay(seqs.to_vec()).await?;
         }

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{SinkContext, SinkOwnership};
+use hermod_sdk::{ResumeMode, SinkContext, SinkOwnership};
 use tokio::sync::{mpsc, watch};
 
 use super::{Pipeline, PipelineShared};
 use crate::{
     delivery::{
-        self, FeedConsumer, SinkDelivery, SinkShutdown,
+        self, FeedConsumer, KeyParking, KeyedSetup, SinkDelivery, SinkShutdown, TicketIssuer,
         dispatcher::{
             ChunkEvaluator, ChunkPrefetcher, Dispatcher, DispatcherMembership, ParallelEvaluator,
             SINK_QUEUE_CAPACITY, SinkFeed,
@@ -111,11 +111,15 @@ impl Pipeline {
         let plan = &self.shared.plan;
         let sink = &plan.sinks[index];
         if let Some(lanes) = plan.lanes_of(sink) {
-            let keyed = delivery.into_keyed(lanes, &plan.options_of(&sink.id));
+            let keyed = delivery.into_keyed(
+                self.keyed_setup(index, lanes.count),
+                &plan.options_of(&sink.id),
+            );
             return FeedConsumer::Keyed(Box::new(keyed));
         }
         if self.operator_at(index).is_none() {
-            return FeedConsumer::Single(Box::new(delivery));
+            let lot = self.parked.get(index).filter(|lot| lot.keys() > 0);
+            return FeedConsumer::Single(Box::new(delivery), lot.cloned().map(Box::new));
         }
 
         let description = format!("sink `{}`", sink.id);
@@ -124,6 +128,39 @@ impl Pipeline {
             panics::supervise(&description, writer.run()).await
         });
         FeedConsumer::ReadAhead(Box::new(reader))
+    }
+
+    fn keyed_setup(&self, index: usize, requests_max: usize) -> KeyedSetup {
+        let plan = &self.shared.plan;
+        let sink = &plan.sinks[index];
+        let gate = if plan.options.buffer_location.is_remote() {
+            Arc::default()
+        } else {
+            self.parking_gate.clone()
+        };
+        let redelivers = self
+            .source
+            .as_ref()
+            .is_some_and(|source| source.terms().resumes == ResumeMode::Redelivers);
+
+        KeyedSetup {
+            requests_max,
+            issuer: TicketIssuer {
+                key: plan.ordering_key(sink),
+                sink: sink.factory.clone(),
+                history: self.key_history.clone(),
+                versions: self.shared.versions.clone(),
+                may_reorder: sink.delivery.ordered && sink.factory.spec().partial,
+            },
+            parking: KeyParking::new(
+                self.parked.get(index).cloned(),
+                gate,
+                self.shared.scope.clone(),
+                self.limits,
+            ),
+            source_awaits_delivery: redelivers
+                && plan.acknowledge == AcknowledgmentLevel::Delivered,
+        }
     }
 
     /// Returns the stateful operator that has this index among the sinks.

@@ -5,6 +5,7 @@ use hermod_wal::QuotaGroup;
 use super::Pipeline;
 use crate::{
     buffer::WorkflowBuffer, dead_letter::DeadLetterQueue, plan::BufferPlan, state::OperatorRunner,
+    storage::parked,
 };
 
 impl Pipeline {
@@ -18,6 +19,8 @@ impl Pipeline {
         let mut group = QuotaGroup::default();
         if let WorkflowBuffer::File(file) = &self.shared.buffer {
             group.streams.push(file.stream_id());
+            let parked = parked::streams(file.log(), file.name());
+            group.streams.extend(parked.iter().map(|stream| stream.id));
         }
         let dead_letters = self.shared.dead_letters.iter();
         group

@@ -58,6 +58,9 @@ pub(super) fn open(
     };
     let stream = takeover.buffer.stream();
     let store = TableStore::open(&plan.id, stream, storage);
+    if let Some(tables_max) = plan.options.max_tables {
+        store.tracker.set_tables_max(tables_max);
+    }
     let run = RunStart {
         is_resumed: takeover.position.is_some(),
         may_strand_changes: plan.acknowledge == AcknowledgmentLevel::Durable
@@ -125,7 +128,9 @@ async fn count_dead_letters(
             .unwrap_or_else(PoisonError::into_inner)
     };
     let mut census = mem::take(&mut *latest());
-    census.update(queue).await;
+    census
+        .update(queue, shared.tables.tracker.tables_max())
+        .await;
 
     // Before the counts fall, so that such a table never appears to be repaired.
     apply_discards(&shared.tables, queue).await?;

@@ -164,29 +164,37 @@ impl Workflow {
 
         // A message moves from the buffer to the dead letters and back. Read in this order, it is
         // counted at least once, so that a status never says wrongly that nothing is pending.
-        let low = progress.low().next;
-        let cursors = progress.cursors();
+        let (_, earlier_next) = buffer.bounds();
+        let marks: Vec<(u64, u64)> = (0..plan.sinks.len())
+            .map(|index| {
+                (
+                    progress.mark_of(index).next,
+                    progress.backlog(index, earlier_next),
+                )
+            })
+            .collect();
         let dead_letters = dead_letters.as_ref().map(DeadLetterQueue::count);
         let (_, next) = buffer.bounds();
 
-        let sink_status = |(index, cursor): (usize, &u64)| {
+        let sink_status = |(index, (cursor, backlog)): (usize, &(u64, u64))| {
             let mut status = SinkStatus {
                 id: plan.sinks[index].id.clone(),
                 kind: plan.sinks[index].kind,
                 next: *cursor,
-                backlog: next.saturating_sub(*cursor),
+                backlog: backlog + next.saturating_sub(earlier_next.max(*cursor)),
                 ..SinkStatus::default()
             };
             reporter.fill_sink_status(index, &mut status);
             status
         };
+        let sinks: Vec<SinkStatus> = marks.iter().enumerate().map(sink_status).collect();
         WorkflowRunStatus {
             id: plan.id.clone(),
             name: plan.name.clone(),
             state: reporter.state(),
             reason: reporter.reason(),
             epoch: *epoch,
-            buffered: next.saturating_sub(low),
+            buffered: sinks.iter().map(|sink| sink.backlog).max().unwrap_or(next),
             next,
             source: SourceStatus {
                 id: plan.source.id.clone(),
@@ -194,7 +202,7 @@ impl Workflow {
                 newest_ms: buffer.newest_ms(),
                 trouble: reporter.source_error(),
             },
-            sinks: cursors.iter().enumerate().map(sink_status).collect(),
+            sinks,
             dead_letters,
         }
     }
@@ -233,8 +241,10 @@ impl Workflow {
 
     /// Returns each sink's current flow control state, in status order.
     pub fn flows(&self) -> Vec<SinkFlow> {
-        let flows = self.shared.flows.iter();
-        flows.map(|flow| flow.snapshot()).collect()
+        let flows = self.shared.flows.iter().enumerate();
+        flows
+            .map(|(index, flow)| flow.snapshot(self.progress().parked_records(index)))
+            .collect()
     }
 
     /// Pauses the given sinks and resumes all others. Messages for a paused sink stay in the
@@ -415,9 +425,8 @@ impl Workflow {
             .drain
             .send_replace(Some(Instant::now() + deadline));
         self.shared.stopped.cancelled().await;
-        let (_, end) = self.shared.buffer.bounds();
         DrainOutcome {
-            undelivered: end.saturating_sub(self.shared.progress.low().next),
+            undelivered: self.status().buffered,
         }
     }
 

@@ -9,9 +9,6 @@ use crate::{
     primitives::panics,
 };
 
-/// Maximum state size (I9). Above it, the operator accepts no input until some state expires.
-const STATE_BYTES_MAX: usize = 1 << 30;
-
 impl OperatorRunnerInner {
     pub(super) async fn process_batch(
         &self,
@@ -21,7 +18,7 @@ impl OperatorRunnerInner {
         // Flush anything left over from an earlier call.
         self.write(state).await?;
         self.refresh_inputs(state);
-        if state.store.bytes() > STATE_BYTES_MAX {
+        if state.store.bytes() > self.setup.state_bytes_max {
             self.reclaim_state(state, batch).await?;
         }
         let stream = &batch.token.stream;
@@ -108,14 +105,14 @@ impl OperatorRunnerInner {
         }
         self.advance_time(state).await?;
         self.drain(state, |cx| self.expire_at_limit(cx)).await?;
-        if state.store.bytes() <= STATE_BYTES_MAX {
+        if state.store.bytes() <= self.setup.state_bytes_max {
             return Ok(());
         }
         let message = format!(
             "the operator's state has {} entries and exceeds {} MiB; processing resumes once \
              some expire. Use shorter time spans or fewer groups",
             state.store.len(),
-            STATE_BYTES_MAX >> 20
+            self.setup.state_bytes_max >> 20
         );
         Err(ConnectorError::new(ErrorKind::Unavailable, message))
     }
@@ -123,7 +120,7 @@ impl OperatorRunnerInner {
     /// I9: the backlog's time cannot advance at the limit, so the wall clock frees just enough.
     fn expire_at_limit(&self, cx: &mut OperatorContext<'_>) -> bool {
         let operator = &self.setup.operator;
-        if cx.store.bytes() <= STATE_BYTES_MAX || !operator.logic.expire_overdue(cx) {
+        if cx.store.bytes() <= self.setup.state_bytes_max || !operator.logic.expire_overdue(cx) {
             return false;
         }
 
@@ -132,7 +129,7 @@ impl OperatorRunnerInner {
                 workflow = %self.setup.workflow, node = %operator.step_id,
                 "the state exceeds {} MiB, so overdue keys expire although the backlog may have \
                  more messages for them; use shorter time spans or fewer groups",
-                STATE_BYTES_MAX >> 20
+                self.setup.state_bytes_max >> 20
             );
         });
         true

@@ -4,7 +4,7 @@ use hermod_sdk::Text;
 
 use super::{TrackerState, now_ms, shorten};
 use crate::tables::{
-    RunStart, SaveUrgency, TABLES_MAX,
+    RunStart, SaveUrgency,
     basis::{CopyBasis, CopyDefinition},
     copy::{CopyEvent, CopyState},
     entry::RepairProgress,
@@ -147,7 +147,7 @@ impl TrackerState {
                 .collect(),
         };
         // The notice may precede the table's first listing, or name it as a step has renamed it.
-        if let Some(entry) = self.entry_within(table, 2 * TABLES_MAX)
+        if let Some(entry) = self.entry_within(table, 2 * self.tables_max)
             && (sink.is_some() || entry.record.sources.is_empty())
         {
             for sink in sinks {

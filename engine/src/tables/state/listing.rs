@@ -4,7 +4,7 @@ use hermod_sdk::{TablePhase, TableReport};
 
 use super::{COPIED_AGAIN, TrackerState, shorten};
 use crate::tables::{
-    SaveUrgency, TABLES_MAX,
+    SaveUrgency,
     copy::CopyEvent,
     entry::{RepairProgress, TableListing},
     snapshot::TableSnapshot,
@@ -60,7 +60,7 @@ impl TrackerState {
     fn apply_report(&mut self, report: &TableReport) {
         let table = &*report.name;
         let is_diverged = report.diverged.is_some();
-        let tables_max = TABLES_MAX * (1 + usize::from(is_diverged));
+        let tables_max = self.tables_max * (1 + usize::from(is_diverged));
         let Some(entry) = self.entry_within(table, tables_max) else {
             return;
         };

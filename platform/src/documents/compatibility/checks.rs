@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::{
     CLUSTER_BUFFER, CONNECTORS, ClusterCompatibility, EDITIONS, FILE_BUFFER_ALIAS,
     INTEGRITY_ALERTS, MANAGED_SERVICES, NAMED_CONNECTIONS, OIDC_EMAIL_RULES, OutdatedMember,
-    RETENTION, SCHEMAS, SLOW_DISKS, STEP_SETTINGS, STEPS,
+    RETENTION, SCHEMAS, SIZE_SETTINGS, SLOW_DISKS, STEP_SETTINGS, STEPS,
 };
 use connectors::{
     config_unsupported_at_level_6, config_unsupported_at_level_7, config_unsupported_at_level_8,
@@ -43,7 +43,7 @@ impl ClusterCompatibility {
         direction: ConnectorDirection,
         document: &Value,
     ) -> Vec<DocumentDiagnostic> {
-        let mut problems = Vec::new();
+        let mut problems = self.check_key(SIZE_SETTINGS, document, "/config/max_files");
         let member = self.member_below(STEPS);
         if let Some(member) = member.filter(|_| direction == ConnectorDirection::Sink) {
             let used = NEW_SINK_KEYS.iter();
@@ -89,7 +89,7 @@ impl ClusterCompatibility {
 
     /// Returns the parts of a bundle that an older member would reject.
     pub(crate) fn check_bundle(&self, bundle: &Value) -> Vec<DocumentDiagnostic> {
-        let mut found = Vec::new();
+        let mut found = self.check_key(SIZE_SETTINGS, bundle, "/workflow/max_tables");
         if let Some(member) = self.member_below(EDITIONS) {
             found.extend(unsupported_at_level_8(&member, &bundle["workflow"]));
         }
@@ -154,6 +154,18 @@ impl ClusterCompatibility {
             check_conditions(&member, "/workflow/nodes", nodes, &mut found);
         }
         found
+    }
+
+    /// Reports a key of a document, if a member is below the level that added it.
+    fn check_key(&self, level: u32, document: &Value, pointer: &str) -> Vec<DocumentDiagnostic> {
+        let name = pointer.rsplit('/').next().unwrap_or_default();
+        let member = document
+            .pointer(pointer)
+            .and_then(|_| self.member_below(level));
+        member
+            .iter()
+            .map(|member| problem(member, pointer, name))
+            .collect()
     }
 
     /// Returns an error message if a member does not support schemas.

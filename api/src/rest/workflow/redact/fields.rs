@@ -57,7 +57,7 @@ pub(super) const WORKFLOW_STATUS: ViewerFields = ViewerFields(&[
         "/sinks",
         "id type backlog oldest_ms next blocked blocked_since_ms blocked_latest_ms failures \
          lagging delivered delivered_since_ms breaker batch_messages requests_max blocking_seq \
-         bottleneck paused held operator error_kind cause",
+         bottleneck parked paused held operator error_kind cause",
     ),
     ("/sinks/operator", "watermark_ms late_events state_bytes"),
     ("/nodes", "id processed errors last_error"),

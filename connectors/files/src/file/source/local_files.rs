@@ -183,6 +183,11 @@ pub struct LocalFilesConfig {
     #[serde(default = "default_rotate_wait_ms")]
     #[schemars(range(max = 3_600_000), extend("x-unit" = "ms", "x-advanced" = true))]
     pub rotate_wait_ms: u64,
+    /// The most files that may match, 100,000 if unset. Each costs about 0.5 KiB of memory, and one
+    /// `stat` call per scan.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 10_000_000), extend("x-advanced" = true))]
+    pub max_files: Option<usize>,
     /// Disables format detection, so that files are read exactly as configured.
     #[serde(skip)]
     pub(crate) skips_detection: bool,
@@ -241,6 +246,7 @@ impl LocalFilesConfig {
             oversized: OversizedRecordPolicy::default(),
             poll_interval_ms: default_poll_interval_ms(),
             rotate_wait_ms: default_rotate_wait_ms(),
+            max_files: None,
             skips_detection: false,
             own_output: None,
         }

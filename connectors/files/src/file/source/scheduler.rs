@@ -19,8 +19,7 @@ use super::{
 
 mod reconcile;
 
-/// Maximum number of matching files. Each costs about 0.5 KiB of memory and one `stat` call per
-/// scan (I9).
+/// The default of `max_files` (I9).
 const FILES_MAX: usize = 100_000;
 /// Maximum number of idle files that are kept open.
 const OPEN_MAX: usize = 16;
@@ -254,12 +253,12 @@ impl FileScheduler {
             std::thread::sleep(TIMESTAMP_GRANULARITY);
             (started_ns, scanned) = (now_ns(), context.directory.files()?);
         }
-        if scanned.len() > FILES_MAX {
+        let files_max = context.config.max_files.unwrap_or(FILES_MAX);
+        if scanned.len() > files_max {
             let (count, pattern) = (scanned.len(), context.directory.display_path());
             let message = format!(
-                "{count} files match `{pattern}`, but a source can read at most {FILES_MAX}; \
-                 move files that are no longer needed, or split them across several sources with \
-                 narrower patterns"
+                "{count} files match `{pattern}`, but `max_files` is {files_max}; raise it, move \
+                 files that are no longer needed, or use a narrower pattern"
             );
             return Err(ConnectorError::new(ErrorKind::Corrupt, message));
         }

@@ -40,7 +40,11 @@ impl KeyScheduler {
 
         match verdict {
             AttemptVerdict::Accepted(pause) => {
+                if request.failures > 0 {
+                    self.pool.record_recovery(now);
+                }
                 self.pool.record_success(started, now);
+                self.last_failure = None;
                 self.pool.pause(now + pause);
                 self.exhausted = None;
                 self.trial_keys = 0;
@@ -83,10 +87,7 @@ impl KeyScheduler {
         started: Instant,
         now: Instant,
     ) {
-        self.is_silent = matches!(
-            failure.class,
-            FailureClass::Unreachable | FailureClass::TimedOut
-        );
+        self.last_failure = Some(failure.class);
 
         let first = request.first();
         // Messages without a key have nothing in common that could make them all fail.
@@ -107,19 +108,12 @@ impl KeyScheduler {
         let is_only_slow = failure.class == FailureClass::Throttled
             && request.history.failures_among_successes() > among_successes;
         request.failures = request.failures.saturating_add(u32::from(!is_only_slow));
-        request.is_uncertain |= matches!(
-            failure.class,
-            FailureClass::TimedOut | FailureClass::Uncertain
-        );
-        request.refusals = if failure.class == FailureClass::Refused {
-            request.refusals.saturating_add(1)
-        } else {
-            0
-        };
+        request.record_failure(failure.class, now);
+        self.update_clock(&request, now);
 
         let is_exhausted = self.gives_up_in_outage()
             && request.failures > self.options.plan.retry.outage_retries();
-        let is_expired = self.is_expired(&request);
+        let is_expired = self.is_expired(&request, failure.class, now);
 
         if request.records[0].is_table_event() {
             // I4: later rows would overtake its dead letter.
@@ -135,23 +129,67 @@ impl KeyScheduler {
             self.abandon(request, false, |error| {
                 format!("kept failing for `dead_letter_after`: {error}")
             });
+        } else if self.must_yield(&request, now) {
+            self.yield_to_barrier(request, now);
         } else {
             self.release_trial_key(&mut request, now);
             self.retry_or_evict(request, due, now);
         }
     }
 
-    fn is_expired(&self, request: &KeyedRequest) -> bool {
+    fn update_clock(&mut self, request: &KeyedRequest, now: Instant) {
+        if request.records.len() == 1
+            && request.history.is_to_blame()
+            && let Some(elapsed) = self.pool.proven_blame(&request.history, now)
+        {
+            self.clocks.insert(request.first().id, elapsed);
+        }
+    }
+
+    fn is_expired(&self, request: &KeyedRequest, class: FailureClass, now: Instant) -> bool {
+        let history = &request.history;
+        let Some((blamed_for, limit)) = history.blamed_for().zip(self.options.dead_letter_after)
+        else {
+            return false;
+        };
+
         // Weaker evidence is enough if this request alone has paused reading, so that no more can come.
-        let blocks_all =
-            self.queues.is_holding() && self.retries.is_empty() && self.pool.in_flight() == 0;
-        let is_proven = request.history.is_to_blame() || blocks_all;
-        is_proven
-            && request
-                .history
-                .blamed_for()
-                .zip(self.options.dead_letter_after)
-                .is_some_and(|(elapsed, limit)| elapsed >= limit)
+        let blocks_all = self.is_starved
+            && self.queues.is_holding()
+            && self.retries.is_empty()
+            && self.pool.in_flight() == 0;
+        // I9: if nothing can disprove a suspected outage, only the errors of a gateway still count as one.
+        let elapsed = if self.is_starved && class != FailureClass::Uncertain {
+            Some(blamed_for)
+        } else {
+            self.pool.proven_blame(history, now)
+        };
+        (history.is_to_blame() || blocks_all) && elapsed >= Some(limit)
+    }
+
+    /// I9: no other request can show that the service works while a barrier waits for this one.
+    fn must_yield(&self, request: &KeyedRequest, now: Instant) -> bool {
+        let is_overdue = request
+            .refused_since
+            .zip(self.options.dead_letter_after)
+            .is_some_and(|(since, limit)| now - since >= limit);
+        is_overdue
+            && (request.records.len() == 1 || !request.is_uncertain)
+            && self.yielded_after != Some(self.pool.successes())
+            && !self.pool.is_down()
+            && self.queues.is_only_obstacle(&request.first())
+    }
+
+    fn yield_to_barrier(&mut self, request: KeyedRequest, now: Instant) {
+        if request.records.len() > 1 {
+            self.split(request, now);
+            return;
+        }
+
+        self.yielded_after = Some(self.pool.successes());
+        self.abandon(request, false, |error| {
+            format!("held up all other keys for `dead_letter_after`: {error}")
+        });
     }
 
     /// If every waiting key is in a refused batch, nothing shows whether the service works. One key
@@ -204,10 +242,12 @@ impl KeyScheduler {
             *latest = now;
         }
 
+        let count = *count;
+
         // I13: a few bad keys look like an outage, so a service that responds sees every keyed message.
-        let is_slow_to_clear = self.is_silent || request.first().key == KEYLESS;
+        let is_slow_to_clear = self.is_silent() || request.first().key == KEYLESS;
         if class == FailureClass::Unreachable
-            || (is_slow_to_clear && self.pool.is_down() && *count >= EXHAUSTED_BEFORE_OUTAGE)
+            || (is_slow_to_clear && self.pool.is_down() && count >= EXHAUSTED_BEFORE_OUTAGE)
         {
             let is_alone = self.pool.successes() > request.successes_before && !self.pool.is_down();
             if !is_alone {
@@ -283,6 +323,7 @@ impl KeyScheduler {
             } else {
                 0
             };
+            half.refused_since = request.refused_since;
             half.is_half = true;
             self.schedule(half, now);
         }

@@ -117,7 +117,7 @@ impl WorkflowDeadLetters {
         let processed = async {
             loop {
                 let status = workflow.status();
-                if status.next.saturating_sub(status.buffered) >= end {
+                if status.sinks.iter().all(|sink| sink.next >= end) {
                     return ReplayProgress::Processed;
                 }
                 tokio::time::sleep(POLL_INTERVAL).await;

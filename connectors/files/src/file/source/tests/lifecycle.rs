@@ -450,3 +450,19 @@ fn rejected_file_does_not_block_others() {
     fixture.rename("good", "3.csv");
     assert_eq!(fixture.texts(), [r#"{"a":"5"}"#]);
 }
+
+#[test]
+fn i9_more_files_than_max_files_are_refused_until_it_is_raised() {
+    let mut fixture = read_pattern_once("*.log");
+    for name in ["a.log", "b.log", "c.log"] {
+        fixture.append(name, "line\n");
+    }
+    fixture.config.max_files = Some(2);
+    fixture.restart();
+    let error = fixture.reader.poll(LIMIT, true).err().unwrap();
+    assert!(error.report().contains("`max_files` is 2"), "{error}");
+
+    fixture.config.max_files = Some(3);
+    fixture.restart();
+    assert_eq!(fixture.texts().len(), 3);
+}

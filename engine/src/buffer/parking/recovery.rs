@@ -1,0 +1,147 @@
+//! Restores what earlier runs have settled and parked.
+
+use std::{collections::HashMap, sync::Arc};
+
+use hermod_sdk::{Message, fingerprint};
+use hermod_wal::{Batch, LogStreamInfo, Seq, StreamId};
+
+use super::{ParkedQueue, ParkedReadError, ParkedStream, ParkingLot};
+use crate::{
+    buffer::{FileBuffer, progress::ParkedUpdate},
+    plan::ExecutionPlan,
+    primitives::clock,
+    storage::{
+        epoch, keys,
+        parked::{self, ParkedRecord},
+        settled::{RecordId, SettledRanges},
+    },
+};
+
+/// What the last checkpoint has besides the cursors. Both lists are by sink.
+#[derive(Default)]
+pub(crate) struct RecoveredProgress {
+    pub(crate) settled: Vec<SettledRanges>,
+    pub(crate) lots: Vec<ParkingLot>,
+    rewinds: Vec<(StreamId, Seq)>,
+    removals: Vec<StreamId>,
+}
+
+impl RecoveredProgress {
+    /// Reads the progress of a scope, before its new epoch is recorded. The caller must have checked
+    /// that the backlogs of removed sinks may be discarded. Blocks on disk I/O.
+    pub(crate) fn read(
+        buffer: &Arc<FileBuffer>,
+        plan: &ExecutionPlan,
+        scope: &str,
+        cursors: &[u64],
+        only_replays: bool,
+    ) -> Result<Self, ParkedReadError> {
+        let log = buffer.log();
+        let mut recovered = Self::default();
+        let mut streams = parked::streams(log, buffer.name());
+
+        for (sink, &cursor) in plan.sinks.iter().zip(cursors) {
+            let backlog = cursor..buffer.bounds().1;
+            let mut settled = log
+                .register(&keys::settled(scope, &sink.id))
+                .filter(|_| plan.lanes_of(sink).is_some())
+                .and_then(|bytes| {
+                    SettledRanges::decode(
+                        &bytes,
+                        buffer.name(),
+                        epoch::latest(log, scope),
+                        &backlog,
+                    )
+                })
+                .unwrap_or_default();
+            let oldest = parked::oldest(log, scope, &sink.id);
+            if oldest.is_some() {
+                // A range that is taken back later would have a parked record read again.
+                settled = settled.certain();
+            }
+
+            let mut lot = ParkingLot {
+                buffer: buffer.clone(),
+                prefix: format!("{}{}/", keys::parked_streams(buffer.name()), sink.id),
+                queues: HashMap::new(),
+                spare_streams: Vec::new(),
+                only_replays,
+                unpublished: ParkedUpdate::default(),
+                is_changed: false,
+                oldest_ms: None,
+            };
+            for info in streams.extract_if(.., |info| *parked::sink_of(info) == *sink.id) {
+                let is_committed = |seq: u64| seq < cursor || settled.contains(seq);
+                recovered.add_stream(&mut lot, &info, oldest.unwrap_or(cursor), is_committed)?;
+            }
+            recovered.settled.push(settled);
+            recovered.lots.push(lot);
+        }
+
+        recovered
+            .removals
+            .extend(streams.iter().map(|info| info.id));
+        Ok(recovered)
+    }
+
+    /// Adds the removal of uncommitted records and of empty streams to the takeover's write.
+    pub(crate) fn record(&self, batch: &mut Batch) {
+        for (stream, end) in &self.rewinds {
+            batch.rewind(*stream, *end);
+        }
+        for stream in &self.removals {
+            batch.remove(*stream);
+        }
+    }
+
+    fn add_stream(
+        &mut self,
+        lot: &mut ParkingLot,
+        info: &LogStreamInfo,
+        oldest_seq: u64,
+        is_committed: impl Fn(u64) -> bool,
+    ) -> Result<(), ParkedReadError> {
+        let stream = ParkedStream::new(lot.buffer.log(), info);
+        let committed = info.first.0..stream.partition_point(is_committed)?;
+        if committed.is_empty() {
+            self.removals.push(info.id);
+            return Ok(());
+        }
+        if committed.end < info.next.0 {
+            self.rewinds.push((info.id, Seq(committed.end)));
+        }
+
+        let read =
+            |from: u64| -> Result<Option<ParkedRecord>, ParkedReadError> {
+                let found = stream.first_from(from)?;
+                Ok(found
+                    .and_then(|(position, record)| committed.contains(&position).then_some(record)))
+            };
+        let first = read(committed.start)?.unwrap_or_else(|| stand_in(info, oldest_seq));
+        let last = read(committed.end - 1)?.map_or(first.id, |record| record.id);
+
+        lot.is_changed = true;
+        lot.unpublished.unlisted_until = lot.unpublished.unlisted_until.max(last.seq + 1);
+        lot.queues.insert(
+            first.key,
+            ParkedQueue {
+                last,
+                ..ParkedQueue::new(stream, committed, &first)
+            },
+        );
+        Ok(())
+    }
+}
+
+/// I6: a stream that is damaged throughout still gets a queue, which reports the loss when it is read.
+fn stand_in(info: &LogStreamInfo, seq: u64) -> ParkedRecord {
+    let mut message = Message::new("", "");
+    message.ingest_time_ms = clock::now_ms();
+    ParkedRecord {
+        id: RecordId { seq, part: 0 },
+        key: fingerprint(info.name.as_bytes()),
+        definition: 0,
+        replay_of: None,
+        message,
+    }
+}

@@ -1,0 +1,82 @@
+//! The queues of parked keys. Such a queue has its first few records, and a *tail* of the newest ones.
+//! Those in between are only on disk.
+
+use std::mem;
+
+use super::{KeyEra, KeyedQueues, QueuedRecord, RecordTicket};
+
+impl KeyedQueues {
+    /// Adds a key that an earlier run has parked.
+    pub(in crate::delivery::keyed) fn restore(&mut self, key: u64) {
+        self.update(key, |queue| queue.tail = Some(Vec::new()));
+    }
+
+    /// Sets the era of the restored keys.
+    pub(in crate::delivery::keyed) fn resume(&mut self, era: KeyEra) {
+        self.era = era;
+    }
+
+    /// Marks a key as parked, and removes its records that are neither on disk nor in a request.
+    pub(in crate::delivery::keyed) fn take_unparked(
+        &mut self,
+        key: u64,
+        is_on_disk: impl Fn(&RecordTicket) -> bool,
+    ) -> Vec<QueuedRecord> {
+        let mut records = Vec::new();
+        self.update(key, |queue| {
+            let loaded = queue
+                .waiting
+                .partition_point(|record| is_on_disk(&record.ticket));
+            records.extend(queue.waiting.drain(loaded..));
+            queue.waiting.shrink_to_fit();
+            records.extend(mem::take(queue.tail.get_or_insert_default()));
+        });
+        records
+    }
+
+    /// Returns such a record, which could not be parked.
+    pub(in crate::delivery::keyed) fn return_unparked(&mut self, record: QueuedRecord) {
+        self.update(record.ticket.key, |queue| {
+            queue.tail.get_or_insert_default().push(record);
+        });
+    }
+
+    /// Frees a record's share of the limits.
+    pub(in crate::delivery::keyed) fn discount(&mut self, ticket: &RecordTicket) {
+        self.records -= 1;
+        self.bytes -= ticket.bytes;
+    }
+
+    pub(in crate::delivery::keyed) fn push_loaded(&mut self, record: QueuedRecord) {
+        self.update(record.ticket.key, |queue| queue.waiting.push_back(record));
+    }
+
+    /// Lets a key continue with its tail, because it has nothing left on disk.
+    pub(in crate::delivery::keyed) fn unpark(&mut self, key: u64) {
+        self.update(key, |queue| {
+            queue.waiting.extend(queue.tail.take().unwrap_or_default());
+        });
+    }
+
+    pub(in crate::delivery::keyed) fn has_tail(&self, key: u64) -> bool {
+        self.queues
+            .get(&key)
+            .and_then(|queue| queue.tail.as_ref())
+            .is_some_and(|tail| !tail.is_empty())
+    }
+
+    /// Returns the keys that are not parked, each with its share of the records in memory or of
+    /// their bytes, whichever is larger.
+    pub(in crate::delivery::keyed) fn shares(&self) -> impl Iterator<Item = (u64, f64)> {
+        self.queues
+            .iter()
+            .filter(|(_, queue)| queue.tail.is_none())
+            .map(|(key, queue)| {
+                let bytes: usize = queue.waiting.iter().map(|record| record.ticket.bytes).sum();
+                let of_bytes = bytes as f64 / self.bytes.max(1) as f64;
+                let of_records =
+                    (queue.waiting.len() + queue.taken) as f64 / self.records.max(1) as f64;
+                (*key, of_bytes.max(of_records))
+            })
+    }
+}

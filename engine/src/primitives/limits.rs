@@ -1,0 +1,29 @@
+//! Limits of the engine that no setting changes. Tests shrink them, in order to cross them (I9).
+
+/// The limits that apply to each sink or stateful step.
+#[derive(Clone, Copy, Debug)]
+pub struct EngineLimits {
+    /// The most records that a sink keeps in memory to deliver them per key.
+    pub window_records: usize,
+    /// Their size in bytes.
+    pub window_bytes: usize,
+    /// The most keys that a sink parks.
+    pub parked_keys: usize,
+    /// The size of the register with what a sink has settled ahead of its cursor.
+    pub settled_bytes: usize,
+    /// The size of a step's state in bytes.
+    pub state_bytes: usize,
+}
+
+impl Default for EngineLimits {
+    fn default() -> Self {
+        Self {
+            window_records: 16_384,
+            window_bytes: 16 << 20,
+            parked_keys: 1_024,
+            // A register holds 64 KiB.
+            settled_bytes: 63 << 10,
+            state_bytes: 1 << 30,
+        }
+    }
+}
