@@ -1,12 +1,13 @@
 //! HTTP sinks and lookups against a service that is 100 ms away, limits its rate, or fails some
 //! requests. The workflows set nothing but the key. The reference is the project's target.
 
+mod parking;
 mod service;
 
 use std::{
-    fs,
+    fs, io,
     path::Path,
-    process::{Command, Stdio},
+    process::{Child, Command, Stdio},
     time::Duration,
 };
 
@@ -64,7 +65,7 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
         };
         let (unit, period) = match behavior {
             Limited => ("messages/s", Duration::from_secs(1)),
-            Healthy | Failing => ("messages/round trip", ROUND_TRIP),
+            _ => ("messages/round trip", ROUND_TRIP),
         };
 
         let mut case = BenchCase::new(name, unit, TARGET);
@@ -74,6 +75,10 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
             case.sample("hermod", rate * period.as_secs_f64());
         }
         report.add(&case)?;
+    }
+
+    if options.is_selected("sink-parking") {
+        parking::run(&binary, options, report)?;
     }
     Ok(())
 }
@@ -88,25 +93,29 @@ impl DistanceWorkload {
             .map(|n| json!({"n": n, "customer": n % KEYS}).to_string())
             .collect();
         fs::write(&input, lines.join("\n") + "\n")?;
-        fs::write(
-            dir.join("distance.json"),
-            self.workflow(&input, proxy.port()).to_string(),
-        )?;
 
         let expected = (0..self.messages)
             .filter(|n| self.behavior != ServiceBehavior::Failing || n % KEYS != FAILING_KEY)
             .count();
-        let mut node = Command::new(binary)
-            .current_dir(dir)
-            .args(["run", "distance.json", "--port", "0", "--data-dir", "data"])
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()?;
-        let elapsed = service.wait_for(expected);
+        let mut node = self.start_node(binary, dir, &input, proxy.port())?;
+        let elapsed = service.wait_for(expected, |_| {});
         node.kill()?;
         node.wait()?;
 
         Ok(expected as f64 / (elapsed? + ROUND_TRIP).as_secs_f64())
+    }
+
+    fn start_node(&self, binary: &Path, dir: &Path, input: &Path, port: u16) -> io::Result<Child> {
+        fs::write(
+            dir.join("distance.json"),
+            self.workflow(input, port).to_string(),
+        )?;
+        Command::new(binary)
+            .current_dir(dir)
+            .args(["run", "distance.json", "--port", "0", "--data-dir", "data"])
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
     }
 
     fn workflow(&self, input: &Path, port: u16) -> Value {

@@ -24,6 +24,8 @@ pub(super) enum ServiceBehavior {
     Healthy,
     /// Answers 500 to one key, and 503 to 2% of the other requests.
     Failing,
+    /// Answers 500 to one key.
+    FailingOneKey,
     /// Answers 429 with `Retry-After` beyond its quota.
     Limited,
 }
@@ -49,7 +51,11 @@ impl DistantService {
                 return MockHttpAction::status(404);
             };
             match behavior {
-                ServiceBehavior::Failing if n % KEYS == FAILING_KEY => MockHttpAction::status(500),
+                ServiceBehavior::Failing | ServiceBehavior::FailingOneKey
+                    if n % KEYS == FAILING_KEY =>
+                {
+                    MockHttpAction::status(500)
+                }
                 ServiceBehavior::Failing if rand::random_bool(0.02) => MockHttpAction::status(503),
                 ServiceBehavior::Limited if *requests > QUOTA => {
                     MockHttpAction::status(429).with_header("retry-after", "1")
@@ -68,7 +74,11 @@ impl DistantService {
     }
 
     /// Waits for this many messages, and returns the time from the first to the last.
-    pub(super) fn wait_for(&self, messages: usize) -> anyhow::Result<Duration> {
+    pub(super) fn wait_for(
+        &self,
+        messages: usize,
+        mut on_arrival: impl FnMut(usize),
+    ) -> anyhow::Result<Duration> {
         let mut latest = HashMap::new();
         let mut first = None;
         let mut elapsed = Duration::ZERO;
@@ -80,6 +90,7 @@ impl DistantService {
                 latest.insert(n % KEYS, n) < Some(n),
                 "message {n} arrived twice or out of order"
             );
+            on_arrival(count);
             elapsed = time - *first.get_or_insert(time);
         }
         Ok(elapsed)

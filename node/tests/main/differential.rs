@@ -9,6 +9,7 @@ mod blocks;
 mod column_types;
 mod comparison;
 mod live_readers;
+mod many_tables;
 mod related_tables;
 mod same_schema;
 mod scenario;
