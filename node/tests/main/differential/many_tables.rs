@@ -127,11 +127,21 @@ fn i9_mysql_with_many_tables() {
 fn i9_mongodb_with_many_collections() {
     let server = MongodbTestServer::start();
     let update = |word: &str| {
-        for number in 0..TABLES {
-            let updates =
-                [bson::doc! {"q": {"_id": 1}, "u": {"$set": {"word": word}}, "upsert": true}];
-            server.run("shop", bson::doc! {"update": table_name(number), "updates": updates.to_vec(), "writeConcern": {"w": 1}});
-        }
+        let change = bson::doc! {"q": {"_id": 1}, "u": {"$set": {"word": word}}, "upsert": true};
+        let commands: Vec<_> = (0..TABLES)
+            .map(|number| bson::doc! {"update": table_name(number), "updates": [change.clone()]})
+            .collect();
+        // Creating a collection mostly waits.
+        thread::scope(|scope| {
+            for group in commands.chunks(TABLES / 20) {
+                let server = &server;
+                scope.spawn(move || {
+                    for command in group {
+                        server.run("shop", command.clone());
+                    }
+                });
+            }
+        });
     };
 
     update("first");
