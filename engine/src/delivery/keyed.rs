@@ -49,7 +49,7 @@ pub(crate) use tickets::TicketIssuer;
 /// How many records are skipped at a time. Parked ones are read for that.
 const SKIP_RECORDS: usize = 256;
 
-/// A crash costs a failing message at most this fraction of `dead_letter_after`.
+/// How often per `dead_letter_after` a checkpoint is prompted for the times of failing messages.
 const CLOCK_SAVES_PER_PERIOD: u32 = 20;
 
 /// The share of the quota from which a source's next batch may not fit.

@@ -59,7 +59,7 @@ pub struct WorkflowRunStatus {
     pub reason: Option<String>,
     /// Epoch of the current run (I5).
     pub epoch: u64,
-    /// Number of buffered messages that at least one sink has not received.
+    /// The largest backlog of any sink, including its parked messages.
     pub buffered: u64,
     /// Sequence number of the next message.
     pub next: u64,

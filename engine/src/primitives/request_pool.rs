@@ -239,7 +239,7 @@ impl RequestPool {
                 self.limit.shrink(started, now);
                 self.health.record_failure(Some(key), now);
             }
-            // Or the retries of many failing keys would open the breaker after each success.
+            // These must not open the breaker: with many failing keys, they follow every success.
             FailureClass::Uncertain | FailureClass::Refused
                 if history.failures_among_successes() > 0 =>
             {

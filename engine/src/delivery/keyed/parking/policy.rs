@@ -3,7 +3,8 @@
 //! A key is *stuck* if its request keeps failing or hangs, and *slow* if a long queue waits behind it.
 //! Either is parked once nothing else can be sent, because the queues or the quota are full. A stuck
 //! key is also parked after a while if it keeps delivered messages in the buffer. In an outage, an
-//! untried key is usually ready, so the backlog stays where it is.
+//! untried key is usually ready, so the backlog stays where it is. The exception is a service that
+//! refuses requests while the queues are full: each key that it refuses is parked, to reach others.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -113,7 +114,7 @@ impl KeyedDelivery {
         ) && self.has_tried_all()
     }
 
-    /// Returns whether every key in memory has a request.
+    /// Returns whether every key in memory has a request or is parked.
     fn has_tried_all(&self) -> bool {
         self.scheduler.queues.ready_keys().all(|key| {
             self.parking
