@@ -1,6 +1,7 @@
 //! Says which of a sink's messages must stay in order, for delivery, parking and replay (I4).
 
 use hermod_sdk::{Message, Operation, SinkFactory, SinkOrdering, fingerprint};
+use serde_json::Value;
 
 use super::{ExecutionPlan, LaneKey, LaneRoute, SafetyChecks, SinkPlan};
 
@@ -29,7 +30,7 @@ pub(crate) struct OrderingKey {
 
 impl ExecutionPlan {
     /// Returns a fingerprint of the settings and steps that may give messages their ordering key, or 0
-    /// if there are none. What a script does cannot be known, so a step counts if it names the field.
+    /// if there are none. What a script does cannot be known, so once a step names the field, all count.
     pub(crate) fn key_fingerprint(&self) -> u64 {
         let shard_key = self
             .sink_options
@@ -41,19 +42,23 @@ impl ExecutionPlan {
             Some(LaneKey::Id) => ("id", 0),
             _ => ("key", self.options.key_settings),
         };
-        let first_word = words(field).next();
+        let first_word = words(field).next().unwrap_or(field);
 
-        self.graph
+        let mut configs: Vec<_> = self
+            .graph
             .nodes
             .iter()
             .filter(|step| !READ_ONLY_STEPS.contains(&step.kind.as_str()))
-            .map(|step| {
-                let mut config = serde_json::Value::from(step.config.clone());
-                config.sort_all_objects();
-                config.to_string()
-            })
-            .filter(|config| words(config).any(|word| Some(word) == first_word))
-            .map(|config| fingerprint(config.as_bytes()))
+            .map(|step| Value::from(step.config.clone()))
+            .collect();
+        if !configs.iter().any(|config| mentions(config, first_word)) {
+            return settings;
+        }
+
+        configs.iter_mut().for_each(Value::sort_all_objects);
+        configs
+            .iter()
+            .map(|config| fingerprint(config.to_string().as_bytes()))
             .fold(settings, u64::wrapping_add)
     }
 
@@ -156,6 +161,18 @@ impl OrderingKey {
         } else {
             own_key.or(shard_key)
         }
+    }
+}
+
+fn mentions(config: &Value, word: &str) -> bool {
+    let is_in = |text: &str| words(text).any(|other| other == word);
+    match config {
+        Value::String(text) => is_in(text),
+        Value::Array(items) => items.iter().any(|item| mentions(item, word)),
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(name, value)| is_in(name) || mentions(value, word)),
+        _ => false,
     }
 }
 

@@ -162,6 +162,22 @@ impl AggregateOperator {
         }
     }
 
+    /// Emits the earliest window ahead of the watermark, if its deadline is `time_ms` or earlier.
+    fn close_first(&self, time_ms: i64, cx: &mut OperatorContext<'_>) -> bool {
+        let Some(key) = cx.first_of(WINDOW).map(|(key, _)| key.to_vec()) else {
+            return false;
+        };
+        let deadline = self.clock.deadline(StateDecoder::for_key(&key).time());
+        if deadline > time_ms {
+            return false;
+        }
+
+        // I12: a window is emitted once, so the rest of its messages are late.
+        EventTimeClock::close_until(deadline, cx);
+        self.close(&key, cx);
+        true
+    }
+
     /// Emits a window and removes its state.
     fn close(&self, key: &[u8], cx: &mut OperatorContext<'_>) {
         let window = GroupWindow::from_key(key);
@@ -285,6 +301,23 @@ impl StatefulOperator for AggregateOperator {
         self.clock.observe_upcoming(message, cx);
     }
 
+    fn expire_overdue(&self, cx: &mut OperatorContext<'_>) -> bool {
+        // The wall clock says nothing about a source that is read once.
+        if self.clock.awaits_end(cx) {
+            return false;
+        }
+
+        match &self.windowing {
+            // I12: a message that still has other windows would be left out without being late.
+            WindowStrategy::Fixed(grid) => {
+                grid.size <= grid.step && self.close_first(cx.now_ms(), cx)
+            }
+            WindowStrategy::Sessions { .. } => {
+                self.close_first(cx.now_ms(), cx) || sessions::forget_overdue(&self.clock, cx)
+            }
+        }
+    }
+
     fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
         let watermark = self.clock.advance(cx);
         let horizon = watermark.saturating_sub(self.clock.span_ms());
@@ -303,16 +336,8 @@ impl StatefulOperator for AggregateOperator {
     }
 
     fn finish(&self, cx: &mut OperatorContext<'_>) -> bool {
-        for _ in 0..EMIT_BATCH {
-            if let Some(key) = cx.first_of(WINDOW).map(|(key, _)| key.to_vec()) {
-                let end = StateDecoder::for_key(&key).time();
-                EventTimeClock::close_until(self.clock.deadline(end), cx);
-                self.close(&key, cx);
-            } else if !sessions::forget_one_before(i64::MAX, cx) {
-                return false;
-            }
-        }
-        true
+        (0..EMIT_BATCH)
+            .all(|_| self.close_first(i64::MAX, cx) || sessions::forget_one_before(i64::MAX, cx))
     }
 
     fn held_messages(&self, store: &OperatorStateStore) -> u64 {

@@ -411,6 +411,28 @@ impl StatefulOperator for JoinOperator {
         self.clock.observe_upcoming(message, cx);
     }
 
+    fn expire_overdue(&self, cx: &mut OperatorContext<'_>) -> bool {
+        // I12: another kind would emit rows as unmatched, although the backlog has their matches.
+        if !matches!(self.kind, JoinKind::Inner) || self.clock.awaits_end(cx) {
+            return false;
+        }
+
+        let overdue = cx.now_ms().saturating_sub(self.clock.span_ms());
+        let earliest_end = [DUE, RETAINED]
+            .into_iter()
+            .filter_map(|index| Some(first_before(index, overdue, cx)?.0))
+            .min();
+        let Some(end) = earliest_end else {
+            return false;
+        };
+
+        // I12: every message that could have matched the row is late from now on.
+        let watermark = end + self.clock.span_ms() + 1;
+        EventTimeClock::close_until(watermark, cx);
+        self.expire(watermark, cx);
+        true
+    }
+
     fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
         let watermark = self.clock.advance(cx);
         self.expire(watermark, cx)

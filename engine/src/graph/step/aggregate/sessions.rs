@@ -126,6 +126,22 @@ pub(super) fn forget_one_before(time_ms: i64, cx: &mut OperatorContext<'_>) -> b
     true
 }
 
+/// Forgets the oldest emitted session if the wall clock allows it. Whatever would touch it is then late.
+pub(super) fn forget_overdue(clock: &EventTimeClock, cx: &mut OperatorContext<'_>) -> bool {
+    let Some(end) = cx
+        .first_of(EMITTED)
+        .map(|(key, _)| GroupWindow::from_key(key).end)
+    else {
+        return false;
+    };
+
+    let is_forgotten = forget_one_before(cx.now_ms() - clock.span_ms(), cx);
+    if is_forgotten {
+        EventTimeClock::close_until(end + clock.span_ms() + 1, cx);
+    }
+    is_forgotten
+}
+
 /// Returns the sessions that overlap or touch a window, in order.
 fn overlapping<'a>(window: GroupWindow<'a>, cx: &OperatorContext<'_>) -> Vec<GroupWindow<'a>> {
     let prefix = StateEncoder::key(INDEX).text(window.group).into_bytes();

@@ -400,3 +400,40 @@ fn runs_leave_the_same_state_as_single_messages() {
         assert_eq!(longest, totals.len() - 1);
     }
 }
+
+#[test]
+fn i9_overdue_window_is_emitted_once_at_the_limit() {
+    let fixture = OperatorFixture::new("aggregate", &config(&json!({"size": "1m"})), &[]);
+    let mut step = fixture.start(NOON + 100_000);
+    step.process(order(1, 0, "DE", "1")).unwrap();
+    step.process(order(2, 61, "DE", "2")).unwrap();
+
+    assert!(step.expire_overdue());
+    assert!(!step.expire_overdue());
+    assert_eq!(
+        results(&step.advance_time()),
+        ["12:00:00 12:01:00 DE 1 1 1 1 1"]
+    );
+
+    assert!(step.process(order(3, 59, "DE", "4")).is_err());
+    assert_eq!(results(&step.finish()), ["12:01:00 12:02:00 DE 1 2 2 2 2"]);
+}
+
+#[test]
+fn i12_only_windows_whose_missed_messages_are_late_expire_at_the_limit() {
+    // A session is first emitted, and then forgotten.
+    for (windows, expiries) in [
+        (json!({"gap": "1m"}), 2),
+        (json!({"size": "2m", "step": "1m"}), 0),
+    ] {
+        let fixture = OperatorFixture::new("aggregate", &config(&windows), &[]);
+        let mut step = fixture.start(NOON + 3_600_000);
+        step.process(order(1, 0, "DE", "1")).unwrap();
+
+        assert_eq!(
+            (0..5).take_while(|_| step.expire_overdue()).count(),
+            expiries
+        );
+        assert_eq!(step.process(order(2, 59, "DE", "1")).is_err(), expiries > 0);
+    }
+}

@@ -161,3 +161,18 @@ fn i12_pair_has_the_decimal_mark_of_the_side_that_needs_it() {
         assert_eq!(DecimalMark::from_message(&out[0]), expected);
     }
 }
+
+#[test]
+fn i9_overdue_row_expires_at_the_limit_and_its_match_is_late() {
+    let fixture = OperatorFixture::new("join", &config("inner"), &[]);
+    let mut simulator = fixture.start(NOON + 3_600_000);
+    simulator.process(row("orders", 1, 0)).unwrap();
+    simulator.process(row("orders", 2, 3_590)).unwrap();
+
+    assert!(simulator.expire_overdue());
+    assert!(!simulator.expire_overdue());
+
+    assert!(simulator.process(row("payments", 1, 60)).is_err());
+    let pairs = simulator.process(row("payments", 2, 3_595)).unwrap();
+    assert_eq!(ids(&pairs), ["orders-2/payments-2"]);
+}
