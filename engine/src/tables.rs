@@ -29,7 +29,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use hermod_sdk::{Message, Operation, TableNotice, TableNoticeKind, TablePhase, TableReport, Text};
+use hermod_sdk::{Message, Operation, TableNotice, TablePhase, TableReport, Text};
 use tokio::sync::Notify;
 
 use crate::primitives::clock;
@@ -96,7 +96,7 @@ impl TableTracker {
 
     /// Compares the copies with the definition of this run.
     pub(crate) fn start(&self, definition: CopyDefinition, run: RunStart) {
-        self.lock().start(definition, run);
+        self.lock().for_source(|state| state.start(definition, run));
     }
 
     /// Records that the run ends in order, so that its successor waits for any backlog.
@@ -125,37 +125,17 @@ impl TableTracker {
     /// Applies the tables of a source's report.
     pub(crate) fn apply_listing(&self, tables: &[TableReport]) {
         if !tables.is_empty() {
-            self.lock().apply_listing(tables);
+            self.lock().for_source(|state| state.apply_listing(tables));
         }
     }
 
     /// Logs and records the notices of a sink, or else of the source.
     pub(crate) fn apply_notices(&self, sink: Option<&str>, notices: &[TableNotice]) {
-        let cause = sink.map_or(DivergenceCause::Source, |_| DivergenceCause::Sink);
         for notice in notices {
-            let (table, detail) = (&*notice.table, notice.detail.as_str());
             let mut state = self.lock();
-            match notice.kind {
-                TableNoticeKind::Diverged if table.is_empty() => {
-                    state.diverge_all(cause, sink, detail);
-                }
-                TableNoticeKind::Diverged => state.diverge(table, cause, sink, detail),
-                TableNoticeKind::Reset => state.begin_repair(table, sink, detail),
-                TableNoticeKind::Unverified if table.is_empty() => state.doubt_all(sink, detail),
-                TableNoticeKind::Unverified => state.apply_doubt(table, sink, detail),
-                TableNoticeKind::Paused => {
-                    state.set_paused(table, sink.unwrap_or_default(), Some(detail));
-                }
-                TableNoticeKind::Resumed => state.set_paused(table, sink.unwrap_or_default(), None),
-                TableNoticeKind::Replaced => {
-                    // A webhook's messages have a table name too, but no status.
-                    if let Some(entry) = state.tables.get_mut(table) {
-                        *entry.record.values_replaced.get_or_insert(0) +=
-                            notice.values.unwrap_or(0);
-                        state.touch(SaveUrgency::Eventually);
-                    }
-                }
-                _ => state.record_schema_change(sink, notice),
+            match sink {
+                Some(_) => state.apply_notice(sink, notice),
+                None => state.for_source(|state| state.apply_notice(None, notice)),
             }
         }
     }
@@ -295,6 +275,7 @@ impl TableTracker {
             < match urgency {
                 SaveUrgency::Eventually => state.revision,
                 SaveUrgency::Now => state.urgent_revision,
+                SaveUrgency::BeforeAppend => state.source_revision,
             }
     }
 
@@ -323,6 +304,9 @@ pub(crate) enum SaveUrgency {
     Eventually,
     /// Before a cursor advances.
     Now,
+    /// Also before the source's position advances. The source does not wait for the marks of sinks,
+    /// so that their batches can grow and one save covers many tables.
+    BeforeAppend,
 }
 
 /// Returns the tables in a status that a workflow [stored](crate::PositionReplica::keep_tables),

@@ -5,7 +5,7 @@ mod listing;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hermod_sdk::{TableNotice, Text};
+use hermod_sdk::{TableNotice, TableNoticeKind, Text};
 
 use super::{
     SaveUrgency,
@@ -67,6 +67,7 @@ pub(super) struct TrackerState {
     /// Counts the changes to what is stored.
     pub(super) revision: u64,
     pub(super) urgent_revision: u64,
+    pub(super) source_revision: u64,
     pub(super) saved_revision: u64,
 }
 
@@ -164,8 +165,50 @@ impl TrackerState {
 
     pub(super) fn touch(&mut self, urgency: SaveUrgency) {
         self.revision += 1;
-        if urgency == SaveUrgency::Now {
+        if urgency != SaveUrgency::Eventually {
             self.urgent_revision = self.revision;
+        }
+        if urgency == SaveUrgency::BeforeAppend {
+            self.source_revision = self.revision;
+        }
+    }
+
+    /// Makes a change that the source causes, and must wait for if it is urgent.
+    pub(super) fn for_source(&mut self, change: impl FnOnce(&mut Self)) {
+        let before = self.revision;
+        change(self);
+
+        // The change may repeat a mark that a sink has raised, but not yet stored.
+        if self.revision > before && self.urgent_revision > self.saved_revision {
+            self.touch(SaveUrgency::BeforeAppend);
+        }
+    }
+
+    pub(super) fn apply_notice(&mut self, sink: Option<&str>, notice: &TableNotice) {
+        let cause = sink.map_or(DivergenceCause::Source, |_| DivergenceCause::Sink);
+        let table = &*notice.table;
+        let detail = notice.detail.as_str();
+
+        match notice.kind {
+            TableNoticeKind::Diverged if table.is_empty() => {
+                self.diverge_all(cause, sink, detail);
+            }
+            TableNoticeKind::Diverged => self.diverge(table, cause, sink, detail),
+            TableNoticeKind::Reset => self.begin_repair(table, sink, detail),
+            TableNoticeKind::Unverified if table.is_empty() => self.doubt_all(sink, detail),
+            TableNoticeKind::Unverified => self.apply_doubt(table, sink, detail),
+            TableNoticeKind::Paused => {
+                self.set_paused(table, sink.unwrap_or_default(), Some(detail));
+            }
+            TableNoticeKind::Resumed => self.set_paused(table, sink.unwrap_or_default(), None),
+            TableNoticeKind::Replaced => {
+                // A webhook's messages have a table name too, but no status.
+                if let Some(entry) = self.tables.get_mut(table) {
+                    *entry.record.values_replaced.get_or_insert(0) += notice.values.unwrap_or(0);
+                    self.touch(SaveUrgency::Eventually);
+                }
+            }
+            _ => self.record_schema_change(sink, notice),
         }
     }
 

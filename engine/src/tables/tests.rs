@@ -2,6 +2,8 @@ mod copies;
 
 use hermod_sdk::TablePhase::{self, Snapshotting, Streaming};
 
+use hermod_sdk::TableNoticeKind;
+
 use super::{status::*, *};
 
 const ORDERS: &str = "public.orders";
@@ -102,6 +104,18 @@ fn i12_divergence_that_the_source_reports_ends_only_at_the_source() {
     list(&tracker, Streaming, false);
     tracker.advance(|| (1, 1));
     assert_eq!(causes(&tracker), []);
+}
+
+#[test]
+fn i9_source_waits_only_for_its_own_marks() {
+    let tracker = tracker();
+    tracker.mark_saved(tracker.encode().unwrap().1);
+
+    notify(&tracker, Some("copy"), TableNoticeKind::Diverged);
+    assert!(!tracker.has_unsaved(SaveUrgency::BeforeAppend));
+
+    notify(&tracker, None, TableNoticeKind::Diverged);
+    assert!(tracker.has_unsaved(SaveUrgency::BeforeAppend));
 }
 
 #[test]

@@ -44,10 +44,13 @@ use current_schema::CurrentTableNames;
 use visibility::InvisibleXids;
 
 /// The SQL condition for a column `a` that ignores case. The output function identifies both
-/// `citext` and the domains over it.
+/// `citext` and the domains over it. `OFFSET 0` keeps the planner from scanning whole catalogs.
 pub(crate) const IGNORES_CASE: &str = "(EXISTS (SELECT FROM pg_type ct JOIN pg_proc cp ON cp.oid = ct.typoutput \
-    WHERE ct.oid = a.atttypid AND cp.proname = 'citextout') OR EXISTS (SELECT FROM pg_collation cl \
-    WHERE cl.oid = a.attcollation AND to_jsonb(cl)->>'collisdeterministic' = 'false'))";
+    WHERE ct.oid = a.atttypid AND cp.proname = 'citextout' OFFSET 0) OR EXISTS (SELECT FROM pg_collation cl \
+    WHERE cl.oid = a.attcollation AND to_jsonb(cl)->>'collisdeterministic' = 'false' OFFSET 0))";
+
+/// Looks up one type. A join would scan those of all tables.
+const NEEDED_TYPE: &str = "LATERAL (SELECT * FROM pg_type WHERE oid = needed.id OFFSET 0) t";
 
 /// Poll interval while a transaction is waiting for a synchronous standby.
 const VISIBILITY_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -282,12 +285,12 @@ impl PgCatalog {
         let rows = self
             .query(&format!(
                 "WITH RECURSIVE needed (id) AS (SELECT unnest('{{{ids}}}'::oid[]) UNION \
-                 SELECT below.id FROM needed JOIN pg_type t ON t.oid = needed.id, LATERAL (VALUES (t.typbasetype), \
+                 SELECT below.id FROM needed, {NEEDED_TYPE}, LATERAL (VALUES (t.typbasetype), \
                  (CASE WHEN t.typoutput = 'array_out'::regproc THEN t.typelem END)) below (id) \
                  WHERE below.id <> 0) \
                  SELECT t.oid, t.typtype, t.typbasetype, t.typtypmod, \
                  CASE WHEN t.typoutput = 'array_out'::regproc THEN t.typelem END, t.typdelim, \
-                 t.typname = 'citext' FROM pg_type t JOIN needed ON needed.id = t.oid"
+                 t.typname = 'citext' FROM needed, {NEEDED_TYPE}"
             ))
             .await?;
         self.types

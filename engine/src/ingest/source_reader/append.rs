@@ -108,7 +108,7 @@ impl SourceReader {
     async fn save_tables(&self) -> Result<bool, StopReason> {
         tokio::select! {
             biased;
-            saved = self.tables.save(SaveUrgency::Now) => saved.map(|()| true),
+            saved = self.tables.save(SaveUrgency::BeforeAppend) => saved.map(|()| true),
             () = self.stop.cancelled() => Ok(false),
         }
     }

@@ -38,7 +38,7 @@ impl CurrentTableNames {
             .query(&format!(
                 "SELECT quote_ident(n.nspname) || '.' || quote_ident(c.relname), a.attnum, a.atttypid, quote_ident(a.attname), \
                  (WITH RECURSIVE below (id, base) AS (SELECT oid, typbasetype FROM pg_type WHERE oid = a.atttypid UNION ALL \
-                 SELECT t.oid, t.typbasetype FROM pg_type t JOIN below ON t.oid = below.base) \
+                 SELECT base, (SELECT typbasetype FROM pg_type WHERE oid = base) FROM below WHERE base <> 0) \
                  SELECT quote_ident(s.nspname) FROM below JOIN pg_opclass o ON o.opcintype = below.id AND o.opcdefault \
                  JOIN pg_am m ON m.oid = o.opcmethod AND m.amname = 'btree' \
                  JOIN pg_amop p ON p.amopfamily = o.opcfamily AND p.amopstrategy = 5 AND p.amoplefttype = below.id \

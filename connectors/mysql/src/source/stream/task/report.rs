@@ -58,14 +58,35 @@ impl BinlogTask {
         }
     }
 
-    /// Shows a table as being snapshotted in a single pass, during which nothing else is reported.
-    pub(super) fn report_single_pass(&self, table: &TableName) {
+    /// Shows that a queued table is being snapshotted. A new report lists all tables, so the last one
+    /// is amended if it already has the table as pending.
+    pub(super) fn report_snapshot_start(
+        &self,
+        table: &TableName,
+        state: &mut BinlogTaskState,
+        decoder: &mut BinlogDecoder,
+    ) {
         let name = qualified_name(table);
-        self.report.send_modify(|report| {
-            if let Some(table) = report.tables.iter_mut().find(|table| table.name == name) {
-                table.phase = TablePhase::Snapshotting;
+        let is_current = decoder.notices.is_empty() && Instant::now() < state.next_report_at;
+        if is_current && self.start_pending(&name) {
+            state.is_report_stale = true;
+        } else {
+            self.publish_report(state, decoder);
+            self.start_pending(&name);
+        }
+    }
+
+    fn start_pending(&self, name: &str) -> bool {
+        self.report.send_if_modified(|report| {
+            let tables = &mut report.tables;
+            match tables.binary_search_by(|table| (*table.name).cmp(name)) {
+                Ok(index) if tables[index].phase == TablePhase::Pending => {
+                    tables[index].phase = TablePhase::Snapshotting;
+                    true
+                }
+                _ => false,
             }
-        });
+        })
     }
 }
 

@@ -374,7 +374,7 @@ impl BinlogTask {
             if request.replaces {
                 decoder.reset(&request.table_name(), RESET_REASON);
             }
-            self.publish_report(state, decoder);
+            self.report_snapshot_start(&request.table_name(), state, decoder);
             let position = decoder.position_mut();
             position.again.remove(0);
             position.copy = Some(progress.clone());
@@ -451,8 +451,7 @@ impl BinlogTask {
         // After an interruption, they have some rows of this pass.
         let retry = MysqlSnapshotRequest::following(name.clone(), true);
         decoder.position_mut().queue_snapshot(retry);
-        self.publish_report(state, decoder);
-        self.report_single_pass(&name);
+        self.report_snapshot_start(&name, state, decoder);
         progress.keyless = false;
         let mut base = MysqlCdcPosition {
             copy: Some(progress.clone()),

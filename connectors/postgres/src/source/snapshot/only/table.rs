@@ -50,7 +50,8 @@ impl LockedTable {
             "SELECT FROM {from} LIMIT 0; \
              SELECT sum(pg_relation_size(tree.id))::bigint / current_setting('block_size')::int \
              FROM (SELECT {id}::oid UNION SELECT relid::oid FROM pg_partition_tree({id})) tree (id) \
-             LEFT JOIN pg_class c ON c.oid = tree.id HAVING {}::regclass::oid = {id} \
+             LEFT JOIN LATERAL (SELECT relfilenode FROM pg_class WHERE oid = tree.id OFFSET 0) c ON true \
+             HAVING {}::regclass::oid = {id} \
              AND bool_and(c.relfilenode IS NOT DISTINCT FROM coalesce(pg_relation_filenode(tree.id), 0))",
             literal(&names.qualified_name)
         );
