@@ -5,9 +5,11 @@
 //! value does not have it becomes a dead letter.
 //!
 //! - [`record`] splits a record into values, which [`number`] and [`timestamp`] parse.
+//! - [`cells`] does that for a block of CSV rows.
 //! - [`mod@column`] narrows down the type of one column, and [`profile`] those of a table.
 //! - [`table`] holds the result, and converts records.
 
+mod cells;
 mod column;
 mod column_type;
 mod number;
@@ -15,8 +17,10 @@ mod profile;
 mod record;
 mod table;
 mod timestamp;
+mod typed_cell;
 mod warning;
 
+pub(crate) use cells::set_block;
 pub use column_type::FileColumnType;
 pub(crate) use profile::{InferenceOptions, TableProfile};
 pub(crate) use table::{InferredTable, excerpt};

@@ -8,12 +8,23 @@ use hermod_sdk::{MessageMetadata, RowMetadata};
 
 pub use crate::postgres::{block, value_json};
 use crate::records::{
-    pieces::StreamingRecordReader, reading::RecordParser, unpack::StreamDecompressor, workbook,
+    columns::CsvColumns, pieces::StreamingRecordReader, reading::RecordParser,
+    unpack::StreamDecompressor, workbook,
 };
 
 /// Returns the number of fields in a table's header, including unnamed ones.
 pub fn header_fields(parser: &RecordParser) -> Option<usize> {
     Some(parser.columns.as_ref()?.header_fields)
+}
+
+/// Returns the names of a table's columns, once they are known.
+pub fn column_names(parser: &RecordParser) -> impl Iterator<Item = &str> {
+    parser.columns.iter().flat_map(CsvColumns::names)
+}
+
+/// Appends a row as a line of COPY text, unless it needs [`RecordParser::payload`]. Returns whether it did.
+pub fn push_cells(parser: &mut RecordParser, record: &[u8], out: &mut Vec<u8>) -> bool {
+    parser.push_cells(record, out)
 }
 
 /// Records how steps must read the text of the last record.

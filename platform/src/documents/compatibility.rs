@@ -92,8 +92,8 @@ const NAMED_CONNECTIONS: u32 = 8;
 /// First level that has window time zones and offsets, Excel dates, and `unnest` that splits messages.
 const STEP_SETTINGS: u32 = 8;
 
-/// First level that reads blocks of snapshot rows in a buffer.
-pub(crate) const BLOCKS: u32 = 8;
+/// First level that reads all blocks in a buffer. Level 8 reads only those of PostgreSQL.
+pub(crate) const BLOCKS: u32 = 10;
 
 /// First level that finds the open dead letters of a compacted queue.
 pub(crate) const KEPT_DEAD_LETTERS: u32 = 9;

@@ -17,7 +17,8 @@
 //! - [`open_file`]: the open file being read; [`follower`]: one file and its successors.
 //! - [`scheduler`]: scheduling across files; [`batch`]: the limits of one read; [`reader`]: ties
 //!   everything together.
-//! - [`typed`]: the records as rows of a table with inferred types; [`preview`]: a dry run of that.
+//! - [`typed`]: the records as rows of a table with inferred types; [`profile_scan`]: the pass
+//!   that infers them; [`preview`]: a dry run of that.
 //! - [`completeness`]: whether a file is a whole file of its format.
 
 use schemars::JsonSchema;
@@ -40,6 +41,7 @@ mod parquet_text;
 mod pattern;
 mod position;
 mod preview;
+mod profile_scan;
 mod reader;
 mod scheduler;
 mod text;

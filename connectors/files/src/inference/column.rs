@@ -1,12 +1,14 @@
 //! Narrows down the types that all values of a column can have.
 
 use hermod_sdk::{ColumnKind, parse_json};
+use serde_json::Value;
 
 use super::{
     number::{DecimalMark, NumberRange, ParsedNumber, digits},
     record::FieldValue,
-    table::{excerpt, parse_boolean},
+    table::excerpt,
     timestamp::{DateOrder, ParsedTimestamp, common_kind},
+    typed_cell::parse_boolean,
 };
 
 /// What has been seen of one column.
@@ -38,7 +40,25 @@ impl ColumnProfile {
     /// Adds a value, given as normalized JSON.
     pub(super) fn add(&mut self, json: &str, null_values: &[String], is_cell: bool, record: u64) {
         let value = FieldValue::read(json, null_values);
-        let Some(readings) = ColumnReadings::of(&value, is_cell) else {
+        self.add_value(&value, is_cell, || {
+            (record, parse_json(json.as_bytes()).unwrap_or_default())
+        });
+    }
+
+    pub(super) fn add_cell(&mut self, text: &str, record: u64) {
+        self.add_value(&FieldValue::Text(text.into()), true, || {
+            (record, text.into())
+        });
+    }
+
+    /// `describe` returns the number of the value's record, and the value for a warning.
+    fn add_value(
+        &mut self,
+        value: &FieldValue<'_>,
+        is_cell: bool,
+        describe: impl FnOnce() -> (u64, Value),
+    ) {
+        let Some(readings) = ColumnReadings::of(value, is_cell) else {
             return;
         };
         // A value that will be rejected says nothing about how the others are written.
@@ -59,12 +79,28 @@ impl ColumnProfile {
 
         if readings.is_measure() {
             self.measures += 1;
-        } else if !matches!(&value, FieldValue::Text(text) if digits(text).is_some()) {
+        } else if !matches!(value, FieldValue::Text(text) if digits(text).is_some()) {
             self.exceptions += 1;
             self.first_exception.get_or_insert_with(|| {
-                let value = parse_json(json.as_bytes()).unwrap_or_default();
+                let (record, value) = describe();
                 (record, excerpt(&value))
             });
+        }
+    }
+
+    /// Adds what has been seen of the records that follow the first `earlier_records`.
+    pub(super) fn append(&mut self, later: Self, earlier_records: u64) {
+        self.readings = [self.readings, later.readings]
+            .into_iter()
+            .flatten()
+            .reduce(ColumnReadings::intersect);
+        self.point_range = self.point_range.union(later.point_range);
+        self.comma_range = self.comma_range.union(later.comma_range);
+        self.measures += later.measures;
+        self.exceptions += later.exceptions;
+        if let Some((record, value)) = later.first_exception {
+            self.first_exception
+                .get_or_insert((earlier_records + record, value));
         }
     }
 
@@ -121,10 +157,17 @@ impl ColumnReadings {
         }
 
         let number = |mark| ParsedNumber::from_cell(text, mark).map(|number| number.range);
+        let with_point = number(DecimalMark::Point);
+        let is_plain_integer =
+            with_point.is_some_and(|range| !range.exceeds_integer && !range.is_grouped);
         let mut readings = Self {
             is_boolean: parse_boolean(text).is_some(),
-            with_point: number(DecimalMark::Point),
-            with_comma: number(DecimalMark::Comma),
+            with_point,
+            with_comma: if is_plain_integer {
+                with_point
+            } else {
+                number(DecimalMark::Comma)
+            },
             ..Self::default()
         };
         if readings.with_point.is_none() {

@@ -127,7 +127,11 @@ impl<'a> ParsedNumber<'a> {
         if self.is_negative {
             json.push('-');
         }
-        json.extend(self.integer.chars().filter(char::is_ascii_digit));
+        if digits(self.integer).is_some() {
+            json.push_str(self.integer);
+        } else {
+            json.extend(self.integer.chars().filter(char::is_ascii_digit));
+        }
         if let Some(fraction) = self.fraction {
             json.push('.');
             json.push_str(fraction);

@@ -1,16 +1,20 @@
 //! Collects what a table's records have in common, and chooses its column types.
 
-use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
-use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind, Message, RowOrigin, RowSchema};
+use hermod_sdk::{
+    Column, ColumnKind, ConnectorError, ErrorKind, Message, RowBlock, RowOrigin, RowSchema,
+};
 
 use super::{
+    cells,
     column::{ColumnProfile, ColumnReadings},
     column_type::FileColumnType,
     number::{DecimalMark, NumberRange},
     record::ColumnNames,
-    table::{InferredTable, Notation, field_prefix},
+    table::{InferredTable, field_prefix},
     timestamp::DateOrder,
+    typed_cell::Notation,
     warning::{Ambiguity, InferenceWarning},
 };
 
@@ -62,8 +66,23 @@ impl TableProfile {
         }
     }
 
-    /// Adds a record.
+    /// Adds the profile of the records that follow those of this one.
+    pub(crate) fn append(&mut self, later: Self) -> Result<(), ConnectorError> {
+        for (name, column) in later.names.iter().zip(later.columns) {
+            let index = self.column_index(name)?;
+            self.columns[index].append(column, self.rows);
+        }
+        self.rows += later.rows;
+        self.declared = later.declared.or(self.declared.take());
+        Ok(())
+    }
+
+    /// Adds a record, or a block of cells.
     pub(crate) fn add(&mut self, message: &Message) -> Result<(), ConnectorError> {
+        if let Some((block, row)) = message.block().zip(message.row()) {
+            return self.add_cells(block, row.shape());
+        }
+
         self.rows += 1;
         if let Some(row) = message.row() {
             self.declared = Some(row.shape().clone());
@@ -76,7 +95,9 @@ impl TableProfile {
         let record = message.payload.bytes();
         let mut fields = self.names.split(&record);
         if let Some(extended) = fields.take_if(|fields| !fields.unknown.is_empty()) {
-            self.add_columns(extended.unknown)?;
+            for name in &extended.unknown {
+                self.column_index(name)?;
+            }
             fields = self.names.split(&record);
         }
 
@@ -87,23 +108,41 @@ impl TableProfile {
         Ok(())
     }
 
-    fn add_columns(&mut self, names: Vec<Cow<'_, str>>) -> Result<(), ConnectorError> {
-        for name in names {
-            if self.names.contains(&name) {
-                continue;
-            }
-            if self.columns.len() == COLUMNS_MAX {
-                let message =
-                    format!("the records have over {COLUMNS_MAX} fields, too many for a table");
-                return Err(ConnectorError::new(ErrorKind::Corrupt, message));
-            }
+    fn add_cells(&mut self, block: &RowBlock, header: &RowSchema) -> Result<(), ConnectorError> {
+        let indexes = header
+            .columns()
+            .iter()
+            .map(|column| self.column_index(&column.name))
+            .collect::<Result<Vec<_>, _>>()?;
 
-            let assigned = self.column_types.get(&*name).copied();
-            self.columns
-                .push(ColumnProfile::new(assigned.map(FileColumnType::kind)));
-            self.names.push(name.into_owned());
+        let mut fields = cells::fields(block);
+        for _ in 0..block.rows {
+            self.rows += 1;
+            for (index, field) in indexes.iter().zip(&mut fields) {
+                if let Some(text) = cells::value(field, &self.null_values) {
+                    self.columns[*index].add_cell(&text, self.rows);
+                }
+            }
         }
         Ok(())
+    }
+
+    /// Returns the index of a column, which is added if it is new.
+    fn column_index(&mut self, name: &str) -> Result<usize, ConnectorError> {
+        if let Some(index) = self.names.index_of(name) {
+            return Ok(index);
+        }
+        if self.columns.len() == COLUMNS_MAX {
+            let message =
+                format!("the records have over {COLUMNS_MAX} fields, too many for a table");
+            return Err(ConnectorError::new(ErrorKind::Corrupt, message));
+        }
+
+        let assigned = self.column_types.get(name).copied();
+        self.columns
+            .push(ColumnProfile::new(assigned.map(FileColumnType::kind)));
+        self.names.push(name.to_owned());
+        Ok(self.columns.len() - 1)
     }
 
     /// Chooses the types.

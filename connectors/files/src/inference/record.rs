@@ -32,6 +32,10 @@ pub(super) enum FieldValue<'a> {
 }
 
 impl ColumnNames {
+    pub(super) fn index_of(&self, name: &str) -> Option<usize> {
+        self.indexes.get(name).copied()
+    }
+
     pub(super) fn contains(&self, name: &str) -> bool {
         self.indexes.contains_key(name)
     }
@@ -80,7 +84,7 @@ impl ColumnNames {
         if self.names.get(expected).is_some_and(|known| known == name) {
             return Some(expected);
         }
-        self.indexes.get(name).copied()
+        self.index_of(name)
     }
 }
 

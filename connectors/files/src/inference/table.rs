@@ -2,32 +2,26 @@
 
 use std::sync::Arc;
 
-use hermod_formats::internal::notation::mark_typed_fields;
+use hermod_formats::internal::{
+    block::{self, MalformedBlock, NULL_FIELD},
+    notation::mark_typed_fields,
+};
 use hermod_sdk::{
     Column, ColumnKind, Message, MessageMetadata, Payload, RowMetadata, RowSchema, parse_json,
 };
 use serde_json::Value;
 
 use super::{
+    cells,
     number::{DecimalMark, ParsedNumber},
     record::{ColumnNames, FieldValue},
-    timestamp::{DateOrder, ParsedTimestamp},
+    timestamp::DateOrder,
+    typed_cell::{Notation, TypedCell},
     warning::InferenceWarning,
 };
 
 /// Maximum length of a value in a preview.
 const EXCERPT_CHARS_MAX: usize = 200;
-
-/// How the values of one column are written in the file.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Notation {
-    /// Whether values are untyped cells. In JSON, a string is never a number or a boolean.
-    pub(super) is_cell: bool,
-    /// Whether the user has set the column's type.
-    pub(super) is_assigned: bool,
-    pub(super) mark: Option<DecimalMark>,
-    pub(super) order: Option<DateOrder>,
-}
 
 /// The table that a set of records makes.
 pub(crate) struct InferredTable {
@@ -83,6 +77,82 @@ impl InferredTable {
                     .set(MessageMetadata::UNREADABLE, error.to_string());
             }
         }
+    }
+
+    /// Converts a block of cells. It becomes rows if `allows_blocks` is unset, if it is small, or if any
+    /// of them needs more than a conversion.
+    pub(crate) fn convert_cells(
+        &self,
+        cells: &Message,
+        allows_blocks: bool,
+    ) -> Result<Vec<Message>, MalformedBlock> {
+        let Some(typed) = self.typed_block(cells) else {
+            let mut records = cells::records(cells)?;
+            for record in &mut records {
+                self.convert(record);
+            }
+            return Ok(records);
+        };
+
+        if allows_blocks && typed.block().is_some_and(block::is_worthwhile) {
+            Ok(vec![typed])
+        } else {
+            block::expand(&typed)
+        }
+    }
+
+    fn typed_block(&self, message: &Message) -> Option<Message> {
+        let untyped = message.block()?;
+        let header = message
+            .row()?
+            .shape()
+            .columns()
+            .iter()
+            .map(|column| &*column.name);
+        if !header.eq(self.names.iter()) {
+            return None;
+        }
+
+        let mut data = String::with_capacity(untyped.data.len());
+        let mut fields = cells::fields(untyped);
+        for _ in 0..untyped.rows {
+            for (column, notation) in self.schema.columns().iter().zip(&self.notations) {
+                self.push_field(&mut data, fields.next()?, column, *notation)?;
+                data.push('\t');
+            }
+            data.pop();
+            data.push('\n');
+        }
+
+        let mut typed = message.clone();
+        cells::set_block(
+            &mut typed,
+            &self.schema,
+            untyped.rows,
+            data.into_bytes(),
+            block::row_layout(untyped),
+        );
+        Some(typed)
+    }
+
+    /// Appends a field of COPY text in its column's type. Fails if it has another.
+    fn push_field(
+        &self,
+        data: &mut String,
+        field: &str,
+        column: &Column,
+        notation: Notation,
+    ) -> Option<()> {
+        match (column.kind, cells::value(field, &self.null_values)) {
+            (_, None) => data.push_str(NULL_FIELD),
+            (ColumnKind::Text, Some(_)) => data.push_str(field),
+            (ColumnKind::Json, Some(_)) => return None,
+            (_, Some(text)) if notation.is_cell => {
+                TypedCell::parse(text.trim(), column, notation)?.push_copy_text(data);
+            }
+            (_, Some(_)) => return None,
+        }
+        Some(())
     }
 
     /// I12: a replay does not pass through the source again, and a sink would read `01.02.2026` or
@@ -180,12 +250,14 @@ impl InferredTable {
             | (ColumnKind::Boolean, FieldValue::Boolean) => row.push_str(json),
             (ColumnKind::Text, _) => row.push_str(&Value::from(json).to_string()),
             (_, FieldValue::Number(json)) => {
-                push_number(row, &ParsedNumber::from_json(json)?, column)?;
+                TypedCell::number(ParsedNumber::from_json(json)?, column)?.push_json(row);
             }
             (_, FieldValue::Text(text)) if notation.is_cell => {
-                push_cell(row, text.trim(), column, notation)?;
+                TypedCell::parse(text.trim(), column, notation)?.push_json(row);
             }
-            (_, FieldValue::Text(text)) => push_timestamp(row, &text, column, notation)?,
+            (_, FieldValue::Text(text)) => {
+                TypedCell::timestamp(&text, column, notation)?.push_json(row);
+            }
             (_, FieldValue::Boolean | FieldValue::Nested) => return None,
         }
         Some(())
@@ -206,64 +278,4 @@ pub(crate) fn excerpt(value: &Value) -> String {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,
     }
-}
-
-pub(super) fn parse_boolean(text: &str) -> Option<bool> {
-    let is_true = text.eq_ignore_ascii_case("true");
-    (is_true || text.eq_ignore_ascii_case("false")).then_some(is_true)
-}
-
-/// Also accepts the spellings that do not by themselves show that a column is boolean.
-fn parse_assigned_boolean(text: &str) -> Option<bool> {
-    match text.to_ascii_lowercase().as_str() {
-        "true" | "t" | "yes" | "y" | "1" => Some(true),
-        "false" | "f" | "no" | "n" | "0" => Some(false),
-        _ => None,
-    }
-}
-
-fn push_cell(row: &mut String, text: &str, column: &Column, notation: Notation) -> Option<()> {
-    match column.kind {
-        _ if text.is_empty() => row.push_str("null"),
-        ColumnKind::Boolean => {
-            let is_true = if notation.is_assigned {
-                parse_assigned_boolean(text)?
-            } else {
-                parse_boolean(text)?
-            };
-            row.push_str(if is_true { "true" } else { "false" });
-        }
-        ColumnKind::Integer | ColumnKind::Decimal | ColumnKind::Float => {
-            // If the column has shown no decimal mark, a later `1,000` is ambiguous.
-            if notation.mark.is_none() && text.contains(['.', ',']) {
-                return None;
-            }
-            let mark = notation.mark.unwrap_or(DecimalMark::Point);
-            push_number(row, &ParsedNumber::from_cell(text, mark)?, column)?;
-        }
-        _ => push_timestamp(row, text, column, notation)?,
-    }
-    Some(())
-}
-
-fn push_number(row: &mut String, number: &ParsedNumber<'_>, column: &Column) -> Option<()> {
-    let range = number.range;
-    let fits = match column.kind {
-        ColumnKind::Integer => !range.exceeds_integer,
-        ColumnKind::Float => !range.exceeds_float,
-        ColumnKind::Decimal => {
-            let scale = column.scale? as u32;
-            range.scale <= scale && range.integer_digits + scale <= column.size?
-        }
-        _ => false,
-    };
-    fits.then(|| number.push_json(row))
-}
-
-fn push_timestamp(row: &mut String, text: &str, column: &Column, notation: Notation) -> Option<()> {
-    let timestamp = ParsedTimestamp::parse(text, notation.order)?.into_kind(column.kind)?;
-    row.push('"');
-    timestamp.push_iso(row);
-    row.push('"');
-    Some(())
 }

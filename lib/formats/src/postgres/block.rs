@@ -1,13 +1,16 @@
 //! Converts a [`RowBlock`] to the messages that it stands for.
 //!
 //! A block's layout has two bytes for each column (its JSON encoding, and its array delimiter or
-//! 0), followed by the [`RowLocation`] of each row. Without locations, the block's ID ends with
+//! 0), followed by the [`RowLocation`] or [`RecordLocation`] of each row. Otherwise the block's ID ends with
 //! `:NUMBER`, from which the IDs of its rows count up. See `docs/formats/envelope.md`.
 
-use bytes::{BufMut as _, Bytes, BytesMut};
+use std::fmt::{self, Write as _};
+
+use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use hermod_sdk::{ConnectorError, ErrorKind, Message, RowBlock, Text};
 
-pub use super::copy_fields::unescape;
+pub use super::copy_fields::{NULL_FIELD, unescape};
+pub(crate) use super::copy_fields::{escape, needs_escape};
 use super::{
     binary::{PgBinaryType, put_digits},
     copy_fields::{CopyFields, CopyValue},
@@ -48,6 +51,32 @@ impl RowLocation {
             page: u32::from_be_bytes(page),
             item: u16::from_be_bytes([high, low]),
         }
+    }
+}
+
+/// Where a record is in its file. The ID of its message is that of the block, followed by this.
+#[derive(Clone, Copy, Debug)]
+pub struct RecordLocation {
+    /// The offset of its first byte.
+    pub offset: u64,
+    /// The CRC-32 of its text.
+    pub checksum: u32,
+}
+
+impl RecordLocation {
+    const BYTES: usize = 12;
+
+    /// Appends the location to a block's layout.
+    #[inline]
+    pub fn push_to(self, layout: &mut Vec<u8>) {
+        layout.extend_from_slice(&self.offset.to_be_bytes());
+        layout.extend_from_slice(&self.checksum.to_be_bytes());
+    }
+}
+
+impl fmt::Display for RecordLocation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "-{}-{:08x}", self.offset, self.checksum)
     }
 }
 
@@ -95,13 +124,17 @@ pub fn layout(formats: impl IntoIterator<Item = PgValueFormat>, rows: &[RowLocat
     layout.into()
 }
 
-/// Returns the locations of a block's rows.
-pub fn locations(block: &RowBlock) -> impl Iterator<Item = RowLocation> {
-    let bytes = block
+/// Returns the part of a block's layout that locates its rows.
+pub fn row_layout(block: &RowBlock) -> &[u8] {
+    block
         .layout
         .get(2 * block.columns.len()..)
-        .unwrap_or_default();
-    bytes
+        .unwrap_or_default()
+}
+
+/// Returns the locations of the rows of a table's block.
+pub fn locations(block: &RowBlock) -> impl Iterator<Item = RowLocation> {
+    row_layout(block)
         .as_chunks::<6>()
         .0
         .iter()
@@ -127,10 +160,23 @@ pub fn expand(message: &Message) -> Result<Vec<Message>, MalformedBlock> {
 fn decode(message: &Message, block: &RowBlock) -> Option<Vec<Message>> {
     let mut decoder = BlockDecoder::new(message, block)?;
     let mut rows = Vec::with_capacity(message.row_count().min(block.data.len()));
-    for location in locations(block) {
-        let numbers = [(b'.', location.page.into()), (b':', location.item.into())];
-        let id = decoder.id(&message.id, &numbers)?;
-        rows.push(decoder.read_row(id)?);
+    let row_layout = row_layout(block);
+    if row_layout.len() == RecordLocation::BYTES * message.row_count() {
+        for mut bytes in row_layout.chunks(RecordLocation::BYTES) {
+            let location = RecordLocation {
+                offset: bytes.get_u64(),
+                checksum: bytes.get_u32(),
+            };
+            write!(decoder.out, "{}{location}", message.id).ok()?;
+            let id = Text::try_from(decoder.out.split().freeze()).ok()?;
+            rows.push(decoder.read_row(id)?);
+        }
+    } else {
+        for location in locations(block) {
+            let numbers = [(b'.', location.page.into()), (b':', location.item.into())];
+            let id = decoder.id(&message.id, &numbers)?;
+            rows.push(decoder.read_row(id)?);
+        }
     }
     if rows.is_empty() {
         let (prefix, first) = message.id.rsplit_once(':')?;

@@ -6,6 +6,9 @@ use hermod_sdk::BlockEncoding;
 
 use super::binary::PgBinaryType;
 
+/// NULL in COPY's text format.
+pub const NULL_FIELD: &str = "\\N";
+
 /// A value in the server's text representation.
 pub(super) enum CopyValue<'a> {
     Null,
@@ -70,7 +73,7 @@ impl<'a> CopyFields<'a> {
             .rest
             .split_at(memchr::memchr2(b'\t', b'\n', self.rest)?);
         self.rest = &rest[1..];
-        if field == b"\\N" {
+        if field == NULL_FIELD.as_bytes() {
             return Some(CopyValue::Null);
         }
         if !field.contains(&b'\\') {
@@ -79,6 +82,29 @@ impl<'a> CopyFields<'a> {
 
         unescape(field, &mut self.converted);
         Some(CopyValue::Text(&self.converted))
+    }
+}
+
+pub(crate) fn needs_escape(text: &[u8]) -> bool {
+    // Without an early exit, the compiler can vectorize the loop.
+    text.iter()
+        .fold(false, |found, byte| found | matches!(byte, ..0x20 | b'\\'))
+}
+
+/// Appends a value as a field in COPY's text format.
+pub(crate) fn escape(value: &[u8], out: &mut Vec<u8>) {
+    if !needs_escape(value) {
+        return out.extend_from_slice(value);
+    }
+
+    for byte in value {
+        match byte {
+            b'\\' => out.extend_from_slice(b"\\\\"),
+            b'\n' => out.extend_from_slice(b"\\n"),
+            b'\r' => out.extend_from_slice(b"\\r"),
+            b'\t' => out.extend_from_slice(b"\\t"),
+            other => out.push(*other),
+        }
     }
 }
 

@@ -98,6 +98,10 @@ impl CsvColumns {
         }
     }
 
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.keys.iter().map(|key| key.name.as_str())
+    }
+
     /// Returns the expected number of fields per row, if known.
     pub fn width(&self) -> Option<usize> {
         (!self.numbered).then_some(self.keys.len())

@@ -7,7 +7,7 @@ use super::{
 };
 
 /// What the rows of a table have shown so far.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 pub(crate) struct DecimalMarkEvidence {
     rows: usize,
     bytes: u64,

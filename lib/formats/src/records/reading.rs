@@ -15,6 +15,7 @@ use super::{
 use super::{csv, fence};
 #[doc(hidden)]
 pub use crate::compat::records_reading::*;
+use crate::postgres::block::{NULL_FIELD, escape, needs_escape};
 
 /// Incremental access to the start of an input.
 pub trait PrefixReader {
@@ -183,6 +184,69 @@ impl RecordParser {
         })
     }
 
+    /// Appends a plain row as a line of COPY text. Returns `false`, and changes nothing, if
+    /// [`payload`](Self::payload) would skip or flag the record, or learn something from it.
+    pub(crate) fn push_cells(&mut self, record: &[u8], out: &mut Vec<u8>) -> bool {
+        let start = out.len();
+        let is_plain = self.try_push_cells(record, out).is_some();
+        if !is_plain {
+            out.truncate(start);
+        }
+        is_plain
+    }
+
+    fn try_push_cells(&mut self, record: &[u8], out: &mut Vec<u8>) -> Option<()> {
+        let TextRecordKind::Row(dialect) = self.kind else {
+            return None;
+        };
+        let width = self.columns.as_ref()?.width()?;
+        let text = self.manner.text(record);
+        let is_fence = self.manner.above > 0 && fence::is_closing(record);
+        let is_damaged = !text.is_ascii() && str::from_utf8(&text).is_err();
+        if is_fence || is_damaged || !dialect.separator.is_ascii() {
+            return None;
+        }
+
+        let has_escapes = needs_escape(&text);
+        // A block's rows spell backspace and form feed in another way than `serde_json`.
+        if has_escapes && memchr::memchr2(0x08, 0x0c, &text).is_some() {
+            return None;
+        }
+
+        let mut count = 0;
+        let mut is_blank = true;
+        for field in csv::CsvFields::of(&text, dialect) {
+            count += 1;
+            is_blank = is_blank && !field.quoted && field.text.iter().all(|byte| *byte == b' ');
+            match &*field.text {
+                [] if field.quoted => {}
+                [] if self.options.null_if_empty => out.extend_from_slice(NULL_FIELD.as_bytes()),
+                [] => return None,
+                [b'\'', ..] if self.options.guarded_formulas => return None,
+                cell if has_escapes => escape(cell, out),
+                cell => out.extend_from_slice(cell),
+            }
+            out.push(b'\t');
+        }
+        if is_blank || count != width {
+            return None;
+        }
+        *out.last_mut()? = b'\n';
+
+        if self.seeks_decimal_mark() {
+            let mut evidence = self.decimal_evidence;
+            evidence.observe(&text, dialect);
+            if evidence.shows_comma()
+                || evidence.has_ambiguous != self.decimal_evidence.has_ambiguous
+            {
+                return None;
+            }
+            self.decimal_evidence = evidence;
+        }
+        self.has_empty_field = false;
+        Some(())
+    }
+
     /// Records how steps must read the text of the last record.
     pub(crate) fn annotate(&self, metadata: &mut MessageMetadata) {
         if let Some(is_comma) = self.manner.decimal_comma {
@@ -210,9 +274,13 @@ impl RecordParser {
         }
     }
 
+    /// A workbook's numbers are written with a point, whatever its text cells contain.
+    fn seeks_decimal_mark(&self) -> bool {
+        self.manner.decimal_comma.is_none() && self.manner.compression != Compression::Workbook
+    }
+
     fn observe_decimal_mark(&mut self, row: &[u8]) {
-        // A workbook's numbers are written with a point, whatever its text cells contain.
-        if self.manner.decimal_comma.is_some() || self.manner.compression == Compression::Workbook {
+        if !self.seeks_decimal_mark() {
             return;
         }
         self.decimal_evidence.observe(row, self.manner.dialect());

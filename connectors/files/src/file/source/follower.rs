@@ -302,6 +302,13 @@ impl FileFollower {
         };
         let before = batch.messages.len();
         while !batch.is_full() {
+            if batch.takes_cells && self.previous_cut.is_none() {
+                current.read_cells(&context.config, batch);
+                if batch.is_full() {
+                    break;
+                }
+            }
+
             let pending = match current.peek(&context.config) {
                 Ok(Some(pending)) => pending,
                 Ok(None) => break,

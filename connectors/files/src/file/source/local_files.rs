@@ -26,7 +26,7 @@ use super::{
     FileCheckpoints, OversizedRecordPolicy, ReadMode, detect,
     discovery::SourceDirectory,
     lookup::FileLookup,
-    reader::{BlockingFileReader, PollOutcome},
+    reader::{BlockingFileReader, PollOutcome, PollUnit},
     typed::TypedRows,
 };
 use crate::inference::{DateOrder, FileColumnType};
@@ -382,6 +382,16 @@ pub struct LocalFilesSource {
 }
 
 impl LocalFilesSource {
+    fn poll_unit(&self) -> PollUnit {
+        if self.position_per_message {
+            PollUnit::PositionedRecords
+        } else if self.rows.as_ref().is_some_and(TypedRows::makes_blocks) {
+            PollUnit::Cells
+        } else {
+            PollUnit::Records
+        }
+    }
+
     fn set_table_phase(&mut self, phase: TablePhase) {
         if let Some(rows) = &mut self.rows {
             rows.report.phase = phase;
@@ -402,9 +412,9 @@ impl Source for LocalFilesSource {
                 return Ok(ReadOutcome::Batch(batch));
             }
 
-            let position_per_message = self.position_per_message;
+            let unit = self.poll_unit();
             let poll = self.reader.resume_or(move |reader| {
-                let outcome = reader.poll(limit, position_per_message)?;
+                let outcome = reader.poll(limit, unit)?;
                 let progress = reader.progress(&outcome);
                 Ok((outcome, progress))
             });
@@ -438,6 +448,12 @@ impl Source for LocalFilesSource {
             .tables
             .extend(self.rows.as_ref().map(|rows| rows.report.clone()));
         report
+    }
+
+    fn allow_blocks(&mut self, is_allowed: bool) {
+        if let Some(rows) = &mut self.rows {
+            rows.allows_blocks = is_allowed;
+        }
     }
 
     fn mark_each(&mut self, enabled: bool) {

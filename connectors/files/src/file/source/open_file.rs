@@ -8,7 +8,9 @@ use std::{
 };
 
 use hermod_connectors_kit::text::key::ordering_key;
-use hermod_formats::internal::{annotate, header_fields, needs_decimal_mark};
+use hermod_formats::internal::{
+    annotate, block::RecordLocation, header_fields, needs_decimal_mark,
+};
 use hermod_formats::records::{
     RecordFormat,
     columns::CsvColumns,
@@ -18,7 +20,7 @@ use hermod_formats::records::{
     reading::RecordParser,
     record::{HOLE_BYTES_MIN, QuoteLookahead, RecordSpan, UTF8_BOM, line_end},
 };
-use hermod_sdk::{ConnectorError, Message, MessageMetadata, Payload, Text};
+use hermod_sdk::{ConnectorError, Message, MessageMetadata, Payload, RowSchema, Text};
 
 use super::{
     LocalFilesConfig,
@@ -35,6 +37,7 @@ use super::{
 use crate::uneven_row;
 use oversized::SkippedRecord;
 
+mod cells;
 mod oversized;
 
 /// The longest message ID: 24 hexadecimal digits, two hyphens and a 64-bit offset.
@@ -63,6 +66,8 @@ pub(super) struct OpenSourceFile {
     last_record: Option<LastRecord>,
     /// Whether the file has been searched for its decimal separator.
     has_read_ahead: bool,
+    /// The columns of its blocks of cells.
+    header: Option<Arc<RowSchema>>,
 }
 
 /// How a file was truncated.
@@ -133,6 +138,7 @@ impl OpenSourceFile {
             skipping: None,
             last_record: None,
             has_read_ahead: false,
+            header: None,
         })
     }
 
@@ -175,6 +181,7 @@ impl OpenSourceFile {
             skipping: None,
             last_record: None,
             has_read_ahead: false,
+            header: None,
         })
     }
 
@@ -524,10 +531,13 @@ impl OpenSourceFile {
         let header_fields = header_fields(parser);
         let should_warn =
             parsed.is_damaged && !std::mem::replace(&mut parser.said, parsed.is_damaged);
-        let checksum = crc32fast::hash(record);
+        let location = RecordLocation {
+            offset: self.text.position(),
+            checksum: crc32fast::hash(record),
+        };
         let series = self.series()?;
         let mut id = String::with_capacity(ID_BYTES_MAX);
-        write!(id, "{series:016x}-{}-{checksum:08x}", self.text.position()).ok();
+        write!(id, "{series:016x}{location}").ok();
         let mut payload = Payload::from(parsed.payload);
         let path = config.key_field.as_deref();
         let key = path.and_then(|path| ordering_key(&mut payload, path));
@@ -586,6 +596,16 @@ impl OpenSourceFile {
         Ok(line)
     }
 
+    fn knows_encoding(&self, config: &LocalFilesConfig) -> bool {
+        config.skips_detection
+            || config.encoding.is_some()
+            || config.format == RecordFormat::Raw
+            || self
+                .parser
+                .as_ref()
+                .is_some_and(|parser| parser.is_utf8 || parser.manner.encoding.is_some())
+    }
+
     /// Detects the encoding again if a file that started as pure ASCII continues with bytes that
     /// are not valid UTF-8.
     fn check_encoding(
@@ -595,19 +615,13 @@ impl OpenSourceFile {
     ) -> Result<(), ConnectorError> {
         let unread = self.text.unread();
         let record = &unread[span.record.clone()];
-        let is_encoding_fixed = config.skips_detection
-            || config.encoding.is_some()
-            || config.format == RecordFormat::Raw;
+        if self.knows_encoding(config) || record.is_ascii() {
+            return Ok(());
+        }
         let Some(parser) = &mut self.parser else {
             return Ok(());
         };
-        if is_encoding_fixed
-            || parser.is_utf8
-            || parser.manner.encoding.is_some()
-            || record.is_ascii()
-        {
-            return Ok(());
-        }
+
         let sample = &unread[..unread.len().min(64 * 1024)];
         match encoding::detect(sample) {
             EncodingVerdict::Is(detected)

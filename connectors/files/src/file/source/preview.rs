@@ -18,8 +18,9 @@ use tracing::subscriber::{NoSubscriber, with_default};
 
 use super::{
     FileCheckpoints, LocalFilesConfig, ReadMode, detect,
-    reader::{BlockingFileReader, PollOutcome},
-    typed::{SCAN_LIMIT, TypedRows},
+    profile_scan::SCAN_LIMIT,
+    reader::{BlockingFileReader, PollOutcome, PollUnit},
+    typed::TypedRows,
 };
 use crate::inference::{DateOrder, InferenceWarning, InferredTable, excerpt};
 
@@ -132,7 +133,9 @@ struct ConversionScan {
 impl ConversionScan {
     /// Converts some records, and returns the preview after the last.
     fn advance(&mut self) -> Result<Option<TablePreview>, ConnectorError> {
-        let polled = with_default(NoSubscriber::new(), || self.reader.poll(SCAN_LIMIT, false))?;
+        let polled = with_default(NoSubscriber::new(), || {
+            self.reader.poll(SCAN_LIMIT, PollUnit::Records)
+        })?;
         let PollOutcome::Batch(batch) = polled else {
             return Ok(Some(mem::take(&mut self.preview)));
         };

@@ -14,6 +14,16 @@ use super::{
 /// lists every file.
 const PER_MESSAGE_POSITION_FILES_MAX: usize = 16;
 
+/// What the messages of a poll are. The last one always has a position.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum PollUnit {
+    /// Records, each with its position.
+    PositionedRecords,
+    Records,
+    /// Blocks of cells for plain CSV rows, and records for all others.
+    Cells,
+}
+
 /// The result of one poll.
 pub(super) enum PollOutcome {
     /// At least one message.
@@ -55,15 +65,16 @@ impl BlockingFileReader {
         }
     }
 
-    /// Returns the next available messages. Every message gets a position if `position_per_message`
-    /// is set; otherwise only the last one does.
+    /// Returns the next available messages.
     pub(super) fn poll(
         &mut self,
         limit: ReadLimit,
-        position_per_message: bool,
+        unit: PollUnit,
     ) -> Result<PollOutcome, ConnectorError> {
-        let mut batch = FileReadBatch::new(limit);
-        if position_per_message && self.scheduler.len() <= PER_MESSAGE_POSITION_FILES_MAX {
+        let mut batch = FileReadBatch::new(limit, unit == PollUnit::Cells);
+        if unit == PollUnit::PositionedRecords
+            && self.scheduler.len() <= PER_MESSAGE_POSITION_FILES_MAX
+        {
             loop {
                 let before = batch.messages.len();
                 batch.stop_after(before + 1);
@@ -78,6 +89,7 @@ impl BlockingFileReader {
             }
         } else {
             self.fill_batch(&mut batch)?;
+            batch.finish_block();
         }
         let Some(last) = batch.messages.last_mut() else {
             return self.on_empty_poll();

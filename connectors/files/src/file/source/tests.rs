@@ -14,11 +14,12 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::{
-    reader::{BlockingFileReader, PollOutcome},
+    reader::{BlockingFileReader, PollOutcome, PollUnit},
     *,
 };
 use crate::compat::{FileSource, FileSourceConfig};
 
+mod blocks;
 mod cases;
 mod containers;
 mod findings;
@@ -107,7 +108,12 @@ impl FileReaderFixture {
         limit: ReadLimit,
         position_per_message: bool,
     ) -> Vec<Message> {
-        match self.reader.poll(limit, position_per_message).unwrap() {
+        let unit = if position_per_message {
+            PollUnit::PositionedRecords
+        } else {
+            PollUnit::Records
+        };
+        match self.reader.poll(limit, unit).unwrap() {
             PollOutcome::Batch(batch) => {
                 let last = batch.messages.last().unwrap();
                 assert_eq!(last.position.as_ref(), Some(&batch.position));
@@ -339,7 +345,11 @@ fn missing_file_is_awaited_in_follow_mode_and_fails_in_once_mode() {
     fixture.position = None;
     fs::remove_file(fixture.path("app.log")).unwrap();
     fixture.restart();
-    let error = fixture.reader.poll(LIMIT, true).err().unwrap();
+    let error = fixture
+        .reader
+        .poll(LIMIT, PollUnit::PositionedRecords)
+        .err()
+        .unwrap();
     assert_eq!(error.kind(), ErrorKind::Corrupt);
     assert!(error.to_string().contains("app.log"), "{error}");
 }

@@ -3,45 +3,44 @@
 use std::path::Path;
 
 use hermod_connectors_kit::connection::offload::BlockingState;
-use hermod_formats::records::record::TextRecordKind;
+
 use hermod_sdk::{
-    ConnectorError, Dataset, FindingSeverity, Operation, PreflightFinding, ReadLimit, SourceBatch,
-    TablePhase, TableReport, Text,
+    ConnectorError, Dataset, FindingSeverity, Operation, PreflightFinding, SourceBatch, TablePhase,
+    TableReport, Text,
 };
-use tracing::subscriber::{NoSubscriber, with_default};
 
-use super::{
-    FileCheckpoints, LocalFilesConfig, ReadMode,
-    reader::{BlockingFileReader, PollOutcome},
-};
-use crate::inference::{InferenceOptions, InferredTable, TableProfile};
+use super::{LocalFilesConfig, ReadMode, profile_scan::ProfileScan};
+use crate::inference::InferredTable;
 
-/// The first pass can be canceled between two reads of this size.
-pub(super) const SCAN_LIMIT: ReadLimit = ReadLimit {
-    messages: 4096,
-    bytes: 4 << 20,
-};
+/// A sink commits wherever blocks and rows alternate. In a read with more messages than this, only a
+/// large block stays one.
+const FRAGMENTS_MAX: usize = 3;
+const FRAGMENT_ROWS_MIN: usize = 2048;
 
 /// Turns the source's messages into rows.
 pub(super) struct TypedRows {
     scan: BlockingState<ProfileScan, Result<Option<InferredTable>, ConnectorError>>,
     table: Option<InferredTable>,
     pub(super) report: TableReport,
+    /// Whether the engine takes blocks.
+    pub(super) allows_blocks: bool,
+    /// Whether the rows need neither a key nor the checks for a file that is still being written.
+    fits_blocks: bool,
 }
 
 impl TypedRows {
     pub(super) fn new(config: &LocalFilesConfig) -> Self {
-        let mut config = config.clone();
-        config.mode = ReadMode::Once;
         Self {
-            report: TableReport::new(table_name(&config), TablePhase::Pending),
-            scan: BlockingState::new(ProfileScan {
-                reader: BlockingFileReader::new(config.clone(), None, 0),
-                profile: TableProfile::new(config.null_values.clone(), config.column_types.clone()),
-                config,
-            }),
+            report: TableReport::new(table_name(config), TablePhase::Pending),
+            scan: BlockingState::new(ProfileScan::new(config.clone())),
             table: None,
+            allows_blocks: false,
+            fits_blocks: config.mode == ReadMode::Once && config.key_field.is_none(),
         }
+    }
+
+    pub(super) fn makes_blocks(&self) -> bool {
+        self.allows_blocks && self.fits_blocks
     }
 
     /// Reads the files to their end, and describes their table.
@@ -74,12 +73,21 @@ impl TypedRows {
             &*self.table.insert(table)
         };
 
-        for message in &mut batch.messages {
+        let is_fragmented = batch.messages.len() > FRAGMENTS_MAX;
+        for mut message in std::mem::take(&mut batch.messages) {
             message.table = self.report.name.clone();
             message.operation = Operation::Snapshot;
-            table.convert(message);
+            self.report.rows_copied += message.row_count() as u64;
+            if message.block().is_some() {
+                let is_fragment = is_fragmented && message.row_count() < FRAGMENT_ROWS_MIN;
+                batch
+                    .messages
+                    .extend(table.convert_cells(&message, self.allows_blocks && !is_fragment)?);
+            } else {
+                table.convert(&mut message);
+                batch.messages.push(message);
+            }
         }
-        self.report.rows_copied += batch.messages.len() as u64;
         if self.report.phase == TablePhase::Pending {
             self.report.phase = TablePhase::Snapshotting;
         }
@@ -109,43 +117,4 @@ fn table_name(config: &LocalFilesConfig) -> Text {
     }
     let stem = path.file_stem().and_then(|stem| stem.to_str());
     stem.unwrap_or("records").into()
-}
-
-/// The first pass.
-struct ProfileScan {
-    config: LocalFilesConfig,
-    reader: BlockingFileReader,
-    profile: TableProfile,
-}
-
-impl ProfileScan {
-    /// Reads some records, and returns the table after the last.
-    fn advance(&mut self) -> Result<Option<InferredTable>, ConnectorError> {
-        // The second pass logs the same warnings.
-        let polled = with_default(NoSubscriber::new(), || self.reader.poll(SCAN_LIMIT, false))?;
-        let PollOutcome::Batch(batch) = polled else {
-            let options = InferenceOptions {
-                decimal_comma: self.config.decimal_comma,
-                date_order: self.config.date_order,
-                text_columns: self.config.text_columns.clone(),
-                float_decimals: self.config.float_decimals,
-            };
-            return self.profile.finish(&options).map(Some);
-        };
-
-        if self.profile.delimiter.is_none() {
-            let checkpoints = batch.position.decode::<FileCheckpoints>()?;
-            let format = checkpoints.files.first().map(|file| file.format);
-            let format = format
-                .unwrap_or_default()
-                .with_overrides(&self.config.format_settings());
-            if let TextRecordKind::Row(dialect) = TextRecordKind::of(self.config.format, &format) {
-                self.profile.delimiter = Some(dialect.separator);
-            }
-        }
-        for message in &batch.messages {
-            self.profile.add(message)?;
-        }
-        Ok(None)
-    }
 }

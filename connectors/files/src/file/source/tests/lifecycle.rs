@@ -346,7 +346,11 @@ fn once_mode_fails_without_file_but_not_without_new_data() {
         FileReaderFixture::new(|config| config.mode = ReadMode::Once),
         read_pattern_once("*.log"),
     ] {
-        let error = fixture.reader.poll(LIMIT, true).err().unwrap();
+        let error = fixture
+            .reader
+            .poll(LIMIT, PollUnit::PositionedRecords)
+            .err()
+            .unwrap();
         assert_eq!(
             error.kind().policy(),
             hermod_sdk::ErrorPolicy::Stop,
@@ -357,13 +361,13 @@ fn once_mode_fails_without_file_but_not_without_new_data() {
         assert_eq!(fixture.texts(), ["1"]);
         fixture.restart();
         assert!(matches!(
-            fixture.reader.poll(LIMIT, true),
+            fixture.reader.poll(LIMIT, PollUnit::PositionedRecords),
             Ok(PollOutcome::End)
         ));
         fs::remove_file(fixture.path("app.log")).unwrap();
         fixture.restart();
         assert!(matches!(
-            fixture.reader.poll(LIMIT, true),
+            fixture.reader.poll(LIMIT, PollUnit::PositionedRecords),
             Ok(PollOutcome::End)
         ));
     }
@@ -441,7 +445,7 @@ fn rejected_file_does_not_block_others() {
     fixture.config.format = RecordFormat::Csv;
     fixture.restart();
     fixture.append("3.csv", "%PDF-1.7\n");
-    let Err(error) = fixture.reader.poll(LIMIT, true) else {
+    let Err(error) = fixture.reader.poll(LIMIT, PollUnit::PositionedRecords) else {
         panic!("the file is not tabular");
     };
     assert_eq!(error.kind(), ErrorKind::Unavailable);
@@ -459,7 +463,11 @@ fn i9_more_files_than_max_files_are_refused_until_it_is_raised() {
     }
     fixture.config.max_files = Some(2);
     fixture.restart();
-    let error = fixture.reader.poll(LIMIT, true).err().unwrap();
+    let error = fixture
+        .reader
+        .poll(LIMIT, PollUnit::PositionedRecords)
+        .err()
+        .unwrap();
     assert!(error.report().contains("`max_files` is 2"), "{error}");
 
     fixture.config.max_files = Some(3);

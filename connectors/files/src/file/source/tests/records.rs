@@ -100,7 +100,11 @@ fn oversized_record_stops_source_and_reports_offset() {
         );
         assert_eq!(fixture.texts_until_error(), ["0123456789"]);
         for _ in 0..2 {
-            let error = fixture.reader.poll(LIMIT, true).err().unwrap();
+            let error = fixture
+                .reader
+                .poll(LIMIT, PollUnit::PositionedRecords)
+                .err()
+                .unwrap();
             assert_eq!(error.kind(), ErrorKind::Corrupt);
             let message = error.to_string();
             assert!(
@@ -120,7 +124,9 @@ fn oversized_record_stops_source_and_reports_offset() {
 impl FileReaderFixture {
     fn texts_until_error(&mut self) -> Vec<String> {
         let mut texts = Vec::new();
-        while let Ok(PollOutcome::Batch(batch)) = self.reader.poll(LIMIT, true) {
+        while let Ok(PollOutcome::Batch(batch)) =
+            self.reader.poll(LIMIT, PollUnit::PositionedRecords)
+        {
             self.position = Some(batch.position.decode().unwrap());
             texts.extend(batch.messages.iter().map(text));
         }
