@@ -129,7 +129,7 @@ pub(super) async fn check_append(
 pub(super) async fn run(node: Arc<RaftNode>) {
     let maintain = async {
         loop {
-            node.log.flush_committed();
+            node.log.flush_urgent_commit();
             // On a slow disk, entries must rarely find this sync in their way (I14).
             sleep(INTERVAL + node.log.sync_times().typical() * 10).await;
         }

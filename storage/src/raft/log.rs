@@ -75,6 +75,10 @@ struct RaftLogState {
     committed: Option<RaftLogId>,
     /// Whether `committed` has not been written yet. It is written with the next entries.
     committed_pending: bool,
+    /// The index from which all entries are [routine](rollback::is_routine).
+    routine_from: Option<u64>,
+    /// Whether `committed` may have passed any other entry since it was written.
+    is_commit_urgent: bool,
     purged: Option<RaftLogId>,
     /// A trim up to this entry is pending until a snapshot at or above it is durable.
     pending_trim: Option<RaftLogId>,
@@ -335,6 +339,8 @@ impl RaftLogStorage<Group> for RaftLogStore {
         committed: Option<RaftLogId>,
     ) -> Result<(), StorageError<u64>> {
         let mut inner = self.shared.inner();
+        let first_new = next_index(inner.committed.as_ref());
+        inner.is_commit_urgent |= inner.routine_from.is_none_or(|index| first_new < index);
         inner.committed = committed;
         inner.history.commit(committed);
         inner.committed_pending = true;
@@ -434,6 +440,7 @@ impl RaftLogStorage<Group> for RaftLogStore {
 impl RaftLogState {
     /// Takes the encoded `committed` value if it has not been written yet.
     fn take_pending_committed(&mut self) -> Result<Option<Vec<u8>>, StorageError<u64>> {
+        self.is_commit_urgent = false;
         if !std::mem::take(&mut self.committed_pending) {
             return Ok(None);
         }
@@ -443,6 +450,8 @@ impl RaftLogState {
 
     fn push(&mut self, encoded: Vec<(RaftLogEntry, Vec<u8>)>) {
         for (entry, bytes) in encoded {
+            self.routine_from = rollback::is_routine(&entry)
+                .then(|| self.routine_from.unwrap_or(entry.log_id.index));
             self.last = Some(entry.log_id);
             self.history.append(entry.log_id);
             self.appended_bytes += bytes.len() as u64;

@@ -1,18 +1,49 @@
 //! What the log stores to [detect a disk that was set back](crate::rollback).
 
 use hermod_wal::{AppendTicket, Batch};
+use openraft::EntryPayload;
 use serde::Serialize;
 
 use super::{COMMITTED, RaftLogStore, VOTE, VOTE_FLOOR, encode};
 use crate::{
+    ObjectChange, ObjectKind, StoreOperation,
     raft::{
         RaftError,
-        type_config::{RaftLogId, RaftVote},
+        type_config::{RaftLogEntry, RaftLogId, RaftVote},
     },
     rollback::HistoryClaim,
 };
 
+/// Returns whether an entry only shows that nodes are alive. The next one replaces it within seconds,
+/// so nobody needs to be told if a disk that was set back has lost it.
+pub(super) fn is_routine(entry: &RaftLogEntry) -> bool {
+    let EntryPayload::Normal(proposal) = &entry.payload else {
+        return false;
+    };
+    let is_heartbeat = |change: &ObjectChange| matches!(change, ObjectChange::Put { key, .. } if key.kind == ObjectKind::Worker);
+
+    proposal
+        .commands
+        .iter()
+        .flat_map(|command| &command.operations)
+        .all(|operation| match operation {
+            StoreOperation::Renew { .. } => true,
+            // A user's change of a worker has an audit entry.
+            StoreOperation::Commit(transaction) => {
+                transaction.entries.is_empty() && transaction.changes.iter().all(is_heartbeat)
+            }
+            _ => false,
+        })
+}
+
 impl RaftLogStore {
+    /// Writes the commit position, unless it has passed only routine entries.
+    pub(crate) fn flush_urgent_commit(&self) {
+        if self.shared.inner().is_commit_urgent {
+            self.flush_committed();
+        }
+    }
+
     pub(crate) fn claim(&self, leader: Option<RaftVote>) -> HistoryClaim {
         self.shared.inner().history.claim(leader)
     }
@@ -67,6 +98,7 @@ impl RaftLogStore {
         if inner.committed_pending {
             inner.committed_pending = self.set_register(COMMITTED, &inner.committed).is_err();
         }
+        inner.is_commit_urgent &= inner.committed_pending;
     }
 
     fn set_register(&self, name: &str, value: &impl Serialize) -> Result<AppendTicket, RaftError> {
