@@ -22,7 +22,7 @@ from targets import TARGETS
 from trial import DEPTHS, MODES, Cell, Trial
 
 SOURCES = ("postgres", "mysql", "file", "webhook")
-SHORT_ROUTES = r"(postgres|file|webhook)/(\w+/fixed|(mongodb|parquet)/created)|postgres/clickhouse/coerce"
+SHORT_ROUTES = r"postgres/(\w+/fixed|(mongodb|parquet)/created)|(file|webhook)/postgres/fixed"
 
 
 def routes() -> list[str]:

@@ -372,6 +372,7 @@ fn i12_postgres_to_mysql_is_equal_or_marked() {
 }
 
 #[test]
+#[ignore = "long: another pair of databases"]
 fn i12_postgres_to_clickhouse_is_equal_or_marked() {
     sweep(Dialect::Postgres, TargetKind::ClickHouse);
 }

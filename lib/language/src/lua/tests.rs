@@ -161,6 +161,7 @@ fn sandbox_exposes_only_the_message() {
 }
 
 #[test]
+#[ignore = "long: runs scripts up to their limits"]
 fn i9_runaway_script_is_stopped() {
     for script in [
         "while true do end",

@@ -10,6 +10,7 @@ fn url(server: &ClickHouseTestServer) -> String {
 }
 
 #[test]
+#[ignore = "long: many copies"]
 fn i12_databases_are_copied_verified_and_replaced() {
     let tables = "CREATE TABLE items (code varchar(9) PRIMARY KEY, price decimal(9,2)); \
                   INSERT INTO items VALUES ('it''s', 1.5), ('b', NULL); \

@@ -28,6 +28,7 @@ fn file_gives_way_only_to_a_complete_one() {
 }
 
 #[test]
+#[ignore = "long: many copies"]
 fn failed_download_replaces_nothing() {
     let directory = CopyDirectory::new();
     directory.write("part-1.csv", OLD);

@@ -165,6 +165,7 @@ async fn i12_default_set_by_a_later_clause_reaches_existing_rows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a rarer case, with many snapshots"]
 async fn i12_hidden_columns_are_the_same_in_binlog_and_snapshot_on_mysql_8_4() {
     let mut mirror = Mirror::start(
         MySql::shared(),

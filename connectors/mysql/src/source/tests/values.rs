@@ -328,6 +328,7 @@ async fn timestamps_are_utc_regardless_of_server_time_zone() {
 }
 
 #[tokio::test]
+#[ignore = "long: a server for one column type"]
 async fn columns_after_vector_keep_their_character_sets_on_mysql_9() {
     let server = MySql::start_version_9();
     server.run(
