@@ -165,7 +165,7 @@ profile: ## Prints where the CPU time of WORKLOAD goes, given as BENCHMARK or BE
 	@scripts/servers profile
 	@$(MAKE) --no-print-directory bench-$(word 1,$(PROFILED)) ONLY=$(word 2,$(PROFILED)) RUNS=1 BENCH_WRAPPER=scripts/profile
 
-bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
+bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-latency ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
 
 # The reference logs are a separate workspace, which keeps their dependencies out of the product.
 bench-wal: build-benchmarks ## WAL against the raw device and other logs; writes target/bench/wal.json
@@ -237,6 +237,10 @@ bench-distance: build-benchmarks ## HTTP sinks and lookups against a service tha
 bench-cluster: build-benchmarks ## Cluster buffer against one node and NATS, failover and catch-up; writes target/bench/cluster.json
 	@scripts/servers bench
 	HERMOD_NATS="$$(benches/brokers/nats cli)" HERMOD_NATS_SERVER="$$(benches/brokers/nats server)" $(BENCH) cluster
+
+bench-latency: build-benchmarks ## Time from a commit or a webhook to its arrival, against a subscription and Debezium; writes target/bench/latency.json
+	@scripts/servers bench
+	HERMOD_DEBEZIUM="$$(benches/debezium/build)" $(BENCH) latency
 
 bench-ui: ## Web UI against its performance budgets (MINUTES=n keeps a tab open that long); writes target/bench/ui.json
 	@scripts/servers e2e browser

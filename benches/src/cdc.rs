@@ -9,9 +9,9 @@
 //! Hermod runs with its WAL on disk and the default workflow settings. Debezium, if it has been
 //! built, runs embedded with JSON output and file-based offsets, and is timed from the first row.
 
-mod debezium;
+pub(crate) mod debezium;
 mod mariadb;
-mod postgres;
+pub(crate) mod postgres;
 mod workflow;
 
 use crate::{options::BenchOptions, report::BenchReport};

@@ -4,16 +4,18 @@
 //! Workflows deliver to an HTTP endpoint in this process, which keeps only the IDs. A workload fails
 //! unless the acknowledged messages arrive.
 
-mod api;
+pub(crate) mod api;
 mod backlog;
 mod batches;
 mod failover;
 mod haproxy;
 mod idle;
+mod jetstream;
 mod keys;
 mod load;
 mod nats;
 mod receiver;
+mod senders;
 mod steady;
 mod usage;
 mod webhooks;
@@ -44,8 +46,8 @@ const ONE_NODE: &str = "one-node";
 /// The longest pause that a failover may cause, in milliseconds.
 const FAILOVER_LIMIT_MS: f64 = 3000.0;
 
-const WORKLOADS: [&str; 8] = [
-    "webhooks", "batches", "idle", "catch-up", "backlog", "keys", "steady", "failover",
+const WORKLOADS: [&str; 9] = [
+    "webhooks", "senders", "batches", "idle", "catch-up", "backlog", "keys", "steady", "failover",
 ];
 
 /// Runs the selected workloads.
@@ -71,6 +73,7 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
         let started = Instant::now();
         let outcome = match workload {
             "webhooks" => runtime.block_on(webhooks::run(&mut bench)),
+            "senders" => runtime.block_on(senders::run(&mut bench)),
             "batches" => runtime.block_on(batches::run(&mut bench)),
             "idle" => runtime.block_on(idle::run(&mut bench)),
             "catch-up" | "backlog" => runtime.block_on(backlog::run(&mut bench)),

@@ -1,6 +1,6 @@
 //! Benchmarks with machine-readable results.
 //!
-//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|replication|script|verify|metadata|history|search|clickhouse|mongodb|brokers|distance|cluster|all`
+//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|replication|script|verify|metadata|history|search|clickhouse|mongodb|brokers|distance|cluster|latency|all`
 //! measures Hermod against a reference, interleaving both in the same run. It prints a table and
 //! writes `target/bench/NAME.json`. On a shared machine only the ratio is meaningful.
 //!
@@ -25,6 +25,7 @@ mod group_commit;
 mod history;
 mod http_client;
 mod ingest;
+mod latency;
 mod metadata;
 mod mongodb;
 mod options;
@@ -58,7 +59,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 type BenchFn = fn(&BenchOptions, &mut BenchReport) -> anyhow::Result<()>;
 
 /// All benchmarks, in the order in which `all` runs them.
-const BENCHES: [(&str, BenchFn); 18] = [
+const BENCHES: [(&str, BenchFn); 19] = [
     ("wal", wal::run),
     ("engine", engine::run),
     ("nodes", steps::run),
@@ -77,6 +78,7 @@ const BENCHES: [(&str, BenchFn); 18] = [
     ("brokers", brokers::run),
     ("distance", distance::run),
     ("cluster", cluster::run),
+    ("latency", latency::run),
 ];
 
 fn main() -> ExitCode {

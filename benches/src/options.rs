@@ -45,7 +45,7 @@ impl BenchOptions {
     /// Returns the options for one benchmark. Broker tools and clusters start slowly, so those
     /// benchmarks get only three repetitions, unless `RUNS` sets another number.
     pub(crate) fn for_bench(&self, bench: &str) -> Self {
-        let default_runs = if matches!(bench, "brokers" | "cluster") {
+        let default_runs = if matches!(bench, "brokers" | "cluster" | "latency") {
             3
         } else {
             self.runs

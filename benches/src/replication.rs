@@ -12,7 +12,7 @@
 //!
 //! Both write to the same target server, in the databases `theirs` and `ours`.
 
-mod copy;
+pub(crate) mod copy;
 mod copy_command;
 mod mysql;
 mod polling;

@@ -26,8 +26,9 @@ function done(summary, latency, requests)
 end
 "#;
 
-/// Runs `wrk` with one thread and 64 connections.
+/// Runs `wrk` with one thread.
 pub(crate) struct Wrk {
+    pub(crate) connections: usize,
     dir: TempDir,
 }
 
@@ -44,7 +45,10 @@ pub(crate) struct WrkResult {
 impl Wrk {
     pub(crate) fn new(dir: TempDir) -> anyhow::Result<Self> {
         fs::write(dir.path().join("load.lua"), SCRIPT)?;
-        Ok(Self { dir })
+        Ok(Self {
+            connections: 64,
+            dir,
+        })
     }
 
     /// Sends messages with the IDs `PREFIX-1`, `PREFIX-2` and so on to a local port.
@@ -56,7 +60,12 @@ impl Wrk {
         prefix: &str,
     ) -> anyhow::Result<WrkResult> {
         let output = Command::new("wrk")
-            .args(["-t1", "-c64", &format!("-d{seconds}s"), "-s"])
+            .args([
+                "-t1",
+                &format!("-c{}", self.connections),
+                &format!("-d{seconds}s"),
+                "-s",
+            ])
             .arg(self.dir.path().join("load.lua"))
             .arg(format!("http://127.0.0.1:{port}/"))
             .args(["--", method, path, prefix])

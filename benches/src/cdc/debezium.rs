@@ -9,6 +9,8 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 
+use crate::server::BenchServer;
+
 /// Environment variable with the classpath, set by the Makefile.
 const CLASSPATH_VARIABLE: &str = "HERMOD_DEBEZIUM";
 
@@ -17,16 +19,50 @@ const CLASSPATH_VARIABLE: &str = "HERMOD_DEBEZIUM";
 const SAMPLE_DIVISOR: u64 = 5;
 
 /// A local build of the Debezium runner.
-pub(super) struct DebeziumRunner {
+pub(crate) struct DebeziumRunner {
     classpath: String,
 }
 
 impl DebeziumRunner {
-    pub(super) fn find() -> Option<Self> {
+    pub(crate) fn find() -> Option<Self> {
         let classpath = std::env::var(CLASSPATH_VARIABLE)
             .ok()
             .filter(|path| !path.is_empty())?;
         Some(Self { classpath })
+    }
+
+    /// Runs a connector in Kafka Connect, which writes its changes to the topics `bench.*`.
+    pub(crate) fn connect(
+        &self,
+        dir: &Path,
+        broker: &str,
+        settings: &[(&str, String)],
+    ) -> anyhow::Result<BenchServer> {
+        let port = hermod_testkit::free_port();
+        let converter = "org.apache.kafka.connect.json.JsonConverter";
+        let worker = format!(
+            "bootstrap.servers={broker}\nlisteners=http://127.0.0.1:{port}\n\
+             key.converter={converter}\nvalue.converter={converter}\n\
+             key.converter.schemas.enable=false\nvalue.converter.schemas.enable=false\n\
+             offset.storage.file.filename=offsets\nplugin.discovery=service_load\n"
+        );
+        fs::write(dir.join("worker.properties"), worker)?;
+
+        let mut connector = "name=bench\ntopic.prefix=bench\n".to_owned();
+        for (name, value) in settings {
+            connector.push_str(&format!("{name}={value}\n"));
+        }
+        fs::write(dir.join("connector.properties"), connector)?;
+
+        let mut command = Command::new("java");
+        command
+            .args([
+                "-cp",
+                &self.classpath,
+                "org.apache.kafka.connect.cli.ConnectStandalone",
+            ])
+            .args(["worker.properties", "connector.properties"]);
+        BenchServer::start("debezium", command, dir, port)
     }
 
     /// Captures a fraction of `rows` changes and returns the changes per second.

@@ -35,7 +35,7 @@ fn insert(server: &PostgresTestServer, rows: u64) {
     ));
 }
 
-fn debezium_settings(server: &PostgresTestServer) -> Vec<(&'static str, String)> {
+pub(crate) fn debezium_settings(server: &PostgresTestServer) -> Vec<(&'static str, String)> {
     vec![
         (
             "connector.class",

@@ -14,7 +14,7 @@ pub(super) fn bundle(id: &str, buffer: &str, receiver: &Receiver) -> Value {
 }
 
 /// Returns a bundle like [`bundle`], with a sink of the given type and configuration.
-pub(super) fn bundle_with_sink(id: &str, buffer: &str, (kind, config): (&str, &Value)) -> Value {
+pub(crate) fn bundle_with_sink(id: &str, buffer: &str, (kind, config): (&str, &Value)) -> Value {
     json!({
         "workflow": {
             "id": id, "name": id, "acknowledge": "durable", "buffer": {"type": buffer},
@@ -35,12 +35,12 @@ pub(super) fn accept_batches(bundle: &mut Value) {
 }
 
 /// Returns the path of a workflow's webhook.
-pub(super) fn webhook_path(workflow: &str) -> String {
+pub(crate) fn webhook_path(workflow: &str) -> String {
     format!("/api/webhooks/{workflow}")
 }
 
 /// Imports and starts a workflow, without waiting for it to run.
-pub(super) async fn create(deployment: &Deployment, bundle: &Value) -> anyhow::Result<()> {
+pub(crate) async fn create(deployment: &Deployment, bundle: &Value) -> anyhow::Result<()> {
     let id = bundle["workflow"]["id"]
         .as_str()
         .context("the workflow has no ID")?;
@@ -108,7 +108,7 @@ pub(super) async fn check_replicated(deployment: &Deployment, node: usize) -> an
 
 /// Waits until a workflow runs, with all replicas in sync if it uses the cluster buffer. Returns the
 /// index of its owner.
-pub(super) async fn wait_for_owner(
+pub(crate) async fn wait_for_owner(
     deployment: &Deployment,
     workflow: &str,
 ) -> anyhow::Result<usize> {

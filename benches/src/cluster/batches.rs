@@ -1,27 +1,23 @@
 //! Batches of 1 KiB messages into the cluster buffer, against JetStream with three replicas that
 //! sync every write.
 
-use std::{process::Command, time::Duration};
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::sleep;
 
 use super::{
     CLUSTER, ClusterBench, NODES, api,
+    jetstream::{JETSTREAM, JetStream, Publishers},
     load::LoadPlan,
-    nats::NatsCluster,
     receiver::{GENERATED_SERIES, Receiver},
 };
 use crate::{
     case::BenchCase,
     deployment::{Deployment, wait_for},
     records::RECORD_BYTES,
-    report::print_line,
-    tool,
 };
-
-const JETSTREAM: &str = "jetstream";
 
 /// The subject that gets a batch over the network, and stores it as one record.
 const WEBHOOK: &str = "cluster-webhook";
@@ -36,12 +32,13 @@ const BATCH: u64 = 1000;
 const CLIENTS: u64 = 8;
 
 pub(super) async fn run(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
-    let (Some(cli), Some(server)) = (tool::find("HERMOD_NATS"), tool::find("HERMOD_NATS_SERVER"))
-    else {
-        return print_line("`HERMOD_NATS` or `HERMOD_NATS_SERVER` is not set; skipping `batches`");
+    let Some(jetstream) = JetStream::start(bench.report.fresh_dir()?)? else {
+        return Ok(());
     };
-    let servers = NatsCluster::start(&server, bench.report.fresh_dir()?, "sync_interval: always")?;
-    let jetstream = JetStream { cli, servers };
+    let publishers = Publishers {
+        clients: CLIENTS,
+        batch: Some(BATCH),
+    };
     let (receiver, cluster) = (Receiver::start().await?, bench.deploy(NODES).await?);
     let mut bundle = api::bundle(CLUSTER, "cluster", &receiver);
     api::accept_batches(&mut bundle);
@@ -53,7 +50,12 @@ pub(super) async fn run(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
     let mut case = BenchCase::new("batches", "messages/s", JETSTREAM);
     for run in 0..bench.options.runs {
         let stream = format!("run-{run}");
-        case.sample(JETSTREAM, jetstream.measure(&stream, bench.window()).await?);
+        case.sample(
+            JETSTREAM,
+            jetstream
+                .measure(&stream, publishers, bench.window())
+                .await?,
+        );
 
         let owner = &cluster.nodes[api::wait_for_owner(&cluster, CLUSTER).await?];
         // The reference has no consumer.
@@ -114,63 +116,4 @@ async fn progress(cluster: &Deployment, after_ms: u64) -> anyhow::Result<(u64, u
         next.zip(at_ms).with_context(|| status.to_string())
     })
     .await
-}
-
-/// The reference servers and the path of the NATS CLI.
-struct JetStream {
-    cli: String,
-    servers: NatsCluster,
-}
-
-impl JetStream {
-    fn run(&self, url: &str, arguments: &str) -> anyhow::Result<String> {
-        let mut command = Command::new(&self.cli);
-        // Keeps the CLI from reading and writing the user's settings.
-        let home = self.servers.dir.path();
-        command.env("HOME", home).env("XDG_CONFIG_HOME", home);
-        tool::run(command.args(["--server", url]).args(arguments.split(' ')))
-    }
-
-    /// Publishes to the leader of a new stream for about `window`, and returns the rate.
-    async fn measure(&self, stream: &str, window: Duration) -> anyhow::Result<f64> {
-        let urls = self.servers.urls();
-        let info = || -> anyhow::Result<Value> {
-            Ok(serde_json::from_str(
-                &self.run(&urls[0], &format!("stream info {stream} --json"))?,
-            )?)
-        };
-        let leader = wait_for("a JetStream stream", async || {
-            let settings = format!("--storage=file --replicas={NODES} --defaults");
-            self.run(
-                &urls[0],
-                &format!("stream add {stream} --subjects={stream} {settings}"),
-            )?;
-            let info = info()?;
-            let leader = (1..)
-                .zip(&urls)
-                .find(|(number, _)| info["cluster"]["leader"] == format!("n{number}"));
-            Ok(leader.context("the stream has no leader")?.1)
-        })
-        .await?;
-        let publish = |count: u64| {
-            let load =
-                format!("--clients={CLIENTS} --batch={BATCH} --msgs={count} --size={RECORD_BYTES}");
-            let arguments = format!(
-                "bench js pub async {stream} --stream={stream} {load} --no-progress --timeout=60s"
-            );
-            tool::parse_rate(&self.run(leader, &arguments)?, "stats: ", " msgs/sec")
-        };
-        // The tool sends a fixed number of messages, so the warm-up also determines that number.
-        let in_flight = CLIENTS * BATCH;
-        let estimate = publish(2 * in_flight)? * window.as_secs_f64();
-        let count = (estimate as u64).max(1).next_multiple_of(in_flight);
-        let rate = publish(count)?;
-        let (sent, stored) = (count + 2 * in_flight, info()?["state"]["messages"].take());
-        ensure!(
-            stored == sent,
-            "JetStream stored {stored} of {sent} messages"
-        );
-        self.run(leader, &format!("stream rm {stream} --force"))?;
-        Ok(rate)
-    }
 }

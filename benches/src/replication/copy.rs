@@ -22,14 +22,14 @@ pub(super) struct SnapshotResult {
 }
 
 /// A `hermod run` process, killed on drop.
-pub(super) struct RunningHermod {
+pub(crate) struct RunningHermod {
     child: Child,
     started: Instant,
 }
 
 impl RunningHermod {
     /// Starts a workflow, given the type and configuration of its source and sink.
-    pub(super) fn start(
+    pub(crate) fn start(
         binary: &Path,
         dir: &Path,
         source: (&str, &Value),
