@@ -4,6 +4,7 @@ mod blocks;
 mod columns;
 mod privileges;
 mod round_trips;
+mod small_batches;
 mod yugabyte;
 
 use std::sync::Arc;

@@ -186,6 +186,7 @@ impl From<PostgresSinkConfig> for PostgresOptions {
             application_name: config.application_name,
             timeout_ms: config.timeout_ms,
             connect_timeout_ms: config.connect_timeout_ms,
+            jobs: None,
         }
     }
 }

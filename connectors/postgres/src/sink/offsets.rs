@@ -56,12 +56,18 @@ impl PgOffsetStatements {
         client: &Client,
         owner: (&str, &str),
         batch: &Batch,
+        reuses_plans: bool,
     ) -> Result<LockedSqlOffset, ConnectorError> {
+        let begin = if reuses_plans {
+            "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL plan_cache_mode = auto"
+        } else {
+            "BEGIN ISOLATION LEVEL READ COMMITTED"
+        };
         let stream = &*batch.token.stream;
         let key: [&(dyn ToSql + Sync); 3] = [&owner.0, &owner.1, &stream];
         let (started, row) = tokio::join!(
             biased;
-            client.batch_execute("BEGIN ISOLATION LEVEL READ COMMITTED"),
+            client.batch_execute(begin),
             client.query_opt(&self.lock, &key),
         );
         started.map_err(connector_error)?;

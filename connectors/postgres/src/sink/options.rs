@@ -234,6 +234,12 @@ pub struct PostgresOptions {
     #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     #[schemars(extend("x-role" = ["shared", "operational"]))]
     pub connect_timeout_ms: u64,
+    /// The number of connections that work on the tables of a `hermod copy`. One loads rows, while
+    /// the others build the indexes of earlier tables. Defaults to 4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 64), extend("x-advanced" = true))]
+    #[schemars(extend("x-role" = ["operational"]))]
+    pub jobs: Option<u32>,
 }
 
 /// Maps each source table to a target table of the same name.
@@ -288,6 +294,7 @@ impl PostgresOptions {
             application_name: default_application_name(),
             timeout_ms: default_timeout_ms(),
             connect_timeout_ms: default_connect_timeout_ms(),
+            jobs: None,
         }
     }
 

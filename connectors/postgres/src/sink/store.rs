@@ -10,15 +10,17 @@ pub(crate) mod describe;
 mod encoding;
 mod foreign_keys;
 mod keyless;
+mod late_key;
 mod open_copy;
 mod references;
 pub(super) mod replica;
 mod sequence;
 mod statement;
+mod statement_cache;
 mod steps;
 mod wal_writer;
 
-use std::{collections::HashMap, slice, sync::Arc, time::Duration};
+use std::{slice, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_connectors_kit::offset::LockedSqlOffset;
@@ -40,7 +42,7 @@ use hermod_sdk::{
     SinkContext, Text, internal::BrokenForeignKey,
 };
 use tokio::{task::JoinSet, time::timeout};
-use tokio_postgres::{Statement, types::Type};
+use tokio_postgres::types::Type;
 
 use super::{
     PostgresOptions,
@@ -54,14 +56,19 @@ use crate::{
     name::{check_length, quoted},
 };
 use ddl::{run_ddl, until_answer_is_lost};
+use describe::DefinitionQueries;
 use foreign_keys::CheckedForeignKeys;
 use open_copy::OpenCopy;
+use statement_cache::StatementCache;
 use wal_writer::WalWriterWaker;
 
 pub(crate) use backend::PgSinkBackend;
 
 /// Timeout for closing a connection gracefully.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Up to this many rows, planning the statements of a batch would take longer than running them.
+const SMALL_BATCH_ROWS: usize = 128;
 
 /// A connection with its prepared statements.
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -73,19 +80,23 @@ pub(crate) struct PgStoreConnection {
     timeout: Duration,
     offset_table: String,
     offset_statements: PgOffsetStatements,
-    /// Queries the hashes of tables' definitions.
-    definitions: Statement,
-    /// The prepared COPY statements, by their text.
-    statements: HashMap<String, Statement>,
+    definitions: DefinitionQueries,
+    statements: StatementCache,
+    /// Whether the session outlasts a transaction, and whether the current one uses its cached plans.
+    can_reuse_plans: bool,
+    reuses_plans: bool,
     /// The types that were chosen since tables were last described, each for a column without its name.
     new_column_types: Vec<(Column, String)>,
     open_copy: Option<OpenCopy>,
-    wal_writer: WalWriterWaker,
+    /// The name and definition of the key that the transaction has suspended.
+    dropped_key: Option<String>,
+    wal_writer: Option<WalWriterWaker>,
     configured: Option<Arc<ConfiguredTable>>,
     configured_options: Option<PostgresOptions>,
     driver: JoinSet<()>,
     /// Whether the sink acts as a replica, and its user is allowed to.
     sets_role: bool,
+    may_have_kept_role: bool,
     checked_keys: CheckedForeignKeys,
     warns_of_triggers: bool,
     is_yugabyte: bool,
@@ -93,6 +104,17 @@ pub(crate) struct PgStoreConnection {
 }
 
 impl PgStoreConnection {
+    /// Lets the target's event triggers see the DDL that follows.
+    async fn reset_role(&self) -> Result<(), ConnectorError> {
+        if !self.may_have_kept_role {
+            return Ok(());
+        }
+        self.client
+            .batch_execute("RESET session_replication_role")
+            .await
+            .map_err(connector_error)
+    }
+
     /// Terminates a former owner's session that keeps the sink's offset rows locked for too long.
     async fn evict(&self, cx: &SinkContext, scope: EvictionScope) -> Result<(), ConnectorError> {
         if self.is_yugabyte {
@@ -100,6 +122,14 @@ impl PgStoreConnection {
         }
         evict(&self.client, &self.offset_table, cx, scope, self.timeout).await
     }
+}
+
+fn is_small(batch: &Batch) -> bool {
+    batch.records.len() <= SMALL_BATCH_ROWS
+        && batch
+            .records
+            .iter()
+            .all(|record| record.message.block().is_none())
 }
 
 #[async_trait]
@@ -113,6 +143,7 @@ impl SqlSinkConnection for PgStoreConnection {
     }
 
     async fn reload_configured_table(&mut self) -> Result<(), ConnectorError> {
+        self.statements.clear();
         if let Some(options) = &self.configured_options {
             self.configured = Some(Arc::new(configured::ensure(&self.client, options).await?));
         }
@@ -123,7 +154,9 @@ impl SqlSinkConnection for PgStoreConnection {
         &mut self,
         tables: &[&SqlTargetTable],
     ) -> Result<Vec<u64>, SqlTransactionError> {
-        let query = describe::definition_hashes(&self.client, &self.definitions, tables);
+        let query = self
+            .definitions
+            .hashes(&self.client, tables, self.reuses_plans);
         let Some(copy) = self.open_copy.take() else {
             return Ok(query.await?);
         };
@@ -156,6 +189,9 @@ impl SqlSinkConnection for PgStoreConnection {
 
         // Tables are described before any is created, and a user may have added a type by now.
         self.new_column_types.clear();
+        // A prepared statement keeps the types that its parameters had.
+        self.statements.clear();
+
         let mut tables = describe::describe_all(&self.client, names, self.accepts_unlogged).await?;
         for table in tables.iter_mut().flatten() {
             table.allows_bulk_load &= !self.is_yugabyte;
@@ -272,6 +308,8 @@ impl SqlSinkConnection for PgStoreConnection {
         table: &SqlTargetTable,
         renames: &[(String, String)],
     ) -> Result<(), ConnectorError> {
+        self.reset_role().await?;
+
         let statements = rename_columns_sql(&table.sql, renames, quoted).join("; ");
         self.client
             .batch_execute(&statements)
@@ -321,6 +359,9 @@ impl SqlSinkConnection for PgStoreConnection {
         table: &SqlTableName,
         statements: &[String],
     ) -> Result<(), ConnectorError> {
+        self.reset_role().await?;
+        self.may_have_kept_role = false;
+
         let ddl = run_ddl(
             &self.client,
             table,
@@ -372,10 +413,11 @@ impl SqlSinkConnection for PgStoreConnection {
         batch: &Batch,
     ) -> Result<LockedSqlOffset, ConnectorError> {
         self.checked_keys.begin(batch);
+        self.reuses_plans = self.can_reuse_plans && is_small(batch);
 
         let owner = (&*cx.workflow, &*cx.sink);
         self.offset_statements
-            .begin(&self.client, owner, batch)
+            .begin(&self.client, owner, batch, self.reuses_plans)
             .await
     }
 
@@ -419,6 +461,14 @@ impl SqlSinkConnection for PgStoreConnection {
 
     async fn load_blocks(&mut self, load: &SqlBlockLoad<'_>) -> Result<(), SqlTransactionError> {
         self.copy_blocks(load).await
+    }
+
+    async fn suspend_key(&mut self, table: &SqlTargetTable) -> Result<bool, SqlTransactionError> {
+        self.drop_key(table).await
+    }
+
+    async fn restore_key(&mut self, table: &SqlTargetTable) -> Result<(), SqlTransactionError> {
+        self.add_key(table).await
     }
 
     async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError> {

@@ -4,6 +4,7 @@ mod batch_limit;
 mod batch_write;
 mod definition_queue;
 mod fast_path;
+mod index_builders;
 mod row_ids;
 mod setup;
 pub mod table_sink;

@@ -251,3 +251,51 @@ async fn second_session_lasts_only_while_blocks_load_and_is_dispensable() {
     }
     load().await;
 }
+
+#[tokio::test]
+async fn i12_key_of_a_new_table_is_built_after_its_rows_in_the_same_transaction() {
+    for (alteration, last_id, result, is_rebuilt) in [
+        ("", 3, Written, true),
+        ("", 1, Declined, false),
+        (
+            "CREATE TABLE child (id bigint REFERENCES t)",
+            3,
+            Written,
+            false,
+        ),
+        (
+            "ALTER TABLE t ALTER note TYPE varchar(2)",
+            3,
+            Declined,
+            false,
+        ),
+    ] {
+        let schema = create_schema();
+        let mut cx = context(1);
+        cx.sink = hermod_connectors::internal::COPY_SINK_ID.into();
+        let mut sink = open_as(&minimal_config(&schema, json!({})), cx)
+            .await
+            .unwrap();
+        sink.write_blocks(&blocks(PostgresText, 1, &[&[1]]), &mut empty())
+            .await
+            .unwrap();
+        select(&format!("SET search_path = {schema}; {alteration}"));
+        let key = format!(
+            "SELECT indexrelid FROM pg_index WHERE indisprimary AND indexrelid = '{schema}.t_pkey'::regclass"
+        );
+        let earlier_key = select(&key);
+
+        let mut more = [blocks(PostgresText, 3, &[&[last_id]])].into_iter();
+        let written = sink
+            .write_blocks(&blocks(PostgresText, 2, &[&[2]]), &mut more)
+            .await;
+        assert_eq!(written.unwrap(), result, "{alteration}");
+        assert_eq!(select(&key) != earlier_key, is_rebuilt, "{alteration}");
+        let expected = if result == Written {
+            "{1,2,3}|3"
+        } else {
+            "{1}|1"
+        };
+        assert_eq!(ids_and_offset(&schema), expected);
+    }
+}

@@ -46,9 +46,19 @@ fn wait_for_all_rows_and_a_build(target: &Database<'_>) {
             && target.sql("SELECT count(*) FROM b") == "10000"
     });
     wait_for("the first table's index", || {
-        target.sql(&format!("SELECT count(*) {WAITING_BUILDS}")) == "1"
+        target.sql(&format!("SELECT count(*) {WAITING_BUILDS}")) != "0"
     });
     assert_eq!(target.sql(INDEXES), "0");
+}
+
+fn wait_for_builds(target: &Database<'_>, count: u32) {
+    wait_for("the builds", || {
+        target
+            .sql(&format!("SELECT count(*) {WAITING_BUILDS}"))
+            .parse::<u32>()
+            .unwrap()
+            >= count
+    });
 }
 
 fn assert_complete(target: &Database<'_>) {
@@ -61,13 +71,13 @@ fn assert_complete(target: &Database<'_>) {
 }
 
 #[test]
-#[ignore = "long: a rarer case, with many copies"]
 fn next_table_loads_while_an_index_is_built_and_the_copy_waits_for_it() {
     let (source, target) = gated_sides();
     let directory = CopyDirectory::new();
 
     let copy = directory.start(&format!("{} {}", source.url(), target.url()));
     wait_for_all_rows_and_a_build(&target);
+    wait_for_builds(&target, 2);
     target.sql("INSERT INTO gate DEFAULT VALUES");
 
     copy.end(0, "20,000 delivered");
@@ -83,6 +93,7 @@ fn index_whose_build_was_killed_is_built_when_the_copy_resumes() {
 
     let copy = directory.start(&sides);
     wait_for_all_rows_and_a_build(&target);
+    wait_for_builds(&target, 2);
     drop(copy);
     target.sql(&format!(
         "SELECT pg_terminate_backend(pid) {WAITING_BUILDS}"
@@ -102,6 +113,7 @@ fn interrupted_build_is_no_success_and_is_not_duplicated() {
 
     let mut copy = directory.start(&sides);
     wait_for_all_rows_and_a_build(&target);
+    wait_for_builds(&target, 2);
     wait_for("the copy to stop", || {
         copy.signal(Signal::INT);
         copy.exit_status()
@@ -110,10 +122,7 @@ fn interrupted_build_is_no_success_and_is_not_duplicated() {
 
     // The server continues the build, and the one that replaces it has to wait.
     let copy = directory.start(&sides);
-    wait_for("two builds", || {
-        let waiting = target.sql(&format!("SELECT count(*) {WAITING_BUILDS}"));
-        waiting.parse::<u32>().unwrap() >= 2
-    });
+    wait_for_builds(&target, 3);
     target.sql("INSERT INTO gate DEFAULT VALUES");
 
     copy.end(0, "equal");
@@ -149,6 +158,7 @@ fn build_that_loses_its_connection_is_repeated_in_the_same_run() {
 
     let copy = directory.start(&format!("{} {}", source.url(), target.url()));
     wait_for_all_rows_and_a_build(&target);
+    wait_for_builds(&target, 2);
     target.sql(&format!(
         "SELECT pg_terminate_backend(pid) {WAITING_BUILDS}"
     ));
@@ -181,4 +191,31 @@ async fn i14_build_whose_answer_is_lost_does_not_stall_the_copy() {
     copy.end(0, "10,000 delivered");
     assert_eq!(target.sql(INDEXES), "1");
     target.sql("INSERT INTO a DEFAULT VALUES");
+}
+
+#[test]
+fn i9_indexes_are_built_with_the_connections_that_the_user_and_the_server_allow() {
+    let source = PostgresTestServer::shared().database();
+    add_tables(&source);
+    for (role, option) in [
+        ("one_job", "--to-option jobs=1"),
+        ("few_connections", "--to-option jobs=8"),
+    ] {
+        let target = PostgresTestServer::shared().database();
+        target.sql(&format!(
+            "CREATE ROLE {role} LOGIN CONNECTION LIMIT 3; GRANT ALL ON SCHEMA public TO {role}"
+        ));
+        let url = target.url().replace("postgres@", &format!("{role}@"));
+
+        CopyDirectory::new().copy(
+            &format!("{} {url} {option}", source.url()),
+            0,
+            "20,000 delivered",
+        );
+        assert_complete(&target);
+        assert_eq!(
+            target.sql("SELECT tableowner FROM pg_tables WHERE tablename = 'a'"),
+            role
+        );
+    }
 }

@@ -44,6 +44,7 @@ impl ClusterCompatibility {
         document: &Value,
     ) -> Vec<DocumentDiagnostic> {
         let mut problems = self.check_key(SIZE_SETTINGS, document, "/config/max_files");
+        problems.extend(self.check_key(SIZE_SETTINGS, document, "/config/jobs"));
         let member = self.member_below(STEPS);
         if let Some(member) = member.filter(|_| direction == ConnectorDirection::Sink) {
             let used = NEW_SINK_KEYS.iter();

@@ -1,6 +1,6 @@
 //! Opens the sink's connections, and creates its offset table.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_connectors_sql::{
@@ -12,8 +12,9 @@ use tokio::{task::JoinSet, time::timeout};
 use tokio_postgres::{Client, types::Type};
 
 use super::{
-    PgStoreConnection, configured, ddl::run_ddl, describe, foreign_keys::CheckedForeignKeys,
-    replica, wal_writer::WalWriterWaker,
+    PgStoreConnection, configured, ddl::run_ddl, describe::DefinitionQueries,
+    foreign_keys::CheckedForeignKeys, replica, statement_cache::StatementCache,
+    wal_writer::WalWriterWaker,
 };
 use crate::{
     client::{PgClient, connect},
@@ -29,8 +30,11 @@ use crate::{
 /// Queries where the offset table belongs, given the configured schema, and whether it is there.
 const OFFSET_TABLE_LOCATION: &str = "\
     SELECT schema, quote_ident(current_user) AS user, to_regnamespace(quote_ident(schema)) IS NOT NULL AS has_schema, \
-    to_regclass(quote_ident(schema) || '.hermod_tokens') IS NOT NULL AS has_table \
+    to_regclass(quote_ident(schema) || '.hermod_tokens') IS NOT NULL AS has_table, \
+    current_setting('plan_cache_mode', true) IS NOT NULL AS has_plan_cache_mode \
     FROM (SELECT COALESCE($1, current_schema(), 'public') AS schema) s";
+
+const DEFAULT_JOBS: u32 = 4;
 
 /// Connection settings and the location of the offset table.
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -44,6 +48,7 @@ pub(crate) struct PgSinkBackend {
     /// that table's schema, wherever in the search path it is.
     pub(crate) configured: Option<PostgresOptions>,
     is_replica: bool,
+    jobs: u32,
     warns_of_triggers: bool,
     /// Whether the server is YugabyteDB. If so, COPY never replaces an upsert, and locks are
     /// neither taken nor inspected.
@@ -64,6 +69,7 @@ impl PgSinkBackend {
             creates_tables: options.create_table,
             is_replica: write_settings.is_replica(),
             warns_of_triggers: options.warns_of_triggers(),
+            jobs: options.jobs.unwrap_or(DEFAULT_JOBS),
             configured: None,
             is_yugabyte: false,
             accepts_unlogged: false,
@@ -101,6 +107,10 @@ impl PgSinkBackend {
 #[async_trait]
 impl SqlSinkDatabase for PgSinkBackend {
     type Store = PgStoreConnection;
+
+    fn index_connections(&self) -> usize {
+        self.jobs.saturating_sub(1) as usize
+    }
 
     async fn connect(&self) -> Result<PgStoreConnection, ConnectorError> {
         let timeout_ms = self.timeout.as_millis() as u64;
@@ -141,7 +151,7 @@ impl PgSinkBackend {
 
         let (offset_statements, definitions) = tokio::join!(
             PgOffsetStatements::prepare(&client, &offset_table),
-            describe::prepare_definition_hashes(&client),
+            DefinitionQueries::prepare(&client),
         );
         let sets_role = self.is_replica
             && replica::may_set_role(&client)
@@ -149,6 +159,11 @@ impl PgSinkBackend {
                 .map_err(connector_error)?;
         Ok(PgStoreConnection {
             sets_role,
+            can_reuse_plans: row.get::<_, bool>("has_plan_cache_mode")
+                && !client.is_pooled()
+                && !self.is_yugabyte,
+            reuses_plans: false,
+            may_have_kept_role: false,
             checked_keys: CheckedForeignKeys::default(),
             warns_of_triggers: self.warns_of_triggers,
             offset_statements: offset_statements.map_err(connector_error)?,
@@ -158,10 +173,12 @@ impl PgSinkBackend {
             user: row.get("user"),
             timeout: self.timeout,
             offset_table,
-            statements: HashMap::new(),
+            statements: StatementCache::default(),
             new_column_types: Vec::new(),
             open_copy: None,
-            wal_writer: WalWriterWaker::new(self.settings.clone(), self.timeout),
+            dropped_key: None,
+            wal_writer: (self.jobs > 1)
+                .then(|| WalWriterWaker::new(self.settings.clone(), self.timeout)),
             configured,
             configured_options: self.configured.clone(),
             driver,

@@ -54,8 +54,11 @@ impl PgStoreConnection {
 
         for block in &load.blocks {
             // A pool's sessions are scarce, and the application needs them too.
-            if is_bulk && !self.client.is_pooled() {
-                self.wal_writer.keep_awake();
+            if is_bulk
+                && !self.client.is_pooled()
+                && let Some(wal_writer) = &mut self.wal_writer
+            {
+                wal_writer.keep_awake();
             }
             copy.send(block.data.clone())
                 .await

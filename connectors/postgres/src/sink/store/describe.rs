@@ -112,27 +112,50 @@ pub(super) async fn similar_table(client: &Client, name: &SqlTableName) -> Optio
         .map(str::to_owned)
 }
 
-pub(super) async fn prepare_definition_hashes(
-    client: &Client,
-) -> Result<Statement, ConnectorError> {
-    let query = format!(
-        "SELECT {DEFINITION} FROM (SELECT to_regclass(name)::oid AS oid FROM unnest($1::text[]) name OFFSET 0) c"
-    );
-    client.prepare(&query).await.map_err(connector_error)
+/// Queries the hashes of tables' definitions.
+pub(super) struct DefinitionQueries {
+    /// The server keeps the plan of this one. Planning takes several times as long as running it.
+    of_one: Statement,
+    of_many: Statement,
 }
 
-/// Hashes the definitions of tables, with the statement from [`prepare_definition_hashes`].
-pub(super) async fn definition_hashes(
-    client: &Client,
-    statement: &Statement,
-    tables: &[&SqlTargetTable],
-) -> Result<Vec<u64>, ConnectorError> {
-    let names: Vec<_> = tables.iter().map(|table| &table.sql).collect();
-    let rows = client
-        .query(statement, &[&names])
-        .await
-        .map_err(connector_error)?;
-    Ok(rows.iter().map(definition_hash).collect())
+impl DefinitionQueries {
+    const SEPARATE_TABLES_MAX: usize = 8;
+
+    pub(super) async fn prepare(client: &Client) -> Result<Self, ConnectorError> {
+        let [of_one, of_many] = [
+            "to_regclass($1)::oid AS oid",
+            "to_regclass(name)::oid AS oid FROM unnest($1::text[]) name",
+        ]
+        .map(|tables| format!("SELECT {DEFINITION} FROM (SELECT {tables} OFFSET 0) c"));
+        let (of_one, of_many) = tokio::try_join!(client.prepare(&of_one), client.prepare(&of_many))
+            .map_err(connector_error)?;
+        Ok(Self { of_one, of_many })
+    }
+
+    pub(super) async fn hashes(
+        &self,
+        client: &Client,
+        tables: &[&SqlTargetTable],
+        reuses_plans: bool,
+    ) -> Result<Vec<u64>, ConnectorError> {
+        let names: Vec<_> = tables.iter().map(|table| &table.sql).collect();
+        let rows = if names.is_empty() || (reuses_plans && names.len() <= Self::SEPARATE_TABLES_MAX)
+        {
+            let queries: Vec<_> = names
+                .iter()
+                .map(|name| async move { client.query_one(&self.of_one, &[name]).await })
+                .collect();
+            pipeline(queries).await.into_iter().collect()
+        } else {
+            client.query(&self.of_many, &[&names]).await
+        };
+        Ok(rows
+            .map_err(connector_error)?
+            .iter()
+            .map(definition_hash)
+            .collect())
+    }
 }
 
 fn definition_hash(row: &Row) -> u64 {

@@ -55,6 +55,12 @@ pub(super) fn set_role_sql(as_replica: bool) -> &'static str {
     }
 }
 
+/// Sets the role beyond the transaction, because each change of it discards all cached plans.
+/// I11: never behind a pooler.
+///
+/// Source: `assign_session_replication_role` in PostgreSQL.
+pub(super) const KEEP_REPLICA_ROLE: &str = "SET session_replication_role = replica";
+
 /// Returns whether the user may set the role. Managed services grant that in ways that the catalog
 /// does not show, so it is tried.
 pub(super) async fn may_set_role(client: &Client) -> Result<bool, Error> {

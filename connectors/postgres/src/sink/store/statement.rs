@@ -26,6 +26,8 @@ pub(crate) struct PgBoundStatement<'a> {
     pub(crate) target: Option<(&'a SqlTargetTable, &'a [usize])>,
     /// The number of rows that the statement must affect.
     pub(crate) rows_min: u64,
+    /// Whether it scans no table, so that its plan stays good while tables grow.
+    pub(crate) has_stable_plan: bool,
 }
 
 impl PgBoundStatement<'_> {
@@ -36,6 +38,7 @@ impl PgBoundStatement<'_> {
             values: Vec::new(),
             target: None,
             rows_min: 0,
+            has_stable_plan: true,
         }
     }
 }
@@ -144,6 +147,7 @@ pub(crate) fn advance_sequences(step: &SqlWriteStep<'_>) -> Vec<PgBoundStatement
             values: values.map(PgTextParam).into(),
             target: None,
             rows_min: 0,
+            has_stable_plan: true,
         })
     };
     step.columns.iter().filter_map(advance).collect()
@@ -263,6 +267,12 @@ fn bind<'a>(step: &'a SqlWriteStep<'_>, sql: Vec<String>) -> Vec<PgBoundStatemen
         SqlStatementKind::DeleteMatching { .. } => step.rows.len() as u64,
         _ => 0,
     };
+    let has_stable_plan = sql.len() == 1
+        && matches!(
+            action(step),
+            SqlStatementKind::Insert | SqlStatementKind::Upsert
+        );
+
     sql.into_iter()
         .map(|sql| {
             let values = step
@@ -279,6 +289,7 @@ fn bind<'a>(step: &'a SqlWriteStep<'_>, sql: Vec<String>) -> Vec<PgBoundStatemen
                 values,
                 target,
                 rows_min,
+                has_stable_plan,
             }
         })
         .collect()

@@ -2,6 +2,8 @@
 //!
 //! All statements travel in one pipeline, which only a truncate or a large insert interrupts.
 
+use std::mem::take;
+
 use hermod_connectors_sql::sink::{
     error::SqlTransactionError,
     step::{SqlStatementKind, SqlWriteStep},
@@ -9,15 +11,14 @@ use hermod_connectors_sql::sink::{
     table::SqlTargetTable,
 };
 use hermod_sdk::ConnectorError;
-use tokio_postgres::{Statement, error::SqlState, types::Type};
+use tokio_postgres::{error::SqlState, types::Type};
 
 use super::{
     PgStoreConnection,
     ddl::lift_timeout_sql,
-    describe::definition_hashes,
     encoding,
     open_copy::OpenCopy,
-    replica::set_role_sql,
+    replica::{KEEP_REPLICA_ROLE, set_role_sql},
     statement::{self, PgBoundStatement, sparse::needs_defaults},
 };
 use crate::{
@@ -31,9 +32,6 @@ const COPY_CHUNK_ROWS: usize = 500;
 /// From this many rows on, COPY saves more time than its own round trips take nearby.
 const COPY_ROWS_MIN: usize = 1024;
 
-/// Maximum number of cached COPY statements.
-const STATEMENTS_MAX: usize = 2_000;
-
 impl PgStoreConnection {
     /// Runs steps, and then hashes the definitions of `tables`, if there are any.
     pub(super) async fn apply_steps(
@@ -41,18 +39,28 @@ impl PgStoreConnection {
         steps: &[SqlWriteStep<'_>],
         tables: &[&SqlTargetTable],
     ) -> Result<Vec<u64>, SqlTransactionError> {
-        let mut pending = self.apply_up_to_last_pipeline(steps).await?;
-        let hashes = async {
-            match tables {
-                [] => Ok(Vec::new()),
-                _ => definition_hashes(&self.client, &self.definitions, tables).await,
-            }
-        };
+        let pending = self.apply_up_to_last_pipeline(steps).await?;
+        let hashes = self
+            .definitions
+            .hashes(&self.client, tables, self.reuses_plans);
 
         // I12: the query follows the writes, whose locks keep the tables from changing.
-        let (written, hashes) = tokio::join!(biased; self.run(&mut pending), hashes);
+        let (written, hashes) = tokio::join!(biased; self.run(&pending), hashes);
         written?;
-        Ok(hashes?)
+        let hashes = hashes?;
+
+        if self.reuses_plans {
+            let reusable = pending
+                .iter()
+                .filter(|bound| bound.has_stable_plan)
+                .map(|bound| bound.sql.as_str())
+                .collect();
+            self.statements
+                .record_uses(&self.client, reusable)
+                .await
+                .map_err(connector_error)?;
+        }
+        Ok(hashes)
     }
 
     /// Returns the statements that remain to be sent.
@@ -67,9 +75,14 @@ impl PgStoreConnection {
         while let Some(step) = steps.first() {
             if self.sets_role && as_replica != Some(step.as_replica) {
                 as_replica = Some(step.as_replica);
-                pending.push(PgBoundStatement::plain(
-                    set_role_sql(step.as_replica).to_owned(),
-                ));
+                let keeps_role = step.as_replica && self.reuses_plans;
+                self.may_have_kept_role |= keeps_role;
+                let sql = if keeps_role {
+                    KEEP_REPLICA_ROLE
+                } else {
+                    set_role_sql(step.as_replica)
+                };
+                pending.push(PgBoundStatement::plain(sql.to_owned()));
             }
 
             // Tables that reference each other can only be truncated together.
@@ -78,14 +91,14 @@ impl PgStoreConnection {
                 .take_while(|step| matches!(step.action, SqlStatementKind::Truncate { .. }))
                 .count();
             if truncates > 0 {
-                self.run(&mut pending).await?;
+                self.run(&take(&mut pending)).await?;
                 self.truncate(&steps[..truncates]).await?;
             } else if statement::action(step) == SqlStatementKind::Insert
                 && step.rows.len() >= COPY_ROWS_MIN
                 && step.table.allows_bulk_load
                 && !needs_defaults(step)
             {
-                self.run(&mut pending).await?;
+                self.run(&take(&mut pending)).await?;
                 let copy = self.copy(step).await?;
                 copy.finish()
                     .await
@@ -127,18 +140,6 @@ impl PgStoreConnection {
         self.execute("RELEASE SAVEPOINT truncating").await
     }
 
-    async fn prepared(&mut self, sql: &str) -> Result<Statement, SqlTransactionError> {
-        if let Some(statement) = self.statements.get(sql) {
-            return Ok(statement.clone());
-        }
-        let statement = self.client.prepare(sql).await.map_err(transaction_error)?;
-        if self.statements.len() >= STATEMENTS_MAX {
-            self.statements.clear();
-        }
-        self.statements.insert(sql.to_owned(), statement.clone());
-        Ok(statement)
-    }
-
     /// Sends rows with COPY, continuing the open one if there is one. Returns the unfinished COPY.
     pub(super) async fn copy(
         &mut self,
@@ -171,7 +172,11 @@ impl PgStoreConnection {
         sql: &str,
         table: &SqlTargetTable,
     ) -> Result<OpenCopy, SqlTransactionError> {
-        let statement = self.prepared(sql).await?;
+        let statement = self
+            .statements
+            .prepare(&self.client, sql)
+            .await
+            .map_err(transaction_error)?;
         match self.client.copy_in(&statement).await {
             Ok(copy) => Ok(OpenCopy::new(copy)),
             Err(error) => Err(self.copy_start_error(error, table).into()),
@@ -195,20 +200,22 @@ impl PgStoreConnection {
     }
 
     /// Pipelines statements. If one fails, the rest fail too.
-    async fn run(
-        &self,
-        pending: &mut Vec<PgBoundStatement<'_>>,
-    ) -> Result<(), SqlTransactionError> {
+    async fn run(&self, pending: &[PgBoundStatement<'_>]) -> Result<(), SqlTransactionError> {
         let client = &self.client;
         let user = &self.user;
-        let executions = pending.drain(..).map(|bound| async move {
-            // The statement casts each parameter, so it need not be prepared to learn their types.
-            let values: Vec<_> = bound
-                .values
-                .iter()
-                .map(|value| (value as _, Type::UNKNOWN))
-                .collect();
-            let result = client.execute_typed(&bound.sql, &values).await;
+        let statements = &self.statements;
+        let executions = pending.iter().map(|bound| async move {
+            let result = if let Some(prepared) = statements.get(&bound.sql) {
+                client.execute_raw(prepared, &bound.values).await
+            } else {
+                // The statement casts each parameter, so it need not be prepared to learn their types.
+                let values: Vec<_> = bound
+                    .values
+                    .iter()
+                    .map(|value| (value as _, Type::UNKNOWN))
+                    .collect();
+                client.execute_typed(&bound.sql, &values).await
+            };
             match (result, bound.target) {
                 (Ok(count), Some((table, _))) if count < bound.rows_min => {
                     Err(SqlTransactionError::no_matching_row(&table.name))

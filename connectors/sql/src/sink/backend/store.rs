@@ -27,6 +27,11 @@ pub trait SqlSinkDatabase: Send + Sync + 'static {
 
     /// Connects, and creates the offset table if it is missing and creating it is allowed.
     async fn connect(&self) -> Result<Self::Store, ConnectorError>;
+
+    /// Returns how many further connections may build the indexes of a copy while it loads.
+    fn index_connections(&self) -> usize {
+        1
+    }
 }
 
 /// An open connection. Dropping it closes the connection and aborts any open transaction.
@@ -304,6 +309,17 @@ pub trait SqlSinkConnection: Send + 'static {
     /// Inserts blocks in the open transaction. Only more blocks of the same kind, the check of
     /// definitions or [`abort_stream`](Self::abort_stream) may follow. That check may report a rejection.
     async fn load_blocks(&mut self, _load: &SqlBlockLoad<'_>) -> Result<(), SqlTransactionError> {
+        Err(SqlTransactionError::NeedsFallback)
+    }
+
+    /// Removes the primary key of a table that the sink has just created, in the open transaction, if
+    /// that is safe and makes a load faster. Returns whether it did.
+    async fn suspend_key(&mut self, _table: &SqlTargetTable) -> Result<bool, SqlTransactionError> {
+        Ok(false)
+    }
+
+    /// Ends the load of blocks, and builds the suspended key. This replaces the check of definitions.
+    async fn restore_key(&mut self, _table: &SqlTargetTable) -> Result<(), SqlTransactionError> {
         Err(SqlTransactionError::NeedsFallback)
     }
 

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::{
     creation::NewTable,
+    definition::IndexNames,
     isolation::UnwritableTables,
     target::{TableManager, no_row_schema_error},
 };
@@ -19,7 +20,7 @@ use crate::{
     name::SqlTableName,
     sink::{
         backend::{
-            origins::{OtherWriter, TableOrigin, TableOriginSet, origin},
+            origins::{OtherWriter, TableOrigin, TableOriginSet, origin, source_hash},
             store::SqlSinkConnection,
         },
         model::config::{SqlMapping, SqlWriteSettings},
@@ -58,7 +59,7 @@ pub(crate) struct SqlTableCatalog {
     /// The sequence numbers of the current write's events whose definition is applied later.
     pub(crate) deferred_events: HashSet<u64>,
     /// The table of each index that this connection has created, by the index's schema and name.
-    pub(super) index_tables: HashMap<(Option<String>, String), SqlTableName>,
+    pub(super) index_names: IndexNames,
     pub(crate) unwritable: UnwritableTables,
     /// Incremented whenever a table changes, which invalidates its mappings.
     pub(crate) version: u64,
@@ -78,6 +79,7 @@ pub(crate) struct CreatedTable {
     pub(super) name: SqlTableName,
     /// The layout of the source's columns at that time.
     pub(super) layout_id: u64,
+    pub(super) has_had_bulk_load: bool,
 }
 
 /// The mapping for a message, `None` if it has no effect, or the reason it is rejected.
@@ -133,6 +135,13 @@ impl SqlTableCatalog {
             );
         }
         was_cached
+    }
+
+    /// Returns whether this is the first bulk load into a table that this connection has created.
+    pub(crate) fn begin_bulk_load(&mut self, source: &Message) -> bool {
+        self.created
+            .get_mut(&source_hash(source))
+            .is_some_and(|table| !std::mem::replace(&mut table.has_had_bulk_load, true))
     }
 
     /// Removes the mappings and rejections of a message's source table.

@@ -210,6 +210,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             let created = CreatedTable {
                 name: new.name.clone(),
                 layout_id: shape.layout_id(),
+                has_had_bulk_load: false,
             };
             self.catalog
                 .created

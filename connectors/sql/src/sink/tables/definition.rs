@@ -2,24 +2,48 @@
 //!
 //! None of them affects whether the rows are equal, so what cannot be copied is only logged.
 
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex, PoisonError},
+};
+
 use hermod_sdk::{
     Column, ColumnDefault, ConnectorError, IndexDefinition, Message, TableDefinition, Text,
     fingerprint,
 };
 
 use super::target::{TableManager, is_permanent, list_names, with_target_names};
-use crate::sink::{
-    backend::store::SqlSinkConnection,
-    model::{
-        alteration::TableAlteration,
-        config::{SqlDelete, SqlDialect},
-        table::SqlTargetTable,
-    },
-    schema::{
-        naming::{name_with_hash, valid_object_name},
-        table_state::{KnownTable, TableState, insert_name},
+use crate::{
+    name::SqlTableName,
+    sink::{
+        backend::store::SqlSinkConnection,
+        model::{
+            alteration::TableAlteration,
+            config::{SqlDelete, SqlDialect},
+            table::SqlTargetTable,
+        },
+        schema::{
+            naming::{name_with_hash, valid_object_name},
+            table_state::{KnownTable, TableState, insert_name},
+        },
     },
 };
+
+/// The table that has each index name of a schema. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct IndexNames(Arc<Mutex<HashMap<SqlTableName, SqlTableName>>>);
+
+impl IndexNames {
+    /// Reserves a name for a table. Returns `false` if another one has it.
+    fn reserve(&self, name: &str, known: &KnownTable) -> bool {
+        let index = SqlTableName {
+            schema: known.table.name.schema.clone(),
+            table: name.to_owned(),
+        };
+        let mut owners = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        *owners.entry(index).or_insert_with(|| known.name.clone()) == known.name
+    }
+}
 
 /// Returns whether an index has the given columns, and is unique if that is required.
 fn serves(index: &IndexDefinition, table: &SqlTargetTable, wanted: &WantedIndex) -> bool {
@@ -227,7 +251,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
 
     /// Gives each index its own name, unless that is known to be taken.
     fn name_indexes(
-        &mut self,
+        &self,
         known: &KnownTable,
         indexes: &[WantedIndex],
         existing: &[IndexDefinition],
@@ -237,14 +261,8 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             let [own, qualified] = self.index_names(known, index);
             // The name is recorded in advance, and must not make a user's index look like a copy.
             let is_in_table = existing.iter().any(|it| it.name.eq_ignore_ascii_case(&own));
-            let in_schema = (known.table.name.schema.clone(), own.clone());
             let is_in_schema = self.settings.dialect == SqlDialect::Postgres
-                && self
-                    .catalog
-                    .index_tables
-                    .entry(in_schema)
-                    .or_insert_with(|| known.name.clone())
-                    != &known.name;
+                && !self.catalog.index_names.reserve(&own, known);
 
             let name = if is_in_table || is_in_schema {
                 qualified

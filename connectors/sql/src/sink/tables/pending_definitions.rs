@@ -105,6 +105,13 @@ impl<'a> DefinitionApplier<'a> {
         }
     }
 
+    /// Returns an applier for another connection, which avoids the index names that this one takes.
+    pub(crate) fn sibling(&self) -> Self {
+        let mut sibling = Self::new(self.settings, self.cx);
+        sibling.catalog.index_names = self.catalog.index_names.clone();
+        sibling
+    }
+
     pub(crate) async fn apply(
         &mut self,
         store: &mut impl SqlSinkConnection,

@@ -1,14 +1,17 @@
-//! Builds the indexes of `hermod copy`'s new tables on a second connection, while the next table loads.
+//! Builds the indexes of `hermod copy`'s new tables on further connections, while the next table loads.
 //!
 //! A flush waits for them. A workflow is never flushed while it runs, and its users take a delivered
 //! event for a finished index, so its sink builds them at once.
 
-use std::{collections::HashSet, sync::Arc, time::Duration};
+use std::{collections::HashSet, sync::Arc};
 
 use hermod_sdk::{ConnectorError, Message, SinkContext};
 use tokio::{sync::mpsc, task::JoinSet, time::timeout};
 
-use super::setup::{SqlSinkSetup, timed_out};
+use super::{
+    index_builders::{apply_within, work},
+    setup::{SqlSinkSetup, timed_out},
+};
 use crate::sink::{
     backend::{
         origins::source_hash,
@@ -16,16 +19,12 @@ use crate::sink::{
     },
     tables::{
         catalog::SqlTableCatalog,
-        deadline::WriteDeadline,
         pending_definitions::{self, DefinitionApplier, PendingDefinition},
     },
 };
 
 /// I9: number of stored definitions from which the next write waits for all of them.
 const STORED_MAX: usize = 256;
-
-/// The second connection is closed after this long without work.
-const IDLE_MAX: Duration = Duration::from_secs(5);
 
 /// The definitions that are stored in the target, whether or not they have been applied since.
 #[derive(Default)]
@@ -159,7 +158,7 @@ impl DefinitionQueue {
         definitions: Vec<PendingDefinition>,
         setup: &Arc<SqlSinkSetup<D>>,
     ) {
-        if definitions.is_empty() {
+        if definitions.is_empty() || setup.database.index_connections() == 0 {
             return;
         }
 
@@ -194,37 +193,4 @@ fn forget_tables(catalog: &mut SqlTableCatalog, definitions: &[PendingDefinition
         catalog.surveyed.remove(&source);
         catalog.created.remove(&source);
     }
-}
-
-async fn work<D: SqlSinkDatabase>(
-    setup: &SqlSinkSetup<D>,
-    mut jobs: mpsc::UnboundedReceiver<Vec<PendingDefinition>>,
-) -> Result<(), ConnectorError> {
-    let mut applier = DefinitionApplier::new(&setup.settings, &setup.cx);
-    while let Some(mut definitions) = jobs.recv().await {
-        let mut store = setup.database.connect().await?;
-        loop {
-            apply_within(setup.limit, &mut applier, &mut store, &definitions).await?;
-            let Ok(Some(next)) = timeout(IDLE_MAX, jobs.recv()).await else {
-                break;
-            };
-            definitions = next;
-        }
-        store.close().await;
-    }
-    Ok(())
-}
-
-async fn apply_within(
-    limit: Duration,
-    applier: &mut DefinitionApplier<'_>,
-    store: &mut impl SqlSinkConnection,
-    definitions: &[PendingDefinition],
-) -> Result<(), ConnectorError> {
-    let deadline = WriteDeadline::default();
-    let work = Box::pin(applier.apply(store, definitions, &deadline));
-    deadline
-        .run(limit, work)
-        .await
-        .ok_or_else(|| timed_out("adding indexes and defaults", limit))?
 }

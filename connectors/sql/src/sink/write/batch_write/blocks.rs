@@ -72,18 +72,32 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             return Err(SqlTransactionError::NeedsFallback);
         }
 
+        // The write times out only if the server stops taking blocks.
+        let mut following = self.deadline.suspend(more.next_batch()).await;
+        // Only `hermod copy` may keep readers out of a table.
+        let lacks_key = following.is_some()
+            && self.definitions.is_some()
+            && self.catalog.begin_bulk_load(&batch.records[0].message)
+            && self.store.suspend_key(load.table).await?;
+
         self.store.load_blocks(load).await?;
         let mut token = batch.token.clone();
-        // The write times out only if the server stops taking blocks.
-        while let Some(next) = self.deadline.suspend(more.next_batch()).await {
+        while let Some(next) = following {
             let load = mapping
                 .block_load(&next.records)
                 .ok_or(SqlTransactionError::NeedsFallback)?;
             self.store.load_blocks(&load).await?;
             token = next.token;
+            following = self.deadline.suspend(more.next_batch()).await;
         }
-        self.check_definitions(batch, &[Ok(Some(mapping.clone()))])
-            .await?;
+
+        if lacks_key {
+            self.store.restore_key(load.table).await?;
+            self.catalog.forget(&mapping.target_name);
+        } else {
+            self.check_definitions(batch, &[Ok(Some(mapping.clone()))])
+                .await?;
+        }
 
         // Beforehand, because a commit can succeed without its response arriving.
         *self.highest_seq = (*self.highest_seq).max(Some(token.last));
