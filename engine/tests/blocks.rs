@@ -221,6 +221,26 @@ async fn i13_rejected_row_of_a_block_is_one_dead_letter_and_can_be_replayed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn unreadable_message_behind_declined_blocks_is_one_dead_letter() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let source = snapshot();
+    source.add([Message::new("ragged", "{}").with_unreadable("too many fields")]);
+    let sink = loader();
+    sink.set_paused(true);
+    fail_row(&sink, "t.0:900", WriteAction::Reject);
+
+    let workflow = start(&log, &source, copy_plan(&source, &[&sink])).await;
+    sink.set_paused(false);
+    settle(&workflow).await;
+    assert_eq!(sink.count(), 999);
+    assert_eq!(
+        workflow.dead_letters().unwrap().list(0, 10).unwrap().len(),
+        2
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn i3_blocks_of_a_declined_write_are_read_again_in_order() {
     const END: u16 = 120 * BLOCK_ROWS;
 

@@ -15,7 +15,7 @@ use prometheus::IntCounter;
 
 use super::{
     GraphVersion, GraphVersions, SinkWork, TURN, TransactionBoundaries, TransactionalSources,
-    failures::{FailedMessage, FailureRecorder},
+    failures::{FailedMessage, FailureRecorder, UnreadableMarks},
     preparation::{OutageReporter, prepare, prepare_encoders},
 };
 use crate::{
@@ -171,6 +171,7 @@ pub(crate) struct EvaluatorContext {
     pub(crate) progress: Arc<DeliveryProgress>,
     pub(crate) compute: Arc<ComputePool>,
     pub(crate) crash_watch: Option<CrashWatch>,
+    pub(crate) unreadable_marks: Arc<tokio::sync::Mutex<UnreadableMarks>>,
 }
 
 impl ChunkEvaluator {

@@ -1,12 +1,14 @@
 //! Turns messages that failed in a step into dead letters.
 
 use std::{
+    collections::BTreeMap,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use hermod_sdk::Text;
 use prometheus::IntCounter;
+use tokio::sync::Mutex;
 
 use super::EvaluatorContext;
 use crate::{
@@ -15,7 +17,7 @@ use crate::{
         self, APPROVAL, DeadLetterOrigin, DeadLetterQueue, QUARANTINED, QUARANTINED_REPLAY,
         UNDECODED, store_dead_letters_with,
     },
-    graph::{FailureCause, StepFailure},
+    graph::{FailureCause, SinkSet, StepFailure},
     observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
     primitives::{clock, stop::StopReason},
     storage::envelope::ReplayOf,
@@ -33,6 +35,30 @@ pub(super) struct FailedMessage {
     pub(super) replay_of: Option<ReplayOf>,
 }
 
+/// For each sink, the last unreadable message whose dead letter this run has stored. A sink that
+/// rewinds, as after declining blocks, meets those messages again.
+#[derive(Clone, Default)]
+pub(crate) struct UnreadableMarks(BTreeMap<usize, u64>);
+
+impl UnreadableMarks {
+    /// Limits a failure to the sinks that have no dead letter for it. Returns `false` if all have one.
+    fn admit(&mut self, failed: &mut FailedMessage, sink_count: usize) -> bool {
+        let sinks = failed.failure.sinks;
+        if failed.failure.message.unreadable().is_none() || sinks.is_empty() {
+            return true;
+        }
+
+        failed.failure.sinks = SinkSet::default();
+        for sink in (0..sink_count).filter(|sink| sinks.contains(*sink)) {
+            if self.0.get(&sink).is_none_or(|last| *last < failed.seq) {
+                self.0.insert(sink, failed.seq);
+                failed.failure.sinks.insert(sink);
+            }
+        }
+        !failed.failure.sinks.is_empty()
+    }
+}
+
 /// Stores, counts and logs the failures of one evaluator.
 pub(super) struct FailureRecorder {
     sinks: Arc<[Text]>,
@@ -42,6 +68,8 @@ pub(super) struct FailureRecorder {
     metrics: EngineMetrics,
     workflow: Text,
     errors: IntCounter,
+    /// `None` if steps or decoders may split a message, or treat it differently the next time.
+    unreadable_marks: Option<Arc<Mutex<UnreadableMarks>>>,
     error_log_limit: LogLimit,
     warning_log_limit: LogLimit,
 }
@@ -83,6 +111,7 @@ impl FailureRecorder {
             metrics: cx.metrics.clone(),
             workflow: cx.workflow.clone(),
             errors: cx.metrics.errors.with_label_values(&stage_labels),
+            unreadable_marks: (!cx.versions.computes()).then(|| cx.unreadable_marks.clone()),
             error_log_limit: LogLimit::default(),
             warning_log_limit: LogLimit::default(),
         }
@@ -101,7 +130,28 @@ impl FailureRecorder {
     }
 
     /// Writes the failures as dead letters, and waits until they are on disk.
-    pub(super) async fn record(&mut self, failures: Vec<FailedMessage>) -> Result<(), StopReason> {
+    pub(super) async fn record(
+        &mut self,
+        mut failures: Vec<FailedMessage>,
+    ) -> Result<(), StopReason> {
+        let Some(marks) = self
+            .unreadable_marks
+            .clone()
+            .filter(|_| !failures.is_empty())
+        else {
+            return self.store(failures).await;
+        };
+
+        // I3: no other evaluator may rely on a dead letter before it is durable.
+        let mut stored = marks.lock().await;
+        let mut advanced = stored.clone();
+        failures.retain_mut(|failed| advanced.admit(failed, self.sinks.len()));
+        self.store(failures).await?;
+        *stored = advanced;
+        Ok(())
+    }
+
+    async fn store(&mut self, failures: Vec<FailedMessage>) -> Result<(), StopReason> {
         let Some(first) = failures.first() else {
             return Ok(());
         };

@@ -287,5 +287,6 @@ fn evaluator(
         progress: shared.progress.clone(),
         compute,
         crash_watch: registration.and_then(|own| own.watch(&plan.id, &shared.buffer)),
+        unreadable_marks: Arc::default(),
     }
 }
