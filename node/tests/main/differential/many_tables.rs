@@ -126,6 +126,11 @@ fn i9_mysql_with_many_tables() {
 #[ignore = "long: 5,000 collections"]
 fn i9_mongodb_with_many_collections() {
     let server = MongodbTestServer::start();
+    // The usual small cache cannot hold the metadata of this many collections.
+    server.run(
+        "admin",
+        bson::doc! {"setParameter": 1, "wiredTigerEngineRuntimeConfig": "cache_size=4G"},
+    );
     let update = |word: &str| {
         let change = bson::doc! {"q": {"_id": 1}, "u": {"$set": {"word": word}}, "upsert": true};
         let commands: Vec<_> = (0..TABLES)
