@@ -10,7 +10,6 @@ import {
   newPage,
   openPage,
 } from "./fixtures/browser.mjs";
-import { LONG } from "./fixtures/long.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { seed, WORKFLOWS } from "./fixtures/seed-data.mjs";
 import { TIMEOUT_MS, waitFor, waitForValue } from "./fixtures/wait.mjs";
@@ -20,6 +19,9 @@ const FIRST_LOAD_BYTES_MAX = 400_000;
 
 /** A list's filters and dialogs load the same code as the list. */
 const LIST_VARIANT = /^\/(workflows|sinks|people|settings)\?/;
+
+/** The editor's and the live view's panels are the largest pages. `make test-long` checks all others. */
+const LARGEST_PAGES = /^\/$|\?(node=price|node=to-desk|journey=)/;
 
 const DATABASE = { host: "127.0.0.1", user: "shop", password: "secret", dbname: "shop" };
 const DATABASE_COPY = {
@@ -81,11 +83,12 @@ async function firstLoadBytes(path) {
   return total;
 }
 
-test("the first load of a page, tab or panel is under 400 kB with gzip", LONG, async (context) => {
+test("the first load of a page, tab or panel is under 400 kB with gzip", async (context) => {
   const { name } = await apiRequest(page, "GET", "/api/version");
   const listed = listPages({ deadLetter: `${name}/0` })
     .map(({ path }) => path)
-    .filter((path) => !LIST_VARIANT.test(path));
+    .filter((path) => !LIST_VARIANT.test(path))
+    .filter((path) => process.env.HERMOD_TEST_LONG || LARGEST_PAGES.test(path));
   // Of all connectors, these have the largest forms.
   const databases = ["in", "out"].map((step) => `/workflows/copy/edit?node=${step}`);
   await apiRequest(page, "POST", "/api/workflows/import", DATABASE_COPY);

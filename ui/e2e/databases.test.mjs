@@ -71,54 +71,47 @@ const source = (id, tables, user = "postgres") => ({
   config: { host: "127.0.0.1", port: server.port, user, dbname: "shop", tables },
 });
 
-test(
-  "selects two tables by keyboard, previews them and replicates them to another database",
-  LONG,
-  async () => {
-    await openTemplate("Database → database");
-    const from = dialog().getByRole("group", { name: "Read from" });
-    const list = from.getByRole("button", { name: "List tables" });
-    await dialog().getByRole("button", { name: "Validate and start" }).click();
-    await from.getByText("is missing").first().waitFor();
-    await fill(from, "shop");
-    await list.click();
-    await from.getByRole("listbox").waitFor();
-    await from.getByLabel("Search tables").fill("customers");
-    await page.keyboard.press("ArrowDown");
-    await page.keyboard.press("Space");
-    await from.getByRole("button", { name: "Remove public.customers" }).waitFor();
-    await from.getByLabel("Search tables").fill("");
-    await from.getByRole("option", { name: /^orders/ }).click();
+test("selects two tables by keyboard, previews them and replicates them to another database", async () => {
+  await openTemplate("Database → database");
+  const from = dialog().getByRole("group", { name: "Read from" });
+  const list = from.getByRole("button", { name: "List tables" });
+  await dialog().getByRole("button", { name: "Validate and start" }).click();
+  await from.getByText("is missing").first().waitFor();
+  await fill(from, "shop");
+  await list.click();
+  await from.getByRole("listbox").waitFor();
+  await from.getByLabel("Search tables").fill("customers");
+  await page.keyboard.press("ArrowDown");
+  await page.keyboard.press("Space");
+  await from.getByRole("button", { name: "Remove public.customers" }).waitFor();
+  await from.getByLabel("Search tables").fill("");
+  await from.getByRole("option", { name: /^orders/ }).click();
 
-    await from.getByRole("button", { name: "Preview public.customers" }).click();
-    const sample = from.getByRole("table", { name: "First rows of public.customers" });
-    await sample.getByRole("cell", { name: "<b>Ann</b>", exact: true }).waitFor();
-    assert.equal(await sample.locator("b").count(), 0, "HTML in a row is rendered as text");
-    const cells = await sample.getByRole("cell").allTextContents();
-    assert.deepEqual(cells.slice(0, 4), ["1", "<b>Ann</b>", "binary, 3 B", "null"]);
-    assert.match(cells.at(-1), /^long long .{50}…$/);
+  await from.getByRole("button", { name: "Preview public.customers" }).click();
+  const sample = from.getByRole("table", { name: "First rows of public.customers" });
+  await sample.getByRole("cell", { name: "<b>Ann</b>", exact: true }).waitFor();
+  assert.equal(await sample.locator("b").count(), 0, "HTML in a row is rendered as text");
+  const cells = await sample.getByRole("cell").allTextContents();
+  assert.deepEqual(cells.slice(0, 4), ["1", "<b>Ann</b>", "binary, 3 B", "null"]);
+  assert.match(cells.at(-1), /^long long .{50}…$/);
 
-    await fill(dialog().getByRole("group", { name: "Write to" }), "warehouse");
-    await dialog().getByRole("button", { name: "Validate and start" }).click();
-    // The test server has no WAL retention limit, which produces a warning.
-    await page.getByTestId("needed").getByText("max_slot_wal_keep_size").first().waitFor();
-    assert.deepEqual(await auditPage(page, "[role=dialog]"), []);
-    await dialog().getByRole("button", { name: "Start anyway" }).click();
-    await page.getByTestId("copying").waitFor();
-    await expectQuery("SELECT count(*), sum(total) FROM orders", "300|56437.50", "warehouse");
-    await expectQuery(
-      "SELECT full_name, photo FROM customers WHERE id = 1",
-      "<b>Ann</b>|\\x00ff10",
-      "warehouse",
-    );
-    server.sql(
-      "DELETE FROM orders WHERE id > 10; UPDATE customers SET full_name = 'Ann' WHERE id = 1",
-      "shop",
-    );
-    await expectQuery("SELECT count(*) FROM orders", "10", "warehouse");
-    await expectQuery("SELECT full_name FROM customers WHERE id = 1", "Ann", "warehouse");
-  },
-);
+  await fill(dialog().getByRole("group", { name: "Write to" }), "warehouse");
+  await dialog().getByRole("button", { name: "Validate and start" }).click();
+  // The test server has no WAL retention limit, which produces a warning.
+  await page.getByTestId("needed").getByText("max_slot_wal_keep_size").first().waitFor();
+  assert.deepEqual(await auditPage(page, "[role=dialog]"), []);
+  await dialog().getByRole("button", { name: "Start anyway" }).click();
+  await page.getByTestId("copying").waitFor();
+  await expectQuery("SELECT count(*), sum(total) FROM orders", "300|56437.50", "warehouse");
+  await expectQuery(
+    "SELECT full_name, photo FROM customers WHERE id = 1",
+    "<b>Ann</b>|\\x00ff10",
+    "warehouse",
+  );
+  server.sql("DELETE FROM orders WHERE id > 10; UPDATE customers SET full_name = 'Ann' WHERE id = 1", "shop");
+  await expectQuery("SELECT count(*) FROM orders", "10", "warehouse");
+  await expectQuery("SELECT full_name FROM customers WHERE id = 1", "Ann", "warehouse");
+});
 
 /** Replicates a new two-row table with a template, then changes it. `rows` returns the delivered messages. */
 async function expectReplication(title, table, rows, url) {

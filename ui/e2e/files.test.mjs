@@ -120,36 +120,29 @@ test("another dialect gives the same rows, and an existing table is announced", 
   await waitForValue(() => rowsOf("january"), ROWS);
 });
 
-test(
-  "I12: doubts are put to the user, and a late value that does not fit is shown and kept",
-  LONG,
-  async () => {
-    const lines = Array.from({ length: 5_000 }, (_, index) => `${index + 1},01/02/2026,7\n`);
-    await openWizard(file("stock.csv", `${lines.join("")}5001,03/04/2026,a few\n`));
-    await button("It is data").waitFor();
-    assert.ok(await button("Load 5,000 rows").isDisabled());
-    await button("It is data").click();
-    await page.getByText("row 5,001 has “a few”").waitFor();
-    await page.getByLabel("Type of column_3").selectOption("Integer");
-    await page.getByLabel("Name of column 3").fill("units");
-    await page.keyboard.press("Enter");
-    await page.getByText("Row 5,001: “a few” does not fit the type of “units”").waitFor();
-    assert.deepEqual(await auditPage(page, "[role=dialog]"), []);
-    await button("Day first").click();
-    await cell("2026-02-01").waitFor();
+test("I12: doubts are put to the user, and a late value that does not fit is shown and kept", async () => {
+  const lines = Array.from({ length: 5_000 }, (_, index) => `${index + 1},01/02/2026,7\n`);
+  await openWizard(file("stock.csv", `${lines.join("")}5001,03/04/2026,a few\n`));
+  await button("It is data").waitFor();
+  assert.ok(await button("Load 5,000 rows").isDisabled());
+  await button("It is data").click();
+  await page.getByText("row 5,001 has “a few”").waitFor();
+  await page.getByLabel("Type of column_3").selectOption("Integer");
+  await page.getByLabel("Name of column 3").fill("units");
+  await page.keyboard.press("Enter");
+  await page.getByText("Row 5,001: “a few” does not fit the type of “units”").waitFor();
+  assert.deepEqual(await auditPage(page, "[role=dialog]"), []);
+  await button("Day first").click();
+  await cell("2026-02-01").waitFor();
 
-    await load("Load 5,000 of 5,001 rows");
-    await copyState("Needs attention").waitFor();
-    await page.locator("[data-row=stock]").getByText("5,000", { exact: true }).waitFor();
-    assert.equal(typesOf("stock"), "bigint, date, bigint");
-    assert.equal(
-      server.sql("SELECT count(*), sum(units), max(column_2) FROM stock"),
-      "5000|35000|2026-02-01",
-    );
-    await button("View 1 dead letter").waitFor();
-    assert.deepEqual(await auditPage(page), []);
-  },
-);
+  await load("Load 5,000 of 5,001 rows");
+  await copyState("Needs attention").waitFor();
+  await page.locator("[data-row=stock]").getByText("5,000", { exact: true }).waitFor();
+  assert.equal(typesOf("stock"), "bigint, date, bigint");
+  assert.equal(server.sql("SELECT count(*), sum(units), max(column_2) FROM stock"), "5000|35000|2026-02-01");
+  await button("View 1 dead letter").waitFor();
+  assert.deepEqual(await auditPage(page), []);
+});
 
 test("I3: that row is corrected and loaded after its workflow has completed", async () => {
   await openPage(page, "/dead-letters?workflow=load-stock");
