@@ -44,7 +44,8 @@ impl UnreadableMarks {
     /// Limits a failure to the sinks that have no dead letter for it. Returns `false` if all have one.
     fn admit(&mut self, failed: &mut FailedMessage, sink_count: usize) -> bool {
         let sinks = failed.failure.sinks;
-        if failed.failure.message.unreadable().is_none() || sinks.is_empty() {
+        // In a graph without steps, this is the cause of an unreadable message.
+        if failed.failure.cause != FailureCause::Step || sinks.is_empty() {
             return true;
         }
 
