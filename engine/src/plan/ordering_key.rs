@@ -30,7 +30,8 @@ pub(crate) struct OrderingKey {
 
 impl ExecutionPlan {
     /// Returns a fingerprint of the settings and steps that may give messages their ordering key, or 0
-    /// if there are none. What a script does cannot be known, so once a step names the field, all count.
+    /// if there are none. What a script does cannot be known, so if one step names the key field,
+    /// every step that changes messages counts.
     pub(crate) fn key_fingerprint(&self) -> u64 {
         let shard_key = self
             .sink_options

@@ -67,7 +67,7 @@ pub(crate) use backend::PgSinkBackend;
 /// Timeout for closing a connection gracefully.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Up to this many rows, planning the statements of a batch would take longer than running them.
+/// A batch of up to this many rows reuses the server's cached plans.
 const SMALL_BATCH_ROWS: usize = 128;
 
 /// A connection with its prepared statements.

@@ -20,7 +20,7 @@ pub(super) const SCAN_LIMIT: ReadLimit = ReadLimit {
 /// The pass can be canceled after this many reads.
 const READS_PER_ROUND: usize = 32;
 
-/// One reader cannot keep more threads busy.
+/// I9: each thread holds up to two reads in memory.
 const WORKERS_MAX: usize = 8;
 
 /// The records of one read, and an empty profile for them.

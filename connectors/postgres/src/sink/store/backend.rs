@@ -127,7 +127,7 @@ impl PgSinkBackend {
         mut client: PgClient,
         driver: JoinSet<()>,
     ) -> Result<PgStoreConnection, ConnectorError> {
-        // Replan every time, so that rows are looked up by key even if the table was empty when the
+        // Replan large batches, so that rows are looked up by key even if the table was empty when the
         // statement was prepared. Compiling a plan pays off only for long analytical queries.
         client
             .configure(&[("plan_cache_mode", "force_custom_plan"), ("jit", "off")])

@@ -114,7 +114,7 @@ pub(super) async fn similar_table(client: &Client, name: &SqlTableName) -> Optio
 
 /// Queries the hashes of tables' definitions.
 pub(super) struct DefinitionQueries {
-    /// The server keeps the plan of this one. Planning takes several times as long as running it.
+    /// The server keeps the plan of this one.
     of_one: Statement,
     of_many: Statement,
 }

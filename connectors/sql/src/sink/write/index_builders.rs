@@ -28,7 +28,7 @@ enum JobEnd<S> {
 }
 
 /// Applies definitions until their sender is dropped. A connection is opened only while all others are
-/// busy, and none once the server has refused one.
+/// busy, and a failed attempt lowers their limit.
 pub(super) async fn work<D: SqlSinkDatabase>(
     setup: &SqlSinkSetup<D>,
     mut jobs: mpsc::UnboundedReceiver<Vec<PendingDefinition>>,
