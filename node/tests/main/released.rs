@@ -20,6 +20,7 @@ mod state;
 
 use std::{
     fs,
+    io::Write,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -128,9 +129,11 @@ fn data_directory_of_every_release_opens_intact() {
 
             // A file restored with the directory (same bytes, different inode) is recognized as the
             // one already read.
-            let mut rows = fs::read_to_string(directory.join("rows.csv")).unwrap();
-            rows.push_str("11,item 11\n");
-            fs::write(directory.join("rows.csv"), rows).unwrap();
+            let mut rows = fs::File::options()
+                .append(true)
+                .open(directory.join("rows.csv"))
+                .unwrap();
+            rows.write_all(b"11,item 11\n").unwrap();
             let out = directory.join("rows.ndjson");
             let last = r#"{"id":"11","item":"item 11"}"#;
             wait_for("the new row", || {
