@@ -22,6 +22,7 @@ pub mod filter;
 mod hex;
 pub mod managed;
 pub mod name;
+pub mod position_pages;
 pub mod query;
 pub mod scan;
 pub mod session;

@@ -48,6 +48,10 @@ pub(crate) async fn watermark(
             && position.catalog >= Some(barrier)
             && position.copy.is_none()
             && position.unfinished().is_empty()
+            && position
+                .pages
+                .as_ref()
+                .is_none_or(|pages| pages.waiting.is_empty())
     }))
 }
 

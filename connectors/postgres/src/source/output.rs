@@ -3,10 +3,10 @@
 use std::{mem::replace, sync::Arc};
 
 use hermod_connectors_kit::connection::message_queue::PositionedMessages;
-use hermod_sdk::{ConnectorError, Message, Position, internal::SnapshotEnds};
+use hermod_sdk::{ConnectorError, Message, internal::SnapshotEnds};
 
 use super::{
-    position::{PgCdcOffset, PostgresCdcPosition},
+    position::{PgCdcOffset, PostgresCdcPosition, pages},
     queue::{ByteQueueClosed, ByteQueueSender},
 };
 
@@ -101,7 +101,7 @@ impl PgCdcOutput {
         if let Some((message, offset)) = self.messages.last_mut() {
             *offset = to;
             let position = self.base.with_offset(to);
-            message.position = Some(Position::encode(self.generation, &position));
+            message.position = Some(pages::encode_whole(self.generation, position));
         }
     }
 

@@ -1,6 +1,7 @@
 //! Source positions of `postgres_cdc`.
 
 pub(crate) mod lsn;
+pub(crate) mod pages;
 pub(crate) mod pending;
 
 use std::sync::Arc;
@@ -64,6 +65,9 @@ pub struct PostgresCdcPosition {
     /// New tables and schema changes that were committed before this LSN have been noticed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) catalog: Option<Lsn>,
+    /// Set if the lists of tables are stored in pages instead. Only such a position needs version 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) pages: Option<Box<pages::PageIndex>>,
     /// The progress of `snapshot: only`, which has no slot and uses no other field but `anew`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) once: Option<Box<SnapshotOnlyPosition>>,
@@ -280,7 +284,7 @@ impl PostgresSnapshotState {
 }
 
 impl TypedPosition for PostgresCdcPosition {
-    const VERSION: u16 = 1;
+    const VERSION: u16 = 2;
 
     fn covers(&self, other: &Self) -> bool {
         match (&self.once, &other.once) {

@@ -136,6 +136,13 @@ impl SchemaTracker {
             self.known.insert(*id, known);
         }
         self.check_publication(&layout, position);
+        // I12: any table may have been waiting for a snapshot.
+        if position.pages.take().is_some() {
+            self.diverge_all(
+                "the stored position lacks its list of pending tables",
+                position,
+            );
+        }
         if is_upgrade {
             self.diverge_if_generated(position);
         }
@@ -173,14 +180,22 @@ impl SchemaTracker {
         if previous == 0 || layout.version == 0 || previous == layout.version {
             return;
         }
-        for id in self.known.keys() {
-            let reason = format!(
-                "the publication `{}` was altered, so it may have omitted changes (check its \
+
+        let reason = format!(
+            "the publication `{}` was altered, so it may have omitted changes (check its \
                  `publish` option)",
-                self.publication
-            );
-            self.diverge(*id, reason, position);
+            self.publication
+        );
+        self.diverge_all(&reason, position);
+    }
+
+    fn diverge_all(&self, reason: &str, position: &mut PostgresCdcPosition) {
+        let mut diverged = pending::decode(&position.diverged);
+        for table in self.known.keys() {
+            diverged.entry(*table).or_default();
+            self.statuses.mark_diverged(*table, reason.to_owned());
         }
+        position.diverged = pending::encode(&diverged);
     }
 
     /// Marks the tables whose earlier rows lack generated columns, which the release that wrote the

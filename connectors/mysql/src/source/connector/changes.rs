@@ -210,11 +210,11 @@ impl Source for MysqlChangeSource {
                 .position
                 .as_ref()
                 .map_or(self.position_every_message, |position| {
-                    position.is_partitioned() || !self.pager.is_idle()
+                    position.is_partitioned() || !self.pager.store.is_idle()
                 });
             if needs_encoding {
                 message.position = Some(self.position());
-                self.pager.confirm();
+                self.pager.store.confirm();
             }
         }
         let last = messages.last().and_then(|message| message.position.clone());

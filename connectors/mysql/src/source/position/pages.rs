@@ -1,12 +1,10 @@
-//! Keeps long lists of tables out of a position's body, which must fit into 64 KiB (I9).
-//!
-//! The lists then go into *pages*, which are [details](Position::detail_name) of the position. The
-//! body names them, and each position carries only the pages that have changed.
+//! Stores a position's long lists of tables in [pages](hermod_connectors_sql::position_pages).
 
-use std::{collections::BTreeSet, mem};
+use std::mem;
 
-use hermod_sdk::{Position, PositionError, TypedPosition, fingerprint};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use hermod_connectors_sql::position_pages::{FirstVersion, Page, PageStore, read_list};
+use hermod_sdk::{Position, PositionError};
+use serde::{Deserialize, Serialize};
 
 use super::{MysqlCdcPosition, MysqlSnapshotRequest, PendingSchemaChange, TableName};
 
@@ -14,9 +12,6 @@ const BODY_BYTES_MAX: usize = 60 << 10;
 
 /// More entries than this rarely fit into the body, so they are not even encoded.
 const BODY_ENTRIES_MAX: usize = 1_200;
-
-/// The size at which a page ends.
-const PAGE_BYTES: usize = 16 << 10;
 
 /// The numbers of each list's pages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,18 +23,6 @@ pub(crate) struct PageIndex {
     pub(crate) repairing: Vec<u32>,
     /// The sum of the pages' fingerprints. Numbers are reused.
     checksum: u64,
-}
-
-/// A value that is stored as version 1, which earlier releases read.
-#[derive(Serialize, Deserialize)]
-struct FirstVersion<T>(T);
-
-impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> TypedPosition for FirstVersion<T> {
-    const VERSION: u16 = 1;
-
-    fn covers(&self, _: &Self) -> bool {
-        false
-    }
 }
 
 /// Encodes a position without pages, if it fits. The position is handed back.
@@ -81,30 +64,10 @@ fn with_lists(body: &MysqlCdcPosition, stored: &Position) -> Option<MysqlCdcPosi
     (checksum == index.checksum).then_some(position)
 }
 
-fn read_list<T>(numbers: &[u32], stored: &Position, checksum: &mut u64) -> Option<Vec<T>>
-where
-    FirstVersion<Vec<T>>: TypedPosition,
-{
-    let mut list = Vec::new();
-    for number in numbers {
-        let page = stored.part(&Position::detail_name(*number))?;
-        *checksum = checksum.wrapping_add(fingerprint(page.text().as_bytes()));
-        list.extend(page.decode::<FirstVersion<Vec<T>>>().ok()?.0);
-    }
-    Some(list)
-}
-
-struct Page<T> {
-    number: u32,
-    entries: Vec<T>,
-    is_full: bool,
-    fingerprint: u64,
-}
-
 /// Encodes the positions of one run, in order.
 #[derive(Default)]
 pub(crate) struct PositionPager {
-    store: PageStore,
+    pub(crate) store: PageStore,
     again: Vec<Page<MysqlSnapshotRequest>>,
     altered: Vec<Page<PendingSchemaChange>>,
     diverged: Vec<Page<(TableName, String)>>,
@@ -112,55 +75,25 @@ pub(crate) struct PositionPager {
     repairing: Vec<Page<TableName>>,
 }
 
-#[derive(Default)]
-struct PageStore {
-    generation: u64,
-    numbers: BTreeSet<u32>,
-    checksum: u64,
-    /// The changes that no message has carried yet. The engine may drop a position without messages.
-    changes: Option<Position>,
-}
-
 impl PositionPager {
-    /// The first position replaces all pages of the stored one.
     pub(crate) fn new(generation: u64, stored: Option<&Position>) -> Self {
-        let mut store = PageStore {
-            generation,
-            ..PageStore::default()
-        };
-        for name in stored.into_iter().flat_map(Position::parts) {
-            store.record(Position::part_tombstone(generation, name.clone()));
-        }
         Self {
-            store,
+            store: PageStore::new(generation, stored),
             ..Self::default()
         }
     }
 
-    /// Returns whether there are no pages, and none are waiting to be removed.
-    pub(crate) fn is_idle(&self) -> bool {
-        self.store.numbers.is_empty() && self.store.changes.is_none()
-    }
-
-    /// Records that a message carries the latest position.
-    pub(crate) fn confirm(&mut self) {
-        self.store.changes = None;
-    }
-
     pub(crate) fn encode(&mut self, position: MysqlCdcPosition) -> Position {
-        let (whole, mut position) = encode_whole(self.store.generation, position);
-        let mut encoded = if let Some(whole) = whole {
+        let (whole, mut position) = encode_whole(self.store.generation(), position);
+        let encoded = if let Some(whole) = whole {
             self.move_lists(&mut MysqlCdcPosition::default());
             whole
         } else {
             position.pages = Some(Box::new(self.move_lists(&mut position)));
-            Position::encode(self.store.generation, &position)
+            Position::encode(self.store.generation(), &position)
         };
 
-        if let Some(changes) = &self.store.changes {
-            encoded.merge(changes);
-        }
-        encoded
+        self.store.attach_changes(encoded)
     }
 
     fn move_lists(&mut self, from: &mut MysqlCdcPosition) -> PageIndex {
@@ -174,96 +107,15 @@ impl PositionPager {
                 &mem::take(&mut from.prepared_tables),
             ),
             repairing: store.update(&mut self.repairing, &mem::take(&mut from.repairing)),
-            checksum: store.checksum,
-        }
-    }
-}
-
-impl PageStore {
-    /// Rewrites the pages from a list's first change to its last, and returns the numbers of all.
-    fn update<T>(&mut self, pages: &mut Vec<Page<T>>, mut list: &[T]) -> Vec<u32>
-    where
-        T: Clone + PartialEq + Serialize,
-        FirstVersion<Vec<T>>: TypedPosition,
-    {
-        let mut changed = 0..pages.len();
-        while let Some(page) = pages[changed.clone()].last()
-            && let Some(rest) = list.strip_suffix(page.entries.as_slice())
-        {
-            list = rest;
-            changed.end -= 1;
-        }
-        while let Some(page) = pages[changed.clone()].first()
-            && let Some(rest) = list.strip_prefix(page.entries.as_slice())
-            // Entries that are added one at a time must not each get a page.
-            && (page.is_full || changed.len() > 1)
-        {
-            list = rest;
-            changed.start += 1;
-        }
-
-        for page in &pages[changed.clone()] {
-            self.numbers.remove(&page.number);
-            self.checksum = self.checksum.wrapping_sub(page.fingerprint);
-            self.record(Position::part_tombstone(
-                self.generation,
-                Position::detail_name(page.number),
-            ));
-        }
-        let mut written = Vec::new();
-        while !list.is_empty() {
-            let page = self.write(list);
-            list = &list[page.entries.len()..];
-            written.push(page);
-        }
-
-        pages.splice(changed, written);
-        pages.iter().map(|page| page.number).collect()
-    }
-
-    /// Makes a page of a list's first entries.
-    fn write<T>(&mut self, list: &[T]) -> Page<T>
-    where
-        T: Clone + Serialize,
-        FirstVersion<Vec<T>>: TypedPosition,
-    {
-        let mut bytes = 0;
-        let end = list.iter().position(|entry| {
-            bytes += serde_json::to_vec(entry).map_or(0, |json| json.len());
-            bytes >= PAGE_BYTES
-        });
-        let entries = FirstVersion(end.map_or(list, |end| &list[..=end]).to_vec());
-
-        let number = (0..u32::MAX)
-            .find(|number| self.numbers.insert(*number))
-            .expect("there are few pages");
-        let name = Position::detail_name(number);
-        let part = Position::for_part(self.generation, name.clone(), &entries)
-            .expect("the lists are plain data");
-        let fingerprint = part
-            .part(&name)
-            .map_or(0, |page| fingerprint(page.text().as_bytes()));
-        self.checksum = self.checksum.wrapping_add(fingerprint);
-        self.record(part);
-
-        Page {
-            number,
-            entries: entries.0,
-            is_full: end.is_some(),
-            fingerprint,
-        }
-    }
-
-    fn record(&mut self, change: Position) {
-        match &mut self.changes {
-            Some(changes) => changes.merge(&change),
-            None => self.changes = Some(change),
+            checksum: store.checksum(),
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use hermod_connectors_sql::position_pages::PAGE_BYTES;
+
     use super::*;
 
     fn with_queue(tables: std::ops::Range<usize>) -> MysqlCdcPosition {
@@ -287,7 +139,7 @@ mod tests {
 
         let mut stored = first.clone();
         for tables in [1..5000, 1..5001, 1..5002, 2000..5002, 4990..5002] {
-            pager.confirm();
+            pager.store.confirm();
             let position = pager.encode(with_queue(tables.clone()));
             assert!(position.parts().count() <= 1);
             assert!(position.covers::<MysqlCdcPosition>(&first).unwrap());

@@ -201,7 +201,7 @@ pub(crate) fn capturable_columns(version: u32) -> String {
 /// Returns the SQL conditions for a table's captured columns and published rows.
 ///
 /// The server enumerates all tables for each query of `pg_publication_tables`, which is slow with
-/// thousands of them, so this runs only one.
+/// thousands of them. It is therefore not asked about a plain table that is published whole.
 async fn publication_filters(
     catalog: &mut PgCatalog,
     published: &PublishedTable,
@@ -213,7 +213,11 @@ async fn publication_filters(
         ..15 => "NULL, NULL",
         _ => "attnames::text, rowfilter",
     };
-    let rows = catalog
+    let mut rows = catalog
+        .query(&published_whole_sql(published.id, publication, version))
+        .await?;
+    if rows.is_empty() {
+        rows = catalog
         .query(&format!(
             "SELECT {select_list} FROM pg_publication_tables WHERE pubname = {} AND schemaname = {} AND tablename = {}",
             literal(publication),
@@ -221,6 +225,8 @@ async fn publication_filters(
             literal(&published.name)
         ))
         .await?;
+    }
+
     let Some(Ok([names, filter])) = rows.into_iter().next().map(<[_; 2]>::try_from) else {
         return Ok(("false".to_owned(), None));
     };
@@ -233,6 +239,24 @@ async fn publication_filters(
     }
     let is_computed = generated::is_computed(publication, version);
     Ok((format!("({column_filter} OR {is_computed})"), filter))
+}
+
+/// Returns a query with a row of two nulls if the publication lists an unpartitioned table without
+/// generated columns, and restricts neither its columns nor its rows.
+fn published_whole_sql(table: u32, publication: &str, version: u32) -> String {
+    let is_whole = match version {
+        ..15 => "true",
+        _ => {
+            "r.prattrs IS NULL AND r.prqual IS NULL \
+              AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '')"
+        }
+    };
+    format!(
+        "SELECT NULL, NULL FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid \
+         JOIN pg_class c ON c.oid = r.prrelid WHERE p.pubname = {} AND c.oid = {table}::oid \
+         AND c.relkind = 'r' AND NOT c.relispartition AND {is_whole}",
+        literal(publication)
+    )
 }
 
 /// Resolves the names of captured tables. Without names, returns all of them.

@@ -27,6 +27,7 @@ use crate::source::{
     output::PgCdcBatchResult,
     position::{
         PgCdcOffset,
+        pages::PositionPager,
         pending::{self, PendingSnapshotTables},
     },
     progress::ReplicationProgress,
@@ -65,6 +66,7 @@ pub(crate) struct PgChangeSource {
     /// The error that is blocking incremental snapshots, if any.
     snapshot_error: watch::Receiver<Option<String>>,
     generation: u64,
+    pub(super) pager: PositionPager,
     position_per_message: bool,
     allows_blocks: bool,
     endpoint: PgCdcEndpoint,
@@ -169,8 +171,26 @@ impl PgChangeSource {
             self.ready = batch.messages;
         }
         let (mut messages, offsets) = self.take_ready(limit)?;
-        if self.position_per_message || !self.deferred_snapshots.is_empty() {
-            for (message, after) in messages.iter_mut().zip(&offsets) {
+        self.update_positions(&mut messages, &offsets);
+        let end = offsets.back().copied();
+        let end = end.unwrap_or_else(|| self.base.offset());
+        self.offset = end;
+        Ok(PgCdcReadResult::Messages(
+            messages,
+            self.base.with_offset(end),
+        ))
+    }
+
+    /// Encodes the positions that the stream's task could not know.
+    fn update_positions(&mut self, messages: &mut [Message], offsets: &VecDeque<PgCdcOffset>) {
+        let is_outdated = !self.deferred_snapshots.is_empty()
+            || !self.pager.store.is_idle()
+            || messages
+                .iter()
+                .flat_map(|message| &message.position)
+                .any(Position::is_partitioned);
+        if self.position_per_message || is_outdated {
+            for (message, after) in messages.iter_mut().zip(offsets) {
                 let has_position = message.position.is_some();
                 // It may share its offset with the previous message, and would count as committed.
                 let is_schema_change = matches!(
@@ -185,19 +205,13 @@ impl PgChangeSource {
                     )
                 );
                 if self.position_per_message && !has_position && !is_schema_change
-                    || has_position && !self.deferred_snapshots.is_empty()
+                    || has_position && is_outdated
                 {
-                    message.position = Some(self.position(*after));
+                    message.position = Some(self.pager.encode(self.base.with_offset(*after)));
+                    self.pager.store.confirm();
                 }
             }
         }
-        let end = offsets.back().copied();
-        let end = end.unwrap_or_else(|| self.base.offset());
-        self.offset = end;
-        Ok(PgCdcReadResult::Messages(
-            messages,
-            self.base.with_offset(end),
-        ))
     }
 
     /// Removes the next messages, each with the offset after it.
@@ -210,10 +224,6 @@ impl PgChangeSource {
         }
         blocks::expand(&mut self.ready)?;
         Ok(self.ready.take(blocks::limit_rows(limit)))
-    }
-
-    fn position(&self, offset: PgCdcOffset) -> Position {
-        Position::encode(self.generation, &self.base.with_offset(offset))
     }
 
     /// I1: everything before the position has reached the workflow's acknowledgment level, so the
@@ -231,13 +241,6 @@ impl PgChangeSource {
         tables: PendingSnapshotTables,
     ) -> Result<(), ConnectorError> {
         let cdc_position = self.base.with_pending(&tables);
-        if cdc_position.waiting.len() > pending::BYTES_MAX {
-            let message = format!(
-                "cannot queue {} tables for a snapshot at once; request fewer now and the rest later",
-                pending::decode(&cdc_position.waiting).len()
-            );
-            return Err(ConnectorError::new(ErrorKind::Invalid, message));
-        }
         if cdc_position.copy.is_some() {
             pending::add(&mut self.deferred_snapshots, &tables);
             self.base = Arc::new(cdc_position);
@@ -273,7 +276,7 @@ impl Source for PgChangeSource {
             PgCdcReadResult::Idle(cdc_position) => (Vec::new(), cdc_position),
         };
         let last = messages.last().and_then(|message| message.position.clone());
-        let position = last.unwrap_or_else(|| Position::encode(self.generation, &cdc_position));
+        let position = last.unwrap_or_else(|| self.pager.encode(cdc_position));
         Ok(ReadOutcome::Batch(SourceBatch { messages, position }))
     }
 

@@ -21,6 +21,7 @@ use crate::{
     source::{
         PostgresCdcConfig, PostgresCdcPosition, PostgresSnapshot,
         client::{auth::PgSessionMode, connect::PgCdcEndpoint, session_mark::SessionMark},
+        position::pages,
         scope::CaptureScope,
         setup, slot,
         snapshot::only,
@@ -104,12 +105,15 @@ impl SourceConnector for PostgresCdcSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let stored = position.map(|position| position.decode()).transpose()?;
+        let stored = position.as_ref().map(pages::decode).transpose()?;
         let mode = if config.snapshot == PostgresSnapshot::Only {
             CaptureMode::SnapshotOnly(Box::new(only::open(&config, stored, cx.generation).await?))
         } else {
             match PgChangeSource::open(&config, stored, &cx).await {
-                Ok(source) => CaptureMode::Changes(Box::new(source)),
+                Ok(mut source) => {
+                    source.pager = pages::PositionPager::new(cx.generation, position.as_ref());
+                    CaptureMode::Changes(Box::new(source))
+                }
                 Err(error) => return Err(setup::with_remedies(&config, error).await),
             }
         };

@@ -8,9 +8,6 @@ use std::{collections::BTreeMap, fmt::Write as _};
 
 use hermod_sdk::Text;
 
-/// Maximum encoded size. A whole position is limited to 64 KiB.
-pub(crate) const BYTES_MAX: usize = 40 << 10;
-
 /// Maps table OIDs to whether the table is truncated first.
 pub(crate) type PendingSnapshotTables = BTreeMap<u32, bool>;
 
@@ -116,7 +113,7 @@ mod tests {
             PendingSnapshotTables::from([(7, false)]),
         ] {
             let text = encode(&tables);
-            assert!(text.len() < BYTES_MAX, "{}", text.len());
+            assert!(text.len() < 40 << 10, "{}", text.len());
             assert_eq!(decode(&text), tables);
         }
     }

@@ -6,9 +6,12 @@ mod table;
 
 use async_trait::async_trait;
 use hermod_connectors_kit::block::row_values;
-use hermod_connectors_sql::snapshot_only::{
-    BlocksOthers, CHUNK_BYTES, CHUNK_ROWS, OpenedTable, SnapshotListing, SnapshotOnlySource,
-    SnapshotReader, SnapshotRow, SnapshotStart,
+use hermod_connectors_sql::{
+    position_pages::FirstVersion,
+    snapshot_only::{
+        BlocksOthers, CHUNK_BYTES, CHUNK_ROWS, OpenedTable, SnapshotListing, SnapshotOnlySource,
+        SnapshotReader, SnapshotRow, SnapshotStart,
+    },
 };
 use hermod_sdk::{BlockEncoding, ConnectorError, ErrorKind, Operation, Position};
 use tokio::{sync::watch, task::JoinSet};
@@ -48,7 +51,7 @@ pub(crate) async fn open(
             once: Some(Box::new(once)),
             ..PostgresCdcPosition::default()
         };
-        Position::encode(generation, &position)
+        Position::encode(generation, &FirstVersion(position))
     })
 }
 

@@ -18,7 +18,7 @@ use crate::source::{
     catalog::{PgCatalog, layout::PublicationLayout, row_security},
     error::gap,
     output::PgCdcOutput,
-    position::pending::PendingSnapshotTables,
+    position::{pages::PositionPager, pending::PendingSnapshotTables},
     progress::ReplicationProgress,
     publication::{
         self, PublicationSpec, first_start, guard::PublicationGuard, metadata::AddedTable,
@@ -144,6 +144,7 @@ impl PgChangeSource {
             requested: PendingSnapshotTables::new(),
             snapshot_error,
             generation,
+            pager: PositionPager::new(generation, None),
             position_per_message: false,
             allows_blocks: false,
             endpoint: replication.endpoint.clone(),
