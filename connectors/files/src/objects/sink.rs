@@ -19,6 +19,7 @@ mod encode;
 mod existing;
 pub(super) mod folder;
 mod pending;
+mod spill;
 #[cfg(feature = "parquet")]
 mod table_log;
 mod target;

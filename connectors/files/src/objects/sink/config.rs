@@ -97,8 +97,6 @@ pub(crate) struct ObjectSinkSettings {
     pub(crate) on_unsupported_value: UnsupportedValuePolicy,
     /// Payload field that holds the message's time.
     pub(crate) time_field: Option<String>,
-    /// Maximum number of message bytes buffered.
-    pub(crate) max_bytes: usize,
     /// Directory for objects that are too large to buffer in memory.
     pub(crate) spool_dir: Option<PathBuf>,
     pub(crate) conditional_writes: bool,

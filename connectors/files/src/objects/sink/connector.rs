@@ -190,7 +190,6 @@ impl<S: ObjectService> ObjectSinkConfig<S> {
             },
             on_unsupported_value: self.on_unsupported_value.unwrap_or_default(),
             time_field: self.time.clone(),
-            max_bytes: self.object_bytes,
             spool_dir: self.spool_dir.clone(),
             conditional_writes: self.conditional_writes,
         })

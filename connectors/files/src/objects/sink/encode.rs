@@ -24,6 +24,14 @@ pub(super) fn encode_object(
     settings: &ObjectSinkSettings,
 ) -> Result<ObjectBody, ConnectorError> {
     let FinishedObject { name, text, .. } = object;
+    let unreadable = |error: io::Error| {
+        let message = format!("cannot read `{name}` back from the spool");
+        ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
+    };
+    let text = text
+        .into_spool(spool(MEMORY_BYTES, settings.spool_dir.as_deref()))
+        .map_err(unreadable)?;
+
     let encoded = match (settings.format, settings.compression) {
         #[cfg(feature = "parquet")]
         (ObjectFormat::Parquet, _) => {
@@ -46,10 +54,7 @@ pub(super) fn encode_object(
             ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
         })?,
     };
-    into_body(encoded).map_err(|error| {
-        let message = format!("cannot read `{name}` back from the spool");
-        ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
-    })
+    into_body(encoded).map_err(unreadable)
 }
 
 fn compress(
@@ -80,11 +85,13 @@ fn into_body(mut output: SpooledTempFile) -> io::Result<ObjectBody> {
 }
 
 #[cfg(test)]
-pub(super) fn read_text(mut output: SpooledTempFile) -> String {
+pub(super) fn read_text(object: super::spill::ObjectText) -> String {
     use std::io::Read as _;
 
     let mut text = String::new();
-    output
+    object
+        .into_spool(spool(MEMORY_BYTES, None))
+        .expect("the text is readable")
         .read_to_string(&mut text)
         .expect("the spool contains UTF-8 text");
     text

@@ -97,7 +97,6 @@ impl FolderSinkConfig {
             },
             on_unsupported_value: self.on_unsupported_value.unwrap_or_default(),
             time_field: self.time.clone(),
-            max_bytes: self.object_bytes,
             spool_dir: Some(self.directory.clone()),
             conditional_writes: true,
             // Source: `NAME_MAX` in `linux/limits.h`.

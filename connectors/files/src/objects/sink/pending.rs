@@ -1,9 +1,6 @@
 //! Buffers the contents of an object that has not been written yet.
 
-use std::{
-    io::{self, BufWriter, Seek as _, Write as _},
-    path::Path,
-};
+use std::path::Path;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
@@ -15,11 +12,11 @@ use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 use tempfile::{SpooledTempFile, spooled_tempfile, spooled_tempfile_in};
 
-use super::config::{ObjectFormat, ObjectSinkSettings};
+use super::{
+    config::{ObjectFormat, ObjectSinkSettings},
+    spill::ObjectText,
+};
 use crate::objects::client::ObjectContentMarker;
-
-/// Size of the write buffer in front of an object's spool.
-const WRITE_BUFFER_BYTES: usize = 8 << 10;
 
 /// A message encoded for the object's format.
 #[derive(Clone)]
@@ -90,7 +87,7 @@ pub(super) struct PendingObject {
     length: u64,
     /// The last message known to be stored already, as part of a longer object.
     stored_up_to: Option<u64>,
-    text: BufWriter<SpooledTempFile>,
+    pub(super) text: ObjectText,
 }
 
 /// Contents that are shorter than the existing object with the same key, and may be a prefix of it.
@@ -110,7 +107,7 @@ pub(super) struct FinishedObject {
     /// Whether an identical object already exists.
     pub(super) is_stored: bool,
     /// The buffered lines.
-    pub(super) text: SpooledTempFile,
+    pub(super) text: ObjectText,
     /// The columns that the source described.
     #[cfg_attr(
         not(feature = "parquet"),
@@ -136,7 +133,6 @@ impl PendingObject {
         entry: &ObjectEntry,
         settings: &ObjectSinkSettings,
         existing: Option<ObjectContentMarker>,
-        memory_limit: Option<usize>,
     ) -> Self {
         Self {
             name,
@@ -159,13 +155,7 @@ impl PendingObject {
             digest: Sha256::new(),
             length: 0,
             stored_up_to: None,
-            text: BufWriter::with_capacity(
-                memory_limit.map_or(0, |_| WRITE_BUFFER_BYTES),
-                spool(
-                    memory_limit.unwrap_or(isize::MAX as usize),
-                    settings.spool_dir.as_deref(),
-                ),
-            ),
+            text: ObjectText::default(),
         }
     }
 
@@ -192,12 +182,8 @@ impl PendingObject {
         }
     }
 
-    /// Adds a message. The inner error is the reason it was rejected.
-    pub(super) fn push(
-        &mut self,
-        sequence: u64,
-        line: ObjectEntry,
-    ) -> io::Result<Result<(), String>> {
+    /// Adds a message. Returns its length, or the reason it was rejected.
+    pub(super) fn push(&mut self, sequence: u64, line: ObjectEntry) -> Result<usize, String> {
         #[cfg(feature = "parquet")]
         if let (ObjectLayout::Columns(columns), ObjectEntry::Fields(_, Some(row_schema))) =
             (&mut self.layout, &line)
@@ -207,10 +193,7 @@ impl PendingObject {
         let mut text = Vec::new();
         match (&mut self.layout, line) {
             (ObjectLayout::Table(encoder), ObjectEntry::Row(mut payload)) => {
-                let pushed = row(&mut payload).and_then(|row| encoder.push(&mut text, row));
-                if let Err(reason) = pushed {
-                    return Ok(Err(reason));
-                }
+                encoder.push(&mut text, row(&mut payload)?)?;
                 if self.is_empty {
                     text = [encoder.header_line(), text].concat();
                 }
@@ -219,17 +202,15 @@ impl PendingObject {
             #[cfg(feature = "parquet")]
             (_, ObjectEntry::Fields(line, _)) => text = [&line[..], b"\n"].concat(),
             (_, ObjectEntry::Row(_)) => {
-                return Ok(Err(
-                    "the message does not match the object's format".to_owned()
-                ));
+                return Err("the message does not match the object's format".to_owned());
             }
         }
         self.digest.update(&text);
         self.length += text.len() as u64;
-        self.text.write_all(&text)?;
+        self.text.tail.extend_from_slice(&text);
         self.is_empty = false;
         self.last_seq = self.last_seq.max(sequence);
-        Ok(Ok(()))
+        Ok(text.len())
     }
 
     /// Returns whether the existing object has more messages than have been redelivered so far.
@@ -258,26 +239,21 @@ impl PendingObject {
     }
 
     /// Finishes the object.
-    pub(super) fn finish(self) -> io::Result<FinishedObject> {
+    pub(super) fn finish(self) -> FinishedObject {
         let marker = ObjectContentMarker {
             last_seq: self.last_seq,
             digest: BASE64_STANDARD.encode(self.digest.finalize()),
         };
-        let mut text = self
-            .text
-            .into_inner()
-            .map_err(io::IntoInnerError::into_error)?;
-        text.rewind()?;
-        Ok(FinishedObject {
+        FinishedObject {
             name: self.name,
             is_stored: self.existing.as_ref() == Some(&marker),
             marker,
-            text,
+            text: self.text,
             columns: match self.layout {
                 #[cfg(feature = "parquet")]
                 ObjectLayout::Columns(columns) => columns.into_columns(),
                 _ => Vec::new(),
             },
-        })
+        }
     }
 }

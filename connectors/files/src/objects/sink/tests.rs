@@ -29,7 +29,6 @@ fn window() -> ObjectFlushWindow {
         },
         on_unsupported_value: hermod_connectors_kit::value::UnsupportedValuePolicy::Reject,
         time_field: None,
-        max_bytes: 1000,
         spool_dir: None,
         conditional_writes: true,
         segment_bytes_max: Some(255),
@@ -84,7 +83,7 @@ fn add_batch(
 fn close_window(
     window: &mut ObjectFlushWindow,
 ) -> Vec<(String, ObjectContentMarker, bool, String)> {
-    let FlushWindowStep::Finished(objects) = window.finish(&[]).unwrap() else {
+    let FlushWindowStep::Finished(objects) = window.finish(&[]) else {
         panic!("expected objects");
     };
     let object = |object: super::pending::FinishedObject| {
@@ -158,7 +157,7 @@ fn partial_replay_of_existing_object_continues_to_its_end() {
     assert_eq!(partial[0].length, 6);
     let existing = [partial[0].name.clone()];
     assert!(
-        matches!(window.finish(&existing).unwrap(), FlushWindowStep::Finished(objects) if objects.is_empty())
+        matches!(window.finish(&existing), FlushWindowStep::Finished(objects) if objects.is_empty())
     );
     // No new messages have arrived.
     assert!(
@@ -185,7 +184,7 @@ fn window_limits_number_of_objects() {
         window.push_batch(batch(0, &tables)).unwrap(),
         FlushWindowStep::Full
     ));
-    assert_eq!(close_window(&mut window).len(), 4_096);
+    assert_eq!(close_window(&mut window).len(), 65_536);
     assert!(matches!(
         window.resume().unwrap(),
         FlushWindowStep::Buffered(_, _)

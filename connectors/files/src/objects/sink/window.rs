@@ -1,6 +1,10 @@
 //! The objects that a sink has buffered since its last flush.
 
-use std::{collections::HashMap, io, sync::Arc};
+use std::{
+    collections::{HashMap, HashSet},
+    io,
+    sync::Arc,
+};
 
 use hermod_connectors_kit::text::{interpolation::TemplateMessageContext, lines::OutcomeCollector};
 use hermod_sdk::{
@@ -11,13 +15,12 @@ use hermod_sdk::{
 use super::{
     config::ObjectSinkSettings,
     pending::{FinishedObject, ObjectEntry, PartialObjectContent, PendingObject},
+    spill::SpillFile,
 };
 use crate::objects::client::ObjectContentMarker;
 
 /// Maximum number of objects buffered at a time (I9).
-pub(super) const MAX_PENDING_OBJECTS: usize = 4_096;
-/// The same if they can spill, because each then needs a file and a share of the memory.
-const MAX_SPILLING_OBJECTS: usize = 256;
+pub(super) const MAX_PENDING_OBJECTS: usize = 65_536;
 /// Total memory for buffered objects. Anything beyond it spills to disk (I9).
 const MEMORY_BYTES: usize = 64 << 20;
 
@@ -27,6 +30,9 @@ pub(super) struct ObjectFlushWindow {
     /// Part of every key, so that different sinks and buffers never share a key.
     stem: String,
     objects: Vec<PendingObject>,
+    spill: SpillFile,
+    /// The length of the text that has not been spilled.
+    memory_bytes: usize,
     /// Indexes of the objects that still accept messages, by key prefix.
     open: HashMap<Text, Vec<usize>>,
     /// Whether messages may be redeliveries, in which case their objects may already exist.
@@ -90,6 +96,8 @@ impl ObjectFlushWindow {
             settings,
             stem: format!("{}-{hash:016x}-", cx.workflow),
             objects: Vec::new(),
+            spill: SpillFile::default(),
+            memory_bytes: 0,
             open: HashMap::new(),
             expects_redelivery: true,
             lookup: KeyLookupState::None,
@@ -148,7 +156,7 @@ impl ObjectFlushWindow {
                 ObjectPlacement::Rejected(reason) => progress.outcomes.rejected(reason),
                 ObjectPlacement::NeedsObject(prefix, entry) => {
                     progress.encoded = Some((prefix.clone(), entry.clone()));
-                    if self.objects.len() >= self.objects_max() {
+                    if self.objects.len() >= MAX_PENDING_OBJECTS {
                         self.progress = Some(progress);
                         return Ok(FlushWindowStep::Full);
                     }
@@ -241,10 +249,17 @@ impl ObjectFlushWindow {
         let Some(index) = matching else {
             return Ok(ObjectPlacement::NeedsObject(prefix, entry));
         };
-        Ok(match objects[index].push(record.seq, entry)? {
-            Ok(()) => ObjectPlacement::Added,
-            Err(reason) => ObjectPlacement::Rejected(reason),
-        })
+        match objects[index].push(record.seq, entry) {
+            Ok(bytes) => self.memory_bytes += bytes,
+            Err(reason) => return Ok(ObjectPlacement::Rejected(reason)),
+        }
+
+        if self.memory_bytes > MEMORY_BYTES {
+            let texts = objects.iter_mut().map(|object| &mut object.text);
+            self.spill.take(texts, self.settings.spool_dir.as_deref())?;
+            self.memory_bytes = 0;
+        }
+        Ok(ObjectPlacement::Added)
     }
 
     /// Returns the key for a new object that starts with the given message.
@@ -260,19 +275,6 @@ impl ObjectFlushWindow {
         }
     }
 
-    /// A flush comes at about `max_bytes`, however many objects share them.
-    fn may_spill(&self) -> bool {
-        self.settings.max_bytes > MEMORY_BYTES
-    }
-
-    fn objects_max(&self) -> usize {
-        if self.may_spill() {
-            MAX_SPILLING_OBJECTS
-        } else {
-            MAX_PENDING_OBJECTS
-        }
-    }
-
     fn start_object(
         &mut self,
         prefix: Text,
@@ -281,9 +283,6 @@ impl ObjectFlushWindow {
         entry: &ObjectEntry,
         existing: Option<ObjectContentMarker>,
     ) {
-        let memory_limit = self
-            .may_spill()
-            .then_some(MEMORY_BYTES / MAX_SPILLING_OBJECTS);
         let object = PendingObject::new(
             prefix.clone(),
             name,
@@ -291,7 +290,6 @@ impl ObjectFlushWindow {
             entry,
             &self.settings,
             existing,
-            memory_limit,
         );
         self.open
             .entry(prefix)
@@ -312,7 +310,8 @@ impl ObjectFlushWindow {
 
     /// Finishes all objects except those that are a prefix of an existing one. Those stay open
     /// until they reach their original end.
-    pub(super) fn finish(&mut self, stored: &[String]) -> Result<FlushWindowStep, ConnectorError> {
+    pub(super) fn finish(&mut self, stored: &[String]) -> FlushWindowStep {
+        let stored: HashSet<_> = stored.iter().collect();
         self.open.clear();
         let (mut still_open, mut finished) = (Vec::new(), Vec::new());
         for mut object in std::mem::take(&mut self.objects) {
@@ -326,17 +325,22 @@ impl ObjectFlushWindow {
                 open.push(still_open.len());
                 still_open.push(object);
             } else if !object.is_empty {
-                finished.push(object.finish().map_err(|error| spool_error(&error))?);
+                finished.push(object.finish());
             }
         }
+
+        self.spill = SpillFile::default();
+        self.memory_bytes = still_open.iter().map(|object| object.text.tail.len()).sum();
         self.objects = still_open;
-        Ok(FlushWindowStep::Finished(finished))
+        FlushWindowStep::Finished(finished)
     }
 
     /// Discards all buffered messages, which will be redelivered.
     pub(super) fn reset(&mut self) {
         self.open.clear();
         self.objects.clear();
+        self.spill = SpillFile::default();
+        self.memory_bytes = 0;
         #[cfg(feature = "parquet")]
         {
             self.table_log = super::table_log::TableLog::default();

@@ -98,7 +98,7 @@ impl BufferedObjectWriter {
         self.found_existing |= !stored.is_empty();
         let finished = self
             .window
-            .run(move |window| window.finish(&stored))
+            .run(move |window| Ok(window.finish(&stored)))
             .await??;
         let FlushWindowStep::Finished(objects) = finished else {
             return Err(unexpected_step());
