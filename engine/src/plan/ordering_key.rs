@@ -4,6 +4,7 @@ use hermod_sdk::{Message, Operation, SinkFactory, SinkOrdering, fingerprint};
 use serde_json::Value;
 
 use super::{ExecutionPlan, LaneKey, LaneRoute, SafetyChecks, SinkPlan};
+use crate::graph::DECODE;
 
 /// The types of steps that leave a message's fields as they are.
 const READ_ONLY_STEPS: [&str; 8] = [
@@ -53,7 +54,16 @@ impl ExecutionPlan {
             .map(|step| Value::from(step.config.clone()))
             .collect();
         if !configs.iter().any(|config| mentions(config, first_word)) {
-            return settings;
+            configs.clear();
+        }
+        // A decoder makes fields without naming them.
+        if matches!(shard_key, Some(LaneKey::Payload(_))) {
+            configs.extend(
+                self.graph
+                    .nodes
+                    .iter()
+                    .filter_map(|step| step.config.get(DECODE).cloned()),
+            );
         }
 
         configs.iter_mut().for_each(Value::sort_all_objects);

@@ -22,7 +22,8 @@ use crate::graph::{
     branch::OutputBranches,
     images,
     operator::{
-        EventTimeClock, LATE, OperatorContext, OperatorStateStore, StateDecoder, StatefulOperator,
+        EventTimeClock, LATE, OperatorContext, OperatorStateStore, StateDecoder, StateEncoder,
+        StatefulOperator,
     },
 };
 use config::AggregateConfig;
@@ -33,6 +34,9 @@ use window::{Aggregations, GroupWindow, WINDOW, WindowContents};
 
 /// Number of windows emitted before yielding to other work.
 const EMIT_BATCH: usize = 256;
+
+/// State key of the time up to which windows were closed for lack of room.
+const FORCED_UNTIL: u8 = 20;
 
 pub(super) struct AggregateOperator {
     grouping: GroupByFields,
@@ -162,20 +166,35 @@ impl AggregateOperator {
         }
     }
 
-    /// Emits the earliest window ahead of the watermark, if its deadline is `time_ms` or earlier.
-    fn close_first(&self, time_ms: i64, cx: &mut OperatorContext<'_>) -> bool {
-        let Some(key) = cx.first_of(WINDOW).map(|(key, _)| key.to_vec()) else {
+    /// Returns the state key and the deadline of the earliest window.
+    fn first_window(&self, cx: &OperatorContext<'_>) -> Option<(Vec<u8>, i64)> {
+        let (key, _) = cx.first_of(WINDOW)?;
+        Some((
+            key.to_vec(),
+            self.clock.deadline(StateDecoder::for_key(key).time()),
+        ))
+    }
+
+    /// Emits the earliest window ahead of the watermark, and returns whether there was one.
+    fn close_first(&self, cx: &mut OperatorContext<'_>) -> bool {
+        let Some((key, deadline)) = self.first_window(cx) else {
             return false;
         };
-        let deadline = self.clock.deadline(StateDecoder::for_key(&key).time());
-        if deadline > time_ms {
-            return false;
-        }
 
         // I12: a window is emitted once, so the rest of its messages are late.
         EventTimeClock::close_until(deadline, cx);
         self.close(&key, cx);
         true
+    }
+
+    /// I12: returns whether the limit of the state may have kept messages out of a window.
+    fn may_be_partial(&self, window: GroupWindow<'_>, cx: &OperatorContext<'_>) -> bool {
+        let time = match self.windowing {
+            WindowStrategy::Fixed(_) => self.clock.deadline(window.end),
+            // A message that was late could have started the session earlier.
+            WindowStrategy::Sessions { .. } => window.start,
+        };
+        time <= forced_until(cx)
     }
 
     /// Emits a window and removes its state.
@@ -193,6 +212,9 @@ impl AggregateOperator {
         if let Value::Object(fields) = &mut root {
             fields.insert("window_start".to_owned(), format_time(window.start).into());
             fields.insert("window_end".to_owned(), format_time(window.end).into());
+            if self.may_be_partial(window, cx) {
+                fields.insert("window_partial".to_owned(), true.into());
+            }
         }
         self.aggregations.write_results(contents, &mut root);
 
@@ -206,6 +228,20 @@ impl AggregateOperator {
             message.key = Some(group.0.into());
         }
         cx.emit("", message);
+    }
+}
+
+fn forced_until(cx: &OperatorContext<'_>) -> i64 {
+    cx.get(&[FORCED_UNTIL])
+        .map_or(i64::MIN, |time| StateDecoder::new(time).time())
+}
+
+fn force_until(time_ms: i64, cx: &mut OperatorContext<'_>) {
+    if time_ms > forced_until(cx) {
+        cx.put(
+            &[FORCED_UNTIL],
+            &StateEncoder::default().time(time_ms).into_bytes(),
+        );
     }
 }
 
@@ -302,20 +338,18 @@ impl StatefulOperator for AggregateOperator {
     }
 
     fn expire_overdue(&self, cx: &mut OperatorContext<'_>) -> bool {
-        // The wall clock says nothing about a source that is read once.
-        if self.clock.awaits_end(cx) {
-            return false;
+        if let Some((_, deadline)) = self.first_window(cx)
+            && deadline <= cx.now_ms()
+        {
+            force_until(deadline, cx);
+            return self.close_first(cx);
         }
 
-        match &self.windowing {
-            // I12: a message that still has other windows would be left out without being late.
-            WindowStrategy::Fixed(grid) => {
-                grid.size <= grid.step && self.close_first(cx.now_ms(), cx)
-            }
-            WindowStrategy::Sessions { .. } => {
-                self.close_first(cx.now_ms(), cx) || sessions::forget_overdue(&self.clock, cx)
-            }
+        let is_forgotten = sessions::forget_overdue(&self.clock, cx);
+        if is_forgotten {
+            force_until(EventTimeClock::watermark(cx.store), cx);
         }
+        is_forgotten
     }
 
     fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
@@ -336,8 +370,7 @@ impl StatefulOperator for AggregateOperator {
     }
 
     fn finish(&self, cx: &mut OperatorContext<'_>) -> bool {
-        (0..EMIT_BATCH)
-            .all(|_| self.close_first(i64::MAX, cx) || sessions::forget_one_before(i64::MAX, cx))
+        (0..EMIT_BATCH).all(|_| self.close_first(cx) || sessions::forget_one_before(i64::MAX, cx))
     }
 
     fn held_messages(&self, store: &OperatorStateStore) -> u64 {

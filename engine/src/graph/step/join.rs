@@ -412,11 +412,6 @@ impl StatefulOperator for JoinOperator {
     }
 
     fn expire_overdue(&self, cx: &mut OperatorContext<'_>) -> bool {
-        // I12: another kind would emit rows as unmatched, although the backlog has their matches.
-        if !matches!(self.kind, JoinKind::Inner) || self.clock.awaits_end(cx) {
-            return false;
-        }
-
         let overdue = cx.now_ms().saturating_sub(self.clock.span_ms());
         let earliest_end = [DUE, RETAINED]
             .into_iter()

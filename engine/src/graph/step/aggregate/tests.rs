@@ -420,20 +420,34 @@ fn i9_overdue_window_is_emitted_once_at_the_limit() {
 }
 
 #[test]
-fn i12_only_windows_whose_missed_messages_are_late_expire_at_the_limit() {
-    // A session is first emitted, and then forgotten.
-    for (windows, expiries) in [
-        (json!({"gap": "1m"}), 2),
-        (json!({"size": "2m", "step": "1m"}), 0),
+fn i12_window_that_closes_at_the_limit_is_marked() {
+    for windows in [
+        json!({"size": "1m"}),
+        json!({"gap": "1m"}),
+        json!({"size": "2m", "step": "1m"}),
     ] {
         let fixture = OperatorFixture::new("aggregate", &config(&windows), &[]);
         let mut step = fixture.start(NOON + 3_600_000);
         step.process(order(1, 0, "DE", "1")).unwrap();
+        step.process(order(2, 0, "FR", "1")).unwrap();
+        while step.expire_overdue() {}
 
-        assert_eq!(
-            (0..5).take_while(|_| step.expire_overdue()).count(),
-            expiries
+        let forced = step.advance_time();
+        assert!(forced.len() >= 2);
+        for mut window in forced {
+            assert_eq!(window.payload.value().unwrap()["window_partial"], true);
+        }
+        assert!(step.process(order(3, 59, "DE", "1")).is_err());
+
+        step.process(order(4, 3_000, "DE", "1")).unwrap();
+        let mut whole = step.finish().remove(0);
+        assert!(
+            whole
+                .payload
+                .value()
+                .unwrap()
+                .get("window_partial")
+                .is_none()
         );
-        assert_eq!(step.process(order(2, 59, "DE", "1")).is_err(), expiries > 0);
     }
 }
