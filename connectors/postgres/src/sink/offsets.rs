@@ -11,10 +11,14 @@ use hermod_sdk::{
 };
 use tokio_postgres::{
     Client, Row, Statement,
+    error::SqlState,
     types::{ToSql, Type},
 };
 
 use crate::error::{connector_error, transaction_error};
+
+const BEGIN_WITH_CACHED_PLANS: &str =
+    "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL plan_cache_mode = auto";
 
 /// A parameter with its type, which saves the round trip that would ask the server for it.
 type TypedParam<'a> = (&'a (dyn ToSql + Sync), Type);
@@ -23,6 +27,7 @@ type TypedParam<'a> = (&'a (dyn ToSql + Sync), Type);
 pub(crate) struct PgOffsetStatements {
     lock: Statement,
     update: Statement,
+    advance: Statement,
 }
 
 /// Returns the statement that creates the offset table. Pages are left half empty, so that the
@@ -46,8 +51,21 @@ impl PgOffsetStatements {
             "UPDATE {table} SET epoch = $4, sequence = GREATEST(sequence, $5), \
              position = COALESCE($6, position), updated_at = now() WHERE {row_filter}"
         );
-        let (lock, update) = tokio::try_join!(client.prepare(&lock), client.prepare(&update))?;
-        Ok(Self { lock, update })
+        // I5: the division fails the transaction unless the row matches, so no later statement runs.
+        let advance = format!(
+            "WITH advanced AS ({update} AND epoch <= $4 AND COALESCE(sequence, -1) < $7 RETURNING 1) \
+             SELECT 1 / count(*) FROM advanced"
+        );
+        let (lock, update, advance) = tokio::try_join!(
+            client.prepare(&lock),
+            client.prepare(&update),
+            client.prepare(&advance)
+        )?;
+        Ok(Self {
+            lock,
+            update,
+            advance,
+        })
     }
 
     /// Starts a transaction and locks the offset row. `owner` is the workflow and sink.
@@ -59,7 +77,7 @@ impl PgOffsetStatements {
         reuses_plans: bool,
     ) -> Result<LockedSqlOffset, ConnectorError> {
         let begin = if reuses_plans {
-            "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL plan_cache_mode = auto"
+            BEGIN_WITH_CACHED_PLANS
         } else {
             "BEGIN ISOLATION LEVEL READ COMMITTED"
         };
@@ -73,6 +91,44 @@ impl PgOffsetStatements {
         started.map_err(connector_error)?;
         let row = row.map_err(connector_error)?;
         check_epoch(row.as_ref(), stream, batch.token.epoch)
+    }
+
+    /// Starts a transaction and moves the offset to the end of a batch. The future sends both when it is
+    /// first polled. It returns `false`, and the transaction has failed, if this writer is fenced or the
+    /// offset has reached the batch.
+    pub(crate) fn begin_and_advance(
+        &self,
+        client: &Client,
+        cx: &SinkContext,
+        batch: &Batch,
+    ) -> Result<impl Future<Output = Result<bool, ConnectorError>>, ConnectorError> {
+        let token = &batch.token;
+        let epoch = to_db_integer(token.epoch)?;
+        let first = to_db_integer(batch.records[0].seq)?;
+        let last = to_db_integer(token.last)?;
+        let position = token.position.as_ref().map(Position::to_bytes);
+
+        Ok(async move {
+            let values: [&(dyn ToSql + Sync); 7] = [
+                &&*cx.workflow,
+                &&*cx.sink,
+                &&*token.stream,
+                &epoch,
+                &last,
+                &position,
+                &first,
+            ];
+            let (started, advanced) = tokio::join!(
+                biased;
+                client.batch_execute(BEGIN_WITH_CACHED_PLANS),
+                client.execute(&self.advance, &values),
+            );
+            match started.and(advanced) {
+                Ok(_) => Ok(true),
+                Err(error) if error.code() == Some(&SqlState::DIVISION_BY_ZERO) => Ok(false),
+                Err(error) => Err(connector_error(error)),
+            }
+        })
     }
 
     /// Updates the offset in the same transaction as the data, and commits both atomically.

@@ -421,6 +421,22 @@ impl SqlSinkConnection for PgStoreConnection {
             .await
     }
 
+    fn can_pipeline(&self, batch: &Batch) -> bool {
+        self.can_reuse_plans && is_small(batch)
+    }
+
+    async fn begin_and_apply(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+        steps: &[SqlWriteStep<'_>],
+        tables: &[&SqlTargetTable],
+    ) -> Result<Option<Vec<u64>>, SqlTransactionError> {
+        self.begin_with_steps(cx, batch, steps, tables)
+            .await
+            .map_err(|error| self.checked_keys.pause_for_parent(error, &self.user))
+    }
+
     async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
         self.apply_and_hash_definitions(steps, &[]).await.map(drop)
     }

@@ -40,3 +40,28 @@ async fn i12_prepared_insert_notices_a_column_that_would_cut_its_value() {
         "0"
     );
 }
+
+#[tokio::test]
+async fn i5_small_batch_is_not_written_behind_the_offset_or_after_fencing() {
+    let schema = create_schema();
+    let mut sink = open(&minimal_config(&schema, json!({}))).await;
+    let insert = |id| batch(id, [note_change("shop", "t", Operation::Create, id, "a")]);
+    write(&mut sink, &insert(1)).await;
+    write(&mut sink, &insert(2)).await;
+
+    select(&format!(
+        "UPDATE {schema}.hermod_tokens SET sequence = 3 WHERE stream <> ''"
+    ));
+    write(&mut sink, &insert(3)).await;
+    write(&mut sink, &insert(4)).await;
+
+    select(&format!(
+        "UPDATE {schema}.hermod_tokens SET epoch = epoch + 1"
+    ));
+    let error = sink.write(&insert(5)).await.unwrap_err();
+    assert_eq!(error.kind(), hermod_sdk::ErrorKind::Fenced);
+    assert_eq!(
+        select(&format!("SELECT array_agg(id ORDER BY id) FROM {schema}.t")),
+        "{1,2,4}"
+    );
+}

@@ -10,7 +10,7 @@ use hermod_connectors_sql::sink::{
     store::SqlSinkConnection as _,
     table::SqlTargetTable,
 };
-use hermod_sdk::ConnectorError;
+use hermod_sdk::{Batch, ConnectorError, SinkContext};
 use tokio_postgres::{error::SqlState, types::Type};
 
 use super::{
@@ -50,17 +50,57 @@ impl PgStoreConnection {
         let hashes = hashes?;
 
         if self.reuses_plans {
-            let reusable = pending
-                .iter()
-                .filter(|bound| bound.has_stable_plan)
-                .map(|bound| bound.sql.as_str())
-                .collect();
-            self.statements
-                .record_uses(&self.client, reusable)
-                .await
-                .map_err(connector_error)?;
+            self.record_uses(&pending).await?;
         }
         Ok(hashes)
+    }
+
+    /// Like [`apply_steps`](Self::apply_steps), with the start of the transaction in the same pipeline.
+    pub(super) async fn begin_with_steps(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+        steps: &[SqlWriteStep<'_>],
+        tables: &[&SqlTargetTable],
+    ) -> Result<Option<Vec<u64>>, SqlTransactionError> {
+        if steps.iter().any(may_interrupt_pipeline) {
+            return Ok(None);
+        }
+
+        self.checked_keys.begin(batch);
+        self.reuses_plans = true;
+        let pending = self.apply_up_to_last_pipeline(steps).await?;
+        let begin = self
+            .offset_statements
+            .begin_and_advance(&self.client, cx, batch)?;
+        let hashes = self.definitions.hashes(&self.client, tables, true);
+
+        let (has_advanced, written, hashes) =
+            tokio::join!(biased; begin, self.run(&pending), hashes);
+        if !has_advanced? {
+            self.execute("ROLLBACK").await?;
+            return Ok(None);
+        }
+        written?;
+        let hashes = hashes?;
+
+        self.record_uses(&pending).await?;
+        Ok(Some(hashes))
+    }
+
+    async fn record_uses(
+        &mut self,
+        succeeded: &[PgBoundStatement<'_>],
+    ) -> Result<(), ConnectorError> {
+        let reusable = succeeded
+            .iter()
+            .filter(|bound| bound.has_stable_plan)
+            .map(|bound| bound.sql.as_str())
+            .collect();
+        self.statements
+            .record_uses(&self.client, reusable)
+            .await
+            .map_err(connector_error)
     }
 
     /// Returns the statements that remain to be sent.
@@ -230,6 +270,14 @@ impl PgStoreConnection {
         let executions: Vec<_> = executions.collect();
         pipeline(executions).await.into_iter().collect()
     }
+}
+
+fn may_interrupt_pipeline(step: &SqlWriteStep<'_>) -> bool {
+    step.rows.len() >= COPY_ROWS_MIN
+        || matches!(
+            step.action,
+            SqlStatementKind::Truncate { .. } | SqlStatementKind::Fill
+        )
 }
 
 fn grant_sql(table: &SqlTargetTable, user: &str) -> String {

@@ -268,6 +268,26 @@ pub trait SqlSinkConnection: Send + 'static {
         batch: &Batch,
     ) -> Result<LockedSqlOffset, ConnectorError>;
 
+    /// Returns whether [`begin_and_apply`](Self::begin_and_apply) may take a batch.
+    fn can_pipeline(&self, _batch: &Batch) -> bool {
+        false
+    }
+
+    /// In one round trip, starts a transaction, moves the offset to the end of the batch, and does
+    /// [`apply_and_hash_definitions`](Self::apply_and_hash_definitions). Only `COMMIT` remains.
+    ///
+    /// Returns `None`, outside any transaction, if the batch needs [`begin`](Self::begin): for example,
+    /// if some of it is committed already, or if this writer is fenced.
+    async fn begin_and_apply(
+        &mut self,
+        _cx: &SinkContext,
+        _batch: &Batch,
+        _steps: &[SqlWriteStep<'_>],
+        _tables: &[&SqlTargetTable],
+    ) -> Result<Option<Vec<u64>>, SqlTransactionError> {
+        Ok(None)
+    }
+
     /// Starts a transaction that empties tables outside any batch, and thus has no offset.
     async fn begin_truncate(&mut self) -> Result<(), SqlTransactionError> {
         self.execute("BEGIN").await

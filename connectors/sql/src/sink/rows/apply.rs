@@ -35,13 +35,6 @@ pub(crate) async fn apply_cascades<'a, S: SqlSinkConnection>(
     changes: &'a [Option<SqlRowChange<'a>>],
     is_direct: bool,
 ) -> Result<Vec<SqlWriteStep<'a>>, SqlTransactionError> {
-    let is_cascading = |change: &SqlRowChange<'_>| {
-        matches!(
-            change.role,
-            ApplyRole::CascadingDelete | ApplyRole::CascadingUpdate(_)
-        )
-    };
-
     // A constraint rarely forbids a cascade, so all of them are first tried at once.
     if changes
         .iter()
@@ -54,6 +47,21 @@ pub(crate) async fn apply_cascades<'a, S: SqlSinkConnection>(
         return Ok(Vec::new());
     }
     apply_each_cascade(store, changes, is_direct).await
+}
+
+fn is_cascading(change: &SqlRowChange<'_>) -> bool {
+    matches!(
+        change.role,
+        ApplyRole::CascadingDelete | ApplyRole::CascadingUpdate(_)
+    )
+}
+
+/// Returns the steps for all changes, unless the outcome of one decides what follows.
+pub(crate) fn unconditional_steps<'a>(
+    changes: &'a [Option<SqlRowChange<'a>>],
+    is_direct: bool,
+) -> Option<Vec<SqlWriteStep<'a>>> {
+    (!changes.iter().flatten().any(is_cascading)).then(|| steps_with_cascades(changes, is_direct))
 }
 
 /// Returns the steps that [`apply_each_cascade`] runs if the target allows every cascade.

@@ -8,6 +8,7 @@ mod altered;
 mod blocks;
 mod decoding;
 mod merged_keys;
+mod pipelined;
 mod segment;
 mod streaming;
 
@@ -415,6 +416,12 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         mappings: &[ResolvedTableMapping],
         strategy: SqlWriteStrategy,
     ) -> Result<SinkWriteResult, SqlTransactionError> {
+        let is_direct = strategy == SqlWriteStrategy::Direct;
+        let is_coalesced = is_direct || strategy == SqlWriteStrategy::Coalesced;
+        if is_coalesced && self.attempt_pipelined(batch, mappings, is_direct).await? {
+            return Ok(SinkWriteResult::All);
+        }
+
         let store = &mut *self.store;
         let offset = store.begin(self.cx, batch).await?;
         let unwritten = offset.unwritten(batch);
@@ -430,12 +437,11 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             count: changes.len(),
             rejected,
         };
-        let is_direct = strategy == SqlWriteStrategy::Direct;
         let mut last_steps = Vec::new();
         let progress = if strategy == SqlWriteStrategy::Rewrite {
             rewrite(&mut *store, &unwritten, &changes).await?;
             progress
-        } else if is_direct || strategy == SqlWriteStrategy::Coalesced {
+        } else if is_coalesced {
             last_steps = coalesced_steps(store, self.deadline, batch, &changes, is_direct).await?;
             progress
         } else {

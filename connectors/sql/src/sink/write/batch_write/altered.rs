@@ -12,8 +12,24 @@ use super::SqlBatchWrite;
 use crate::sink::{
     backend::store::SqlSinkConnection,
     model::{error::SqlTransactionError, step::SqlWriteStep},
+    rows::mapping::SqlTableMapping,
     tables::catalog::ResolvedTableMapping,
 };
+
+type MappingsByDefinition<'a> = HashMap<u64, &'a SqlTableMapping>;
+
+/// Returns one mapping for each table, by the hash of its definition.
+pub(super) fn by_definition(mappings: &[ResolvedTableMapping]) -> MappingsByDefinition<'_> {
+    let mut distinct = HashMap::new();
+    let mut previous = None;
+    for mapping in mappings.iter().flatten().flatten() {
+        let hash = mapping.table.definition_hash;
+        if previous.replace(hash) != Some(hash) {
+            distinct.insert(hash, &**mapping);
+        }
+    }
+    distinct
+}
 
 impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
     /// Fails with `NeedsFallback` if a table was altered, and removes it from the catalog.
@@ -32,14 +48,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         batch: &Batch,
         mappings: &[ResolvedTableMapping],
     ) -> Result<(), SqlTransactionError> {
-        let mut distinct = HashMap::new();
-        let mut previous = None;
-        for mapping in mappings.iter().flatten().flatten() {
-            let hash = mapping.table.definition_hash;
-            if previous.replace(hash) != Some(hash) {
-                distinct.insert(hash, mapping);
-            }
-        }
+        let distinct = by_definition(mappings);
         if distinct.is_empty() {
             return Ok(());
         }
@@ -49,7 +58,18 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             [] => self.store.definition_hashes(&tables),
             _ => self.store.apply_and_hash_definitions(steps, &tables),
         };
-        for hash in hashes.await? {
+        let hashes = hashes.await?;
+        self.compare_definitions(batch, distinct, hashes)
+    }
+
+    /// Fails with `NeedsFallback` unless each definition has one of the current hashes.
+    pub(super) fn compare_definitions(
+        &mut self,
+        batch: &Batch,
+        mut distinct: MappingsByDefinition<'_>,
+        hashes: Vec<u64>,
+    ) -> Result<(), SqlTransactionError> {
+        for hash in hashes {
             distinct.remove(&hash);
         }
         if distinct.is_empty() {

@@ -1,0 +1,63 @@
+//! Writes a small batch without first waiting for the committed offset, which saves a round trip.
+
+use hermod_sdk::Batch;
+
+use super::{
+    SqlBatchWrite,
+    altered::by_definition,
+    decoding::{bodies, decode_changes},
+    is_snapshot, merged_keys,
+};
+use crate::sink::{
+    backend::store::SqlSinkConnection, model::error::SqlTransactionError,
+    rows::apply::unconditional_steps, tables::catalog::ResolvedTableMapping,
+};
+
+impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
+    /// Writes the whole batch, or nothing if it needs an ordinary attempt. Returns whether it was written.
+    pub(super) async fn attempt_pipelined(
+        &mut self,
+        batch: &Batch,
+        mappings: &[ResolvedTableMapping],
+        is_direct: bool,
+    ) -> Result<bool, SqlTransactionError> {
+        let is_new = self
+            .state
+            .confirmed
+            .zip(batch.records.first())
+            .is_some_and(|(confirmed, first)| confirmed < first.seq);
+        if !is_new || !self.store.can_pipeline(batch) || is_snapshot(batch) {
+            return Ok(false);
+        }
+
+        let records: Vec<_> = batch.records.iter().collect();
+        let bodies = bodies(&records, mappings);
+        let mut needs = Vec::new();
+        let (changes, rejected) =
+            decode_changes(&records, mappings, &bodies, &mut needs, self.state);
+        if rejected.is_some() || !needs.is_empty() || changes.len() < records.len() {
+            return Ok(false);
+        }
+        let Some(steps) = unconditional_steps(&changes, is_direct) else {
+            return Ok(false);
+        };
+
+        let distinct = by_definition(mappings);
+        let tables: Vec<_> = distinct.values().map(|mapping| &*mapping.table).collect();
+        let Some(hashes) = self
+            .store
+            .begin_and_apply(self.cx, batch, &steps, &tables)
+            .await?
+        else {
+            return Ok(false);
+        };
+        self.compare_definitions(batch, distinct, hashes)?;
+
+        merged_keys::report(&records, &changes, is_direct, &mut self.state.notices);
+        self.store.execute("COMMIT").await?;
+        if changes.iter().any(Option::is_some) {
+            self.state.failing_tables.record_success();
+        }
+        Ok(true)
+    }
+}
