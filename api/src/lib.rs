@@ -79,6 +79,6 @@ pub mod internal {
     pub use crate::platform::file_preview::FilePreview;
     pub use crate::platform::outcome::{OutcomePage, OutcomeQuery, ResendCommand, ResendStatus};
     pub use crate::rest::secret::{expand_pairs, plain_secrets};
-    pub use crate::rest::upload_store::UPLOAD_DIRECTORY;
+    pub use crate::rest::upload_store::{UPLOAD_DIRECTORY, remove_abandoned_uploads};
     pub use crate::server::probes::is_ready;
 }

@@ -10,8 +10,13 @@ use std::{
 };
 
 use hermod_connectors::internal::exchange::matches_pattern;
-use hermod_host::{data_dir::file_failure, error::CommandError};
-use tempfile::TempDir;
+use hermod_host::{
+    data_dir::{
+        file_failure,
+        staging::{StagingDir, remove_abandoned},
+    },
+    error::CommandError,
+};
 
 use super::{
     bucket::BucketFolder,
@@ -92,14 +97,14 @@ impl fmt::Display for RemoteInput {
 pub(crate) async fn fetch(
     request: &mut CopyRequest,
     data_dir: &Path,
-) -> Result<Option<TempDir>, CommandError> {
+) -> Result<Option<StagingDir>, CommandError> {
     ensure_target_is_not_read(request)?;
 
+    remove_abandoned(data_dir);
     let mut saved = None;
     if let Some(remote) = &request.remote_input {
-        let directory = fs::create_dir_all(data_dir)
-            .and_then(|()| TempDir::with_prefix_in("input-", data_dir))
-            .map_err(|error| file_failure(data_dir, &error))?;
+        let directory =
+            StagingDir::create(data_dir).map_err(|error| file_failure(data_dir, &error))?;
         let path = remote.save(directory.path(), request).await?;
         request.from = CopyEndpoint::from_path(path, CopySide::From)?;
         saved = Some(directory);

@@ -50,8 +50,7 @@ mod verification;
 mod witness_keys;
 
 use futures_util::future::LocalBoxFuture;
-use hermod_host::{config::NodeConfig, error::CommandError};
-use tempfile::TempDir;
+use hermod_host::{config::NodeConfig, data_dir::staging::StagingDir, error::CommandError};
 
 use attempt::CopyAttempt;
 pub use attempt::clean_up;
@@ -68,7 +67,7 @@ pub use verification::{VerificationObserver, ensure_verification_ran, verify_loc
 /// Its futures are trait objects, so that they are compiled here and not in the caller.
 pub struct CopyJob {
     attempt: CopyAttempt,
-    saved_input: Option<TempDir>,
+    saved_input: Option<StagingDir>,
 }
 
 impl CopyJob {

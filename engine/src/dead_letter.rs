@@ -51,6 +51,7 @@ use crate::{
     },
 };
 
+pub(crate) use compaction::ErasureSweeps;
 pub(crate) use document::{DeadLetterDocument, DeadLetterRef, ExportedLetterState, prefix};
 pub use error::DeadLetterError;
 use kept::{KeptIndex, KeptLayout};
@@ -170,6 +171,7 @@ pub struct DeadLetterQueue {
     /// Stream of closed sequence numbers, if a dead-letter sink must be notified of them.
     closed_stream: Arc<OnceLock<StreamId>>,
     is_owned_elsewhere: bool,
+    due_sweeps: Option<Arc<ErasureSweeps>>,
 }
 
 impl DeadLetterQueue {
@@ -211,6 +213,7 @@ impl DeadLetterQueue {
             compaction_lock: Arc::default(),
             key_queues: Arc::default(),
             is_owned_elsewhere: false,
+            due_sweeps: None,
         }
     }
 

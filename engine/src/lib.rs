@@ -119,7 +119,7 @@ pub mod internal {
     pub use crate::runtime::engine::salvage::{RecordDigest, SalvageReport, SurvivingLog, salvage};
     pub use crate::runtime::engine::take_automatic_replays;
     pub use crate::runtime::engine::{
-        allow_blocks, allow_packed_keys, allow_parking, engine_with_limits,
+        allow_blocks, allow_packed_keys, allow_parking, engine_with_limits, prepare_erasure,
     };
     pub use crate::runtime::outcomes::{
         DeliveryOutcome, MessageOutcome, SinkOutcome, run_outcomes, set_run_version,

@@ -67,6 +67,7 @@ pub(crate) struct ClusterBuffer {
     fitness: Arc<FitnessTable>,
     runtime: ClusterRuntime,
     strain: Arc<Strain>,
+    erase_interval: Duration,
     engine: Engine,
     dir: PathBuf,
     /// Whether the node may host replicas, which it does only if it also runs workflows.
@@ -134,6 +135,7 @@ impl ClusterBuffer {
             fitness: metadata.fitness.clone(),
             runtime: metadata.runtime.clone(),
             strain: metadata.strain(),
+            erase_interval: hermod_host::node::erasure::interval(config),
             engine,
             dir: data_dir.join(CLUSTER_BUFFER_DIRECTORY),
             has_worker,
@@ -165,6 +167,7 @@ impl ClusterBuffer {
                 directory,
             );
             options.disk = self.disk.clone();
+            options.erase_interval = self.erase_interval;
             options.strain = self.strain.clone();
 
             let host = Arc::new(self.runtime.adopt(ReplicaHost::open(options)).await?);

@@ -174,7 +174,7 @@ impl PlatformNode {
             }
         };
         let banner = banner::StartupBanner::new(&declared.plans());
-        self.spawn_housekeeping(&handler);
+        self.spawn_housekeeping(config, &handler);
         self.start_sink_controls().await;
         singletons::spawn_all(
             context,

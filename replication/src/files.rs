@@ -11,6 +11,7 @@ mod backup;
 mod checkpoint;
 mod commit_marker;
 mod damage;
+mod erase;
 mod receive;
 mod replace;
 mod reset;
@@ -29,7 +30,10 @@ use std::{
     },
 };
 
-use hermod_wal::disk::{Disk, DiskCapacity, DiskFile, DiskLockGuard, FileAccessMode};
+use hermod_wal::{
+    SegmentEraser,
+    disk::{Disk, DiskCapacity, DiskFile, DiskLockGuard, FileAccessMode},
+};
 use tokio::sync::{Notify, watch};
 use tokio_util::task::TaskTracker;
 
@@ -83,6 +87,10 @@ pub(crate) struct ReplicaFiles {
     checkpoint: watch::Sender<GroupState>,
     /// Held while a checkpoint is written.
     checkpoint_lock: Mutex<()>,
+    /// Held while segments are erased.
+    eraser: Mutex<SegmentEraser>,
+    /// Whether a range was read since the last erasure began. All ranges of a copy must come from one file.
+    is_being_read: Mutex<bool>,
     commit_marker: Mutex<commit_marker::CommitMarker>,
     bytes_since_checkpoint: AtomicU64,
     portion_applied: Notify,
@@ -102,6 +110,8 @@ struct CurrentFiles {
     dirty: BTreeMap<u64, Arc<dyn DiskFile>>,
     /// Bytes applied since the last request to write them back.
     portion_bytes: usize,
+    /// Segments that were copied from another replica since the last erasure.
+    repaired: Vec<u64>,
     incoming: receive::IncomingSegments,
     /// Why the files are closed: a write or sync has failed, or the replica has stopped. They then
     /// do not match `state`, or belong to a newer instance, and must not be written or synced again
@@ -130,11 +140,14 @@ impl ReplicaFiles {
                 state: state.clone(),
                 dirty: BTreeMap::new(),
                 portion_bytes: 0,
+                repaired: Vec::new(),
                 incoming: receive::IncomingSegments::default(),
                 closed: None,
             }),
             checkpoint: watch::Sender::new(state),
             checkpoint_lock: Mutex::new(()),
+            eraser: Mutex::default(),
+            is_being_read: Mutex::default(),
             commit_marker: Mutex::default(),
             bytes_since_checkpoint: AtomicU64::new(0),
             portion_applied: Notify::new(),
@@ -196,9 +209,13 @@ impl ReplicaFiles {
 
     /// Waits for writes in progress, and rejects all later ones.
     pub(crate) fn close(&self) {
-        let _checkpoint = lock(&self.checkpoint_lock);
+        let checkpoint = lock(&self.checkpoint_lock);
         let stopped = "the replica has stopped".into();
         lock(&self.current).closed.get_or_insert(stopped);
+        drop(checkpoint);
+
+        // An erasure ends after its current segment.
+        drop(lock(&self.eraser));
     }
 
     /// Runs an operation that writes to the files, and closes them if it fails.
@@ -291,6 +308,7 @@ impl ReplicaFiles {
 
     /// Reads part of a segment.
     pub(crate) fn read(&self, segment: u64, offset: u64, bytes: usize) -> io::Result<Vec<u8>> {
+        *lock(&self.is_being_read) = true;
         let file = self
             .disk
             .open(&self.segment_path(segment), FileAccessMode::Read)?;

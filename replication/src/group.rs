@@ -13,7 +13,7 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    election,
+    election, erasure,
     error::ReplicationError,
     maintenance, membership,
     replica::{Replica, ReplicaSetup},
@@ -281,10 +281,11 @@ async fn run_replica(
         error = replica.core_stopped() => ReplicaExit::Failed(error),
         Err(error) = election::run(&replica) => ReplicaExit::Failed(error),
         Err(error) = replica.log.overlap.failure() => ReplicaExit::Failed(error),
-        Err(error) = maintenance::run(&replica) => ReplicaExit::Failed(error),
+        Err(error) = maintenance::run(&replica, setup.erase_interval) => ReplicaExit::Failed(error),
         Err(error) = maintenance::write_back(&replica) => ReplicaExit::Failed(error),
         never = sessions.run() => match never {},
         never = scrub::run(&replica, setup.scrub_interval) => match never {},
+        never = erasure::erase_segments(&replica, &shared.session, setup.erase_interval) => match never {},
         () = retirement::wait_until_removed(&replica) => ReplicaExit::Removed,
     };
     drop(

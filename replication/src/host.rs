@@ -22,6 +22,7 @@ use hermod_wal::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
+    erasure,
     error::ReplicationError,
     extension::LeaseExtensions,
     group::BufferGroup,
@@ -66,6 +67,8 @@ pub struct ReplicaHostOptions {
     pub clock: fn() -> Duration,
     /// How often each sealed segment is verified. Defaults to an hour.
     pub scrub_interval: Duration,
+    /// Trimmed records are erased within about twice this time. Defaults to six hours.
+    pub erase_interval: Duration,
     /// Shared with the metadata store.
     #[doc(hidden)]
     pub strain: Arc<Strain>,
@@ -88,6 +91,7 @@ impl ReplicaHostOptions {
             disk: Arc::new(NativeDisk),
             clock: boot_time,
             scrub_interval: Duration::from_hours(1),
+            erase_interval: Duration::from_hours(6),
             strain: Arc::default(),
         }
     }
@@ -170,6 +174,9 @@ impl ReplicaHost {
             stop: CancellationToken::new(),
         };
         host.grant_extensions();
+        let erasure = erasure::erase_raft_log(Arc::clone(&host.wal), host.options.erase_interval);
+        host.tasks
+            .spawn(host.stop.clone().run_until_cancelled_owned(erasure));
         Ok(host)
     }
 
@@ -204,6 +211,7 @@ impl ReplicaHost {
                 segment_bytes: self.options.segment_bytes,
                 clock: self.options.clock,
                 scrub_interval: self.options.scrub_interval,
+                erase_interval: self.options.erase_interval,
                 pacer: Arc::clone(&self.pacer),
                 extensions: Arc::clone(&self.extensions),
                 repairs: Arc::new(Mutex::new(RepairStats {

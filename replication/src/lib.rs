@@ -24,6 +24,7 @@
 mod codec;
 mod conflict;
 mod election;
+mod erasure;
 mod error;
 mod extension;
 mod files;

@@ -28,7 +28,7 @@ const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(5);
 const MAX_RETAINED_SEGMENTS: u64 = 4;
 
 /// Runs until an operation fails.
-pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
+pub(crate) async fn run(replica: &Replica, erase_interval: Duration) -> io::Result<Infallible> {
     let (mut checkpoint, mut purgeable) = (None, None);
     let (mut checkpointed_at, mut measured_at) = (Instant::now(), Instant::now());
     let mut marked = None;
@@ -40,6 +40,9 @@ pub(crate) async fn run(replica: &Replica) -> io::Result<Infallible> {
             checkpointed_at = Instant::now();
             // The entries since the previous checkpoint are kept for followers that lag.
             purgeable = std::mem::replace(&mut checkpoint, metrics.snapshot);
+        } else if checkpointed_at.elapsed() >= erase_interval && metrics.purged < checkpoint {
+            // I15: a quiet group writes no further checkpoint, and would keep its last entries.
+            purgeable = checkpoint;
         }
         if let Some(last) = purgeable.take_if(|last| !is_needed(replica, &metrics, *last)) {
             let purged = replica.raft.trigger().purge_log(last.index).await;

@@ -1,4 +1,4 @@
-//! Repairs damaged segments from the other replicas, whose files are byte-identical (I6).
+//! Repairs damaged segments from the other replicas, whose files differ only in what is erased (I6).
 //!
 //! Damage that a leader's log finds ends the session at once, so the log cannot record any message
 //! as lost. The next session replaces the file before it opens the log. Only if no intact copy can

@@ -61,6 +61,7 @@ pub(crate) struct ReplicaSetup {
     pub(crate) segment_bytes: u32,
     pub(crate) clock: fn() -> Duration,
     pub(crate) scrub_interval: Duration,
+    pub(crate) erase_interval: Duration,
     pub(crate) extensions: Arc<LeaseExtensions>,
     pub(crate) pacer: Arc<TransferPacer>,
     pub(crate) repairs: Arc<Mutex<RepairStats>>,

@@ -43,6 +43,7 @@ mod json_text;
 mod lookup;
 mod lossless;
 mod media_type;
+mod memory;
 mod message;
 mod new_defaults;
 mod notices;
@@ -89,6 +90,7 @@ pub mod internal {
         OutputLocator, OutputRole, OwnOutput, SinkOutput,
     };
     pub use crate::json_text::{for_each_field, json_string_end, json_tokens};
+    pub use crate::memory::MemoryBudget;
     pub use crate::notices::TableNotices;
     pub use crate::opaque::Opaque;
     pub use crate::placeholder::{Placeholder, TemplatePiece, names_in_braces, split_template};

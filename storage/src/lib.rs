@@ -20,6 +20,7 @@
 
 mod archive;
 mod audit_log;
+mod audit_reserve;
 pub mod channel;
 mod compat;
 mod database;
@@ -84,8 +85,9 @@ pub mod internal {
             clock_skews, conflicting_members, dismiss_kept_copy, kept_copies, rebuilding_members,
             renew_leases, strain,
         },
-        registry::audit::UNCHANGED,
+        registry::audit::{AUDIT_RETENTION, UNCHANGED, allow_audit_reserve, expire_audit_entries},
         registry::connection::save_connector,
+        registry::lease::{leases_of, workflow_leases},
         registry::named_connection::{
             attach_connections, connection_key, connection_of, connection_users, list_connections,
             object_name,

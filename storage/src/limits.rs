@@ -20,8 +20,11 @@ pub const STATE_BYTES_MAX: u64 = 512 << 20;
 pub const LEASES_MAX: usize = 100_000;
 
 /// Maximum number of audit log entries. At the limit, transactions that add an entry are rejected
-/// until older entries are trimmed; none expires automatically.
+/// until older entries are trimmed; none expires unless a retention is set.
 pub const ENTRIES_MAX: u64 = 100_000;
+
+/// Further entries for the actions that stop, pause, unblock or revoke access.
+pub const RESERVED_ENTRIES: u64 = 10_000;
 
 /// Maximum number of objects or entries returned by one read.
 pub const PAGE_MAX: usize = 10_000;

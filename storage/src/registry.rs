@@ -22,7 +22,7 @@ mod favourite;
 mod group;
 mod hold;
 mod job;
-mod lease;
+pub(crate) mod lease;
 pub(crate) mod named_connection;
 mod schema;
 mod session;
@@ -32,7 +32,10 @@ pub(crate) mod version;
 mod worker;
 mod workflow;
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
 
 use bytestring::ByteString;
 use serde::{Serialize, de::DeserializeOwned};
@@ -62,7 +65,7 @@ pub use workflow::{
 use crate::{
     ObjectChange, ObjectKey, ObjectKind, ObjectPrecondition, ObjectRange, OperationOutcome,
     OperationRejection, ReadConsistency, Revision, Store, StoreError, StoreErrorKind, StoreObject,
-    StoreOperation, StoreTransaction,
+    StoreOperation, StoreTransaction, audit_reserve,
     limits::{CHANGES_MAX, PAGE_MAX},
 };
 
@@ -96,6 +99,8 @@ pub struct MetadataRegistry {
     store: Arc<dyn Store>,
     write_check: Option<Arc<WriteCheck>>,
     plain_secrets: Option<snapshot::PlainSecretFinder>,
+    /// Whether every member knows the audit log's reserve.
+    has_audit_reserve: Arc<AtomicBool>,
 }
 
 /// Decides whether an object may be written or deleted; the error says why not.
@@ -149,6 +154,7 @@ impl MetadataRegistry {
             store,
             write_check: None,
             plain_secrets: None,
+            has_audit_reserve: Arc::default(),
         }
     }
 
@@ -287,6 +293,11 @@ impl MetadataRegistry {
         {
             return Err(hold::held_error().into());
         }
+        if self.has_audit_reserve.load(Ordering::Relaxed) && transaction.item_count() < CHANGES_MAX
+        {
+            transaction = audit_reserve::claim(transaction);
+        }
+
         match self.execute(StoreOperation::Commit(transaction)).await? {
             OperationOutcome::Committed { revision } => Ok(revision),
             _ => Err(unexpected_outcome()),

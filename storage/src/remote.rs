@@ -10,6 +10,7 @@ mod protocol;
 mod server;
 
 use std::{
+    collections::HashMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -308,6 +309,25 @@ impl Store for RemoteStore {
             RemoteStoreResponse::Lease(lease) => Ok(lease),
             _ => Err(unexpected_response()),
         }
+    }
+
+    /// Takes one request, however many names there are.
+    async fn leases_named(
+        &self,
+        names: &[bytestring::ByteString],
+        consistency: ReadConsistency,
+    ) -> Result<Vec<Lease>, StoreError> {
+        if let [name] = names {
+            return Ok(self.lease(name, consistency).await?.into_iter().collect());
+        }
+
+        let all = self.leases(consistency).await?;
+        let by_name: HashMap<_, _> = all.iter().map(|lease| (&*lease.name, lease)).collect();
+        Ok(names
+            .iter()
+            .filter_map(|name| by_name.get(&**name).copied())
+            .cloned()
+            .collect())
     }
 
     async fn leases(&self, consistency: ReadConsistency) -> Result<Vec<Lease>, StoreError> {

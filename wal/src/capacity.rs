@@ -80,6 +80,13 @@ pub(crate) fn create_urgent(
     Ok(spare)
 }
 
+/// Creates a file of the given size that has never held records.
+pub(crate) fn create_unused(shared: &SharedLogState, capacity: u32) -> io::Result<SpareFile> {
+    let purpose = SpareFilePurpose::Urgent;
+    create_spare(shared, capacity, purpose, FileAllocationMode::Preallocate)
+        .or_else(|_| create_zero_filled(shared, capacity, purpose))
+}
+
 /// How a file's disk space is allocated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum FileAllocationMode {
@@ -252,6 +259,7 @@ enum SpareSupply {
 
 /// Creates one spare file ahead of the writer, if more are needed.
 fn top_up(shared: &SharedLogState) -> SpareSupply {
+    let _files = lock(&shared.erasure.files);
     let pool = &shared.pool;
     if surplus::delete_one(shared) {
         return SpareSupply::Short;

@@ -41,6 +41,7 @@ mod batch;
 mod capacity;
 mod compat;
 pub mod disk;
+mod erase;
 mod error;
 mod format;
 mod lock;
@@ -64,6 +65,8 @@ mod write;
 pub use batch::Batch;
 #[doc(hidden)]
 pub use compat::*;
+pub use erase::ErasureError;
+pub use erase::sealed::{SegmentEraser, SegmentOwner};
 pub use error::{
     AppendError, LogCloseError, LogOpenError, LogReadError, LogRepairError, LogWaitError,
 };

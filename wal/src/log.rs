@@ -403,6 +403,8 @@ impl LogInner {
                 panicked |= handle.join().is_err();
             }
         }
+        // An erasure ends after its current segment.
+        drop(lock(&self.shared.erasure.eraser));
         drop(dir_lock);
         let state = self.shared.state();
         match state.phase {

@@ -135,7 +135,12 @@ fn read(
                 bound,
             } => read_active(shared, request, cursor, &active, (&runs, bound)),
             RecordReadPlan::Sealed { locator, bound } => {
-                read_sealed(shared, request, cursor, &locator, bound)
+                let records = read_sealed(shared, request, cursor, &locator, bound);
+                // Records that were trimmed in the meantime may have been read as zeros.
+                if is_trimmed(&shared.state(), request) {
+                    continue;
+                }
+                records
             }
         };
         match result {
@@ -145,6 +150,13 @@ fn read(
         }
     }
     Err(SegmentAccessError::Recycled.into())
+}
+
+fn is_trimmed(state: &LogMemoryState, request: RecordReadRequest) -> bool {
+    state
+        .streams
+        .get(&request.stream)
+        .is_none_or(|stream| request.from < stream.durable.contents.first)
 }
 
 fn plan_read(

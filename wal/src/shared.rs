@@ -17,6 +17,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
 use crate::AppendError;
 use crate::disk::Disk;
+use crate::erase::ErasureState;
 use crate::format::file_name::LogFileName;
 use crate::lock::lock;
 use crate::options::SyncPolicy;
@@ -61,6 +62,7 @@ pub(crate) struct SharedLogState {
     /// Segments whose file failed a write or sync (I7).
     poisoned: Mutex<HashSet<u64>>,
     pub(crate) quarantine: SegmentQuarantine,
+    pub(crate) erasure: ErasureState,
     next_waiter: AtomicU64,
 }
 
@@ -122,6 +124,7 @@ impl SharedLogState {
             waiters: Mutex::default(),
             poisoned: Mutex::default(),
             quarantine: SegmentQuarantine::new(listing.damaged.iter().copied()),
+            erasure: ErasureState::default(),
             next_waiter: AtomicU64::new(0),
         }
     }

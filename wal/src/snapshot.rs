@@ -27,6 +27,7 @@ pub struct LogSnapshotFile {
 pub struct LogSnapshot {
     files: Vec<LogSnapshotFile>,
     _pins: Vec<Arc<SegmentPin>>,
+    _defers_erasure: Arc<()>,
 }
 
 impl LogSnapshot {
@@ -53,6 +54,7 @@ impl Log {
         });
         LogSnapshot {
             files: files.collect(),
+            _defers_erasure: Arc::clone(&self.shared().erasure.snapshots),
             _pins: state.live.values().cloned().collect(),
         }
     }

@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 
 use crate::batch::Batch;
 use crate::capacity::publish_capacity;
+use crate::erase::SealRequest;
 use crate::format::PAGE_BYTES;
 use crate::format::compression::FrameCompressor;
 use crate::format::frame::{FRAME_BYTES, FrameOpKind, compress_frame, seal};
@@ -82,6 +83,7 @@ pub(crate) struct LogSegmentWriter {
 
 enum LogWriterTask {
     WriteGroup,
+    Seal(SealRequest),
     Sync,
     WriteMarker,
     Close,
@@ -138,6 +140,7 @@ impl LogSegmentWriter {
         loop {
             match self.next_task() {
                 LogWriterTask::WriteGroup => self.write_next(),
+                LogWriterTask::Seal(request) => self.seal_segment(request),
                 LogWriterTask::Sync => self.sync_deferred(),
                 LogWriterTask::WriteMarker => self.write_marker(false),
                 LogWriterTask::Close => {
@@ -158,6 +161,9 @@ impl LogSegmentWriter {
         loop {
             if state.phase == LogPhase::Poisoned {
                 return LogWriterTask::Stop;
+            }
+            if let Some(request) = state.seal_request.take() {
+                return LogWriterTask::Seal(request);
             }
             let is_closing = state.phase == LogPhase::Closing;
             let is_spinning = self.spin_until > Instant::now();
@@ -252,7 +258,7 @@ impl LogSegmentWriter {
             self.gather(space);
             self.write_group(previous_end);
         } else if needed_bytes > 0 {
-            match self.roll(needed_bytes, reserved) {
+            match self.roll(needed_bytes, reserved, None) {
                 Ok(()) => {}
                 Err(SegmentRollError::OutOfSpace) => self.become_full(reserved),
                 Err(SegmentRollError::Failed(error)) => self.poison_log(&error),

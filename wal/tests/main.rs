@@ -8,6 +8,7 @@ mod crash;
 mod damage;
 mod dump;
 mod durability;
+mod erasure;
 mod failure;
 mod flips;
 mod format;

@@ -3,6 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use hermod_sdk::internal::MemoryBudget;
 use hyper::StatusCode;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -40,9 +41,16 @@ impl ReceiveBudget {
             return Ok(());
         }
 
+        // However short memory is, one body at a time may have any size.
+        let share = MemoryBudget::share(BYTES_MAX);
+        let others = (BYTES_MAX - held).saturating_sub(self.0.available_permits());
+        if others > 0 && others + held + missing > share {
+            return Err(exhausted(share));
+        }
+
         let permit = Arc::clone(&self.0)
             .try_acquire_many_owned(u32::try_from(missing).unwrap_or(u32::MAX))
-            .map_err(|_| exhausted())?;
+            .map_err(|_| exhausted(BYTES_MAX))?;
         match &mut reservation.0 {
             Some(held) => held.merge(permit),
             None => reservation.0 = Some(permit),
@@ -55,9 +63,9 @@ impl ReceiveBudget {
 #[derive(Default)]
 pub(super) struct ReceiveReservation(Option<OwnedSemaphorePermit>);
 
-fn exhausted() -> HttpProblem {
+fn exhausted(bytes_max: usize) -> HttpProblem {
     let detail = format!(
-        "the requests being received exceed the limit of {BYTES_MAX} bytes; no messages were stored"
+        "the requests being received exceed the limit of {bytes_max} bytes; no messages were stored"
     );
     HttpProblem::new(ErrorCode::Full, StatusCode::SERVICE_UNAVAILABLE, detail)
         .retry_after(Some(Duration::from_secs(1)))

@@ -44,6 +44,12 @@ pub struct ClusterStatus {
     /// For each node whose disk is slow, how many milliseconds a sync takes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub slow_sync_ms: BTreeMap<String, u64>,
+    /// The memory budget of the reporting node, in bytes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory_budget_bytes: Option<u64>,
+    /// How much of it is in use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory_used_bytes: Option<u64>,
     /// The conflicts that an administrator must resolve.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<ReplicaConflict>,
@@ -61,6 +67,8 @@ impl ClusterStatus {
             advice: overview.advice(),
             quorum_lost: Some(overview.is_quorum_lost()),
             limited_by: None,
+            memory_budget_bytes: None,
+            memory_used_bytes: None,
             secret_mismatches: Vec::new(),
             unreplicated_workflows: Vec::new(),
             slow_sync_ms: BTreeMap::new(),

@@ -207,6 +207,14 @@ pub(crate) async fn validate_setting(
                 .map(drop)
                 .ok_or_else(|| invalid_at("/value", message));
         }
+        hermod_storage::internal::AUDIT_RETENTION => {
+            return value
+                .as_str()
+                .and_then(hermod_sdk::parse_duration)
+                .filter(|retention| !retention.is_zero())
+                .map(drop)
+                .ok_or_else(|| invalid_at("/value", "must be a duration such as `90d`"));
+        }
         super::oidc::SETTING => {
             let errors = super::oidc::check(value);
             return if errors.is_empty() {

@@ -137,6 +137,7 @@ fn reject_misspelled(name: &str) -> Result<(), HttpProblem> {
         hermod_alerts::NOTIFICATION_SETTING,
         hermod_alerts::RULES_SETTING,
         hermod_storage::registry::AUDIT_SINK,
+        hermod_storage::internal::AUDIT_RETENTION,
         super::oidc::SETTING,
     ];
     match hermod_sdk::nearest(&name.to_ascii_lowercase(), known_names) {

@@ -154,6 +154,19 @@ impl Drop for PartialUpload {
     }
 }
 
+/// Deletes the uploads that a crash has cut off (I15).
+pub async fn remove_abandoned_uploads(data_dir: &Path) -> io::Result<()> {
+    let Some(mut entries) = if_found(fs::read_dir(data_dir.join(UPLOAD_DIRECTORY)).await)? else {
+        return Ok(());
+    };
+    while let Some(entry) = entries.next_entry().await? {
+        if entry.path().extension() == Some(PARTIAL_EXTENSION.as_ref()) {
+            if_found(remove_if_abandoned(&entry.path()).await)?;
+        }
+    }
+    Ok(())
+}
+
 async fn remove_if_abandoned(directory: &Path) -> io::Result<()> {
     let age = fs::metadata(directory).await?.modified()?.elapsed();
     if age.is_ok_and(|age| age > 2 * UPLOAD_TIMEOUT) {

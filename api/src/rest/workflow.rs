@@ -84,11 +84,7 @@ pub(crate) struct WorkflowViewContext {
 impl WorkflowViewContext {
     /// Loads the owners of all workflows, without their statuses.
     pub(crate) async fn owners(context: &ApiContext) -> Result<Self, HttpProblem> {
-        let leases = context
-            .registry
-            .store()
-            .leases(ReadConsistency::Local)
-            .await?;
+        let leases = hermod_storage::internal::workflow_leases(&context.registry).await?;
         Self::new(context, leases, Vec::new()).await
     }
 

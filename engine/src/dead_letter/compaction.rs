@@ -9,6 +9,11 @@
 //! A step writes the copies, and then, in one atomic batch, the index and the trim. After a crash in
 //! between, the copies are outside the index and are overwritten by the next step (I3).
 
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
 use hermod_wal::{Batch, LogReadLimit, LogWriteState, Seq, StreamId};
 
 use super::{
@@ -36,6 +41,13 @@ enum CompactionSource {
     Back,
 }
 
+/// I15: has each stream compacted once, even for a single closed dead letter.
+#[derive(Debug, Default)]
+pub(crate) struct ErasureSweeps {
+    /// By [`CompactionSource`]. A sweep that has begun continues by itself.
+    has_begun: [AtomicBool; 3],
+}
+
 /// The dead letters that one step takes. They are all in one chunk.
 struct CompactionStep {
     /// The index before the step, in which the source is never the front stream.
@@ -47,6 +59,16 @@ struct CompactionStep {
 }
 
 impl DeadLetterQueue {
+    pub(crate) fn with_sweeps(self, due_sweeps: Option<Arc<ErasureSweeps>>) -> Self {
+        Self { due_sweeps, ..self }
+    }
+
+    fn is_sweep_due(&self, source: CompactionSource) -> bool {
+        self.due_sweeps
+            .as_ref()
+            .is_some_and(|sweeps| !sweeps.has_begun[source as usize].load(Ordering::Relaxed))
+    }
+
     /// Returns whether [`Self::compact_step`] has work to do.
     pub(crate) fn needs_compaction(&self) -> bool {
         self.compaction_source(&self.kept_index()).is_some()
@@ -126,7 +148,12 @@ impl DeadLetterQueue {
             let quarters = if has_many_closed { 2 } else { 3 };
             usage.used_bytes >= usage.limit_bytes / 4 * quarters && bytes >= usage.limit_bytes / 16
         });
-        is_near_quota || (has_many_closed && bytes >= NEGLIGIBLE_BYTES)
+        let source = if stream == self.stream {
+            CompactionSource::Queue
+        } else {
+            CompactionSource::Front
+        };
+        self.is_sweep_due(source) || is_near_quota || (has_many_closed && bytes >= NEGLIGIBLE_BYTES)
     }
 
     /// Reads the dead letters of the next step. Blocks on disk I/O.
@@ -136,6 +163,9 @@ impl DeadLetterQueue {
         let Some(source) = self.compaction_source(&index) else {
             return Ok(None);
         };
+        if let Some(sweeps) = &self.due_sweeps {
+            sweeps.has_begun[source as usize].store(true, Ordering::Relaxed);
+        }
         if source == CompactionSource::Front {
             std::mem::swap(&mut index.layout.front, &mut index.layout.back);
         }

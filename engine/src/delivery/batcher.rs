@@ -2,7 +2,9 @@
 
 use std::{collections::HashSet, time::Duration};
 
-use hermod_sdk::{SinkCapabilities, SinkOrdering, SinkRecord, TRANSACTION_BYTES_MAX};
+use hermod_sdk::{
+    SinkCapabilities, SinkOrdering, SinkRecord, TRANSACTION_BYTES_MAX, internal::MemoryBudget,
+};
 use tokio::time::Instant;
 
 use super::{
@@ -133,8 +135,8 @@ impl SinkBatcher {
 
         let linger_deadline = (!self.wait.is_zero()).then(|| Instant::now() + self.wait);
         while self.lost.is_none() && self.blocks.is_empty() {
-            let has_capacity =
-                self.pending.len() < self.messages_max && self.bytes < self.bytes_max;
+            let has_capacity = self.pending.len() < self.messages_max
+                && self.bytes < MemoryBudget::share(self.bytes_max);
             let work =
                 if self.is_mid_transaction() && self.transactions.blocks_standalone_messages() {
                     self.feed

@@ -6,6 +6,7 @@
 //! has caught up with the dispatcher's claimed offset. With `block`, the dispatcher waits for the
 //! sink instead.
 
+mod chunk_size;
 mod evaluator;
 mod failures;
 mod feed;

@@ -33,7 +33,11 @@ use super::{
 use crate::{
     buffer::{LostRange, progress::ProgressMark},
     plan::SinkOptions,
-    primitives::{panics, request_pool::PoolOptions, stop::StopReason},
+    primitives::{
+        panics,
+        request_pool::{FailureClass, PoolOptions},
+        stop::StopReason,
+    },
     storage::settled::RecordId,
 };
 use attempt::TaskOutput;
@@ -177,6 +181,7 @@ impl KeyedDelivery {
         let mut retry_requests = *controls.borrow();
         self.restore_parked();
         loop {
+            self.scheduler.queues.resize(self.is_stalled());
             self.load_parked().await?;
             self.skip_requested().await?;
             let mut send_at = self.dispatch(Instant::now());
@@ -231,6 +236,20 @@ impl KeyedDelivery {
                 }
                 () = sleep_until(wake_at.unwrap_or(now)), if wake_at.is_some() => {}
             }
+        }
+    }
+
+    /// Returns whether reading far ahead would gain nothing. Without parking, only that reaches the keys
+    /// behind a failing one.
+    fn is_stalled(&self) -> bool {
+        let pool = &self.scheduler.pool;
+        match self.scheduler.last_failure {
+            // Such a failure parks nothing, and may concern only the keys that were tried.
+            Some(FailureClass::Unreachable) => {
+                !self.has_seen_keys || self.scheduler.queues.ready_keys().next().is_some()
+            }
+            Some(_) => self.parking.has_room(),
+            None => pool.successes() == 0 && pool.in_flight() > 0 && self.parking.has_room(),
         }
     }
 

@@ -19,6 +19,7 @@ mod lua;
 mod mapping;
 mod mask;
 mod outbox;
+mod partial;
 mod pivot;
 mod rename;
 mod route;

@@ -15,7 +15,7 @@ use std::{
 
 use hermod_sdk::{
     ConnectorError, ErrorPolicy, Message, Position, ReadLimit, ReadOutcome, Source, SourceContext,
-    SourceFactory, Text,
+    SourceFactory, Text, internal::MemoryBudget,
 };
 use hermod_wal::AppendTicket;
 use tokio::sync::{mpsc, watch};
@@ -256,11 +256,17 @@ impl SourceReader {
         let gate = self.block_gate.as_ref();
         source.allow_blocks(gate.is_some_and(|is_open| is_open.load(Ordering::Relaxed)));
 
-        let has_capacity = pending.len() < PENDING_MAX;
+        let has_capacity = pending.len() < MemoryBudget::share(PENDING_MAX);
         let acks_from_checkpoint = self.acknowledges_from_checkpoint();
         let paced_read = async {
             self.block_pacer.wait().await;
-            source.read(READ_LIMIT).await
+            let bytes = MemoryBudget::share(READ_LIMIT.bytes);
+            source
+                .read(ReadLimit {
+                    bytes,
+                    ..READ_LIMIT
+                })
+                .await
         };
         tokio::select! {
             biased;

@@ -93,6 +93,17 @@ pub fn allow_packed_keys(engine: &Engine, is_allowed: bool) {
     gate.store(is_allowed, Ordering::Relaxed);
 }
 
+/// I15: has closed dead letters and operators' former state trimmed in the background, however little
+/// space that frees. Must be called within a Tokio runtime.
+pub fn prepare_erasure(engine: &Engine) {
+    engine
+        .inner
+        .resources
+        .erasure_round
+        .fetch_add(1, Ordering::Relaxed);
+    engine.start_dead_letter_compaction();
+}
+
 /// Creates an engine with other limits than the usual ones.
 pub fn engine_with_limits(options: EngineOptions, limits: EngineLimits) -> Engine {
     Engine::with_limits(options, limits)
@@ -112,6 +123,7 @@ impl Engine {
     fn with_limits(options: EngineOptions, limits: EngineLimits) -> Self {
         let resources = EngineResources {
             limits,
+            erasure_round: Arc::default(),
             packed_key_gate: Arc::new(AtomicBool::new(true)),
             parking_gate: Arc::new(AtomicBool::new(true)),
             host: SinkHost::default(),

@@ -133,6 +133,8 @@ pub(crate) struct EngineResources {
     pub(crate) parking_gate: Arc<AtomicBool>,
     /// The same for the packed keys of `deduplicate`.
     pub(crate) packed_key_gate: Arc<AtomicBool>,
+    /// Counts the requests to trim what operators no longer hold (I15).
+    pub(crate) erasure_round: Arc<AtomicU64>,
     pub(crate) limits: EngineLimits,
     pub(crate) replay_tally: Arc<ReplayTally>,
 }

@@ -1,5 +1,6 @@
 //! Runs a stateful operator as a sink of its workflow.
 
+mod erasure;
 mod inputs;
 mod persistence;
 mod processing;
@@ -8,7 +9,7 @@ mod timer;
 
 use std::sync::{
     Arc, Mutex as StdMutex, Once, PoisonError,
-    atomic::{AtomicBool, Ordering},
+    atomic::{AtomicBool, AtomicU64, Ordering},
 };
 
 use hermod_sdk::{ConnectorError, Message, Text};
@@ -42,6 +43,7 @@ pub(crate) struct OperatorSetup {
     /// I9: above this size, the operator accepts no input until some state expires.
     pub(crate) state_bytes_max: usize,
     pub(crate) packed_key_gate: Arc<AtomicBool>,
+    pub(crate) erasure_round: Arc<AtomicU64>,
     /// The operator's index among the sinks.
     pub(crate) index: usize,
     pub(crate) workflow: Text,

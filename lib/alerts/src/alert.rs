@@ -91,6 +91,8 @@ impl Alert {
                 | AlertKind::BufferUnderReplicated
                 | AlertKind::ClockSkew
                 | AlertKind::SlowDisk
+                | AlertKind::AuditLog
+                | AlertKind::StoreClock
                 | AlertKind::ReplicaConflict
         )
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use crate::{
     Alert, AlertEvent, AlertKind, AlertRules, BufferObservation, PlatformSnapshot,
-    TableObservation, notice::NotificationLine,
+    StoreObservation, TableObservation, notice::NotificationLine,
 };
 use hermod_sdk::ErrorCause;
 
@@ -30,6 +30,7 @@ pub struct AlertEvaluator {
     last_seen: HashMap<String, u64>,
     /// Why each workflow has failed or stalled.
     causes: HashMap<String, ErrorCause>,
+    store: StoreObservation,
 }
 
 /// The changes that result from one evaluation.
@@ -47,6 +48,11 @@ impl AlertEvaluator {
     /// States why workflows have failed or stalled, by their ID, for the following evaluations.
     pub fn set_causes(&mut self, causes: HashMap<String, ErrorCause>) {
         self.causes = causes;
+    }
+
+    /// Sets the state of the metadata store for the following evaluations.
+    pub fn set_store(&mut self, store: StoreObservation) {
+        self.store = store;
     }
 
     /// Evaluates `rules` against a snapshot and compares the result with the stored alerts, which
@@ -84,8 +90,11 @@ impl AlertEvaluator {
         let now_ms = snapshot.now_ms;
         let mut update = AlertUpdate::default();
         let mut active_ids = HashSet::new();
-        let violations = snapshot.evaluate(rules).into_iter();
-        let violations = violations.chain(buffers.evaluate(rules));
+        let violations = snapshot
+            .evaluate(rules)
+            .into_iter()
+            .chain(self.store.evaluate(rules))
+            .chain(buffers.evaluate(rules));
         for violation in violations.chain(tables.evaluate(rules)) {
             let id = Alert::id(violation.kind, &violation.subject);
             active_ids.insert(id.clone());

@@ -16,6 +16,7 @@ mod evaluator;
 mod notice;
 mod rule;
 mod snapshot;
+mod store;
 mod table;
 
 pub use alert::Alert;
@@ -36,6 +37,7 @@ pub use snapshot::{
     BlockedConnector, NodeObservation, PlatformSnapshot, SlotRetention, WorkflowAlertStatus,
     WorkflowObservation,
 };
+pub use store::StoreObservation;
 pub use table::TableObservation;
 
 /// Name of the setting that holds the alert rules.

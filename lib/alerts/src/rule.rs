@@ -46,6 +46,10 @@ pub enum AlertKind {
     ReplicaConflict,
     /// A node's disk takes 200 ms or more for a sync.
     SlowDisk,
+    /// The audit log has reached the limit, as a percentage of its capacity.
+    AuditLog,
+    /// The metadata store's time is ahead of the system clocks by more than the limit, in seconds.
+    StoreClock,
 }
 
 /// The effective configuration of an alert rule.
@@ -96,7 +100,7 @@ impl AlertSettingError {
 const HOUR: u64 = 3_600;
 
 /// Each alert kind with its name, default limit and default delay in seconds.
-const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 16] = [
+const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 18] = [
     (AlertKind::WorkflowFailed, "workflow_failed", None, 30),
     (AlertKind::WorkflowStalled, "workflow_stalled", None, 300),
     (AlertKind::DeadLetters, "dead_letters", Some(100), 0),
@@ -118,6 +122,8 @@ const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 16] = [
     (AlertKind::ClockSkew, "clock_skew", None, 60),
     (AlertKind::ReplicaConflict, "replica_conflict", None, 0),
     (AlertKind::SlowDisk, "slow_disk", None, 30),
+    (AlertKind::AuditLog, "audit_log", Some(80), 0),
+    (AlertKind::StoreClock, "store_clock", Some(600), 0),
 ];
 
 impl AlertKind {

@@ -249,6 +249,14 @@ pub enum LogCompression {
     Lz4,
 }
 
+/// An amount of memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemorySize {
+    Bytes(u64),
+    /// Of the container's limit, or else of the machine's memory.
+    Percent(u64),
+}
+
 /// OpenTelemetry export settings for traces and metrics.
 #[derive(Clone, Debug)]
 pub struct OtlpConfig {
@@ -310,6 +318,8 @@ pub struct NodeConfig {
     pub data_quota: Option<u64>,
     pub sync: SyncMode,
     pub log_compression: LogCompression,
+    pub erase_after: Duration,
+    pub memory_budget: MemorySize,
     pub drain_timeout: Duration,
     pub drop_removed_sinks: Vec<String>,
     pub idempotency_namespace: String,
@@ -325,6 +335,7 @@ impl NodeConfig {
     ///
     /// # Errors
     /// Returns every invalid value, with its origin.
+    #[expect(clippy::too_many_lines, reason = "one line for each key")]
     pub fn new(settings: &RawSettings) -> Result<Self, ConfigErrors> {
         let mut errors = ConfigErrors::default();
         let mut parser = SettingsParser {
@@ -375,6 +386,8 @@ impl NodeConfig {
             data_quota: parser.value("data_quota", parse::quota),
             sync: parser.value("sync", parse::sync),
             log_compression: parser.value("log_compression", parse::compression),
+            erase_after: parser.value("erase_after", parse::erase_after),
+            memory_budget: parser.value("memory_budget", parse::memory_size),
             drain_timeout: parser.value("drain_timeout", parse::duration),
             drop_removed_sinks: parser.value("drop_removed_sinks", parse::list),
             idempotency_namespace: parser.value("idempotency_namespace", parse::text),

@@ -2,6 +2,7 @@
 
 mod owner;
 pub mod reserve;
+pub mod staging;
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, Permissions},

@@ -3,8 +3,10 @@
 
 pub mod banner;
 mod endpoints;
+pub mod erasure;
 mod grpc;
 pub mod log_metrics;
+mod memory;
 pub mod pull_sources;
 mod server_view;
 mod shutdown;
@@ -49,6 +51,8 @@ pub fn block_on(
 /// Creates the engine for a node's worker.
 pub fn engine(config: &NodeConfig, log: &Log, metrics: EngineMetrics, worker: &str) -> Engine {
     IdempotencyKeys::new(config.idempotency_ttl, &*config.idempotency_namespace).install();
+    memory::install(config.memory_budget, metrics.registry());
+
     let dropped = config.drop_removed_sinks.iter();
     Engine::new(EngineOptions {
         log: Some(log.clone()),

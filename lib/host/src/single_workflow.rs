@@ -267,6 +267,7 @@ impl SingleWorkflowNode {
         let tasks = TaskGroup::new();
         let stop = tasks.cancelled().clone();
         telemetry::start(config, engine.metrics(), &tasks)?;
+        node::erasure::spawn(config, directory.path(), &engine, &log, &tasks);
         let control_handler = Arc::new(RunControlHandler {
             backend: backend.clone(),
             dead_letters: LocalDeadLetters::new(

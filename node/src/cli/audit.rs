@@ -1,4 +1,6 @@
-//! `hermod audit`: shows the audit log.
+//! `hermod audit`: shows, exports and trims the audit log.
+
+mod maintenance;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -24,12 +26,14 @@ const PAGE_SIZE: u64 = 1000;
 
 const DAY_MS: u64 = 86_400_000;
 
-/// Show the audit log of a server
+/// Show, export or trim the audit log of a server
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct AuditArgs {
     #[command(flatten)]
     client: ClientArgs,
+    #[command(subcommand)]
+    command: Option<maintenance::AuditCommand>,
     /// Only entries since this time
     #[arg(long, value_name = "WHEN", value_parser = moment)]
     since: Option<u64>,
@@ -46,6 +50,10 @@ pub(super) struct AuditArgs {
 
 pub(super) fn run(arguments: &AuditArgs) -> Result<ProcessExit, CommandError> {
     let client = arguments.client.client()?;
+    if let Some(command) = &arguments.command {
+        return command.run(&client, arguments);
+    }
+
     let mut entries: Vec<Value> = Vec::new();
     let mut next = Value::Null;
     loop {

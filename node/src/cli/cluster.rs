@@ -272,6 +272,16 @@ fn print_warnings(response: &Value) {
         ));
     }
 
+    if let Some(used) = response["memory_used_bytes"].as_u64()
+        && let Some(budget) = response["memory_budget_bytes"].as_u64()
+    {
+        output::line(format!(
+            "this node uses {} MiB of its memory budget of {} MiB",
+            used >> 20,
+            budget >> 20
+        ));
+    }
+
     for (node, skew_ms) in response["clock_skew_ms"].as_object().into_iter().flatten() {
         let skew = hermod_platform::describe_clock_skew(node, skew_ms.as_i64().unwrap_or(0));
         output::line(format!("warning: {skew}"));

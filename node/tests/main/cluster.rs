@@ -8,6 +8,7 @@ mod buffer_operations;
 mod clocks;
 mod dead_letters;
 mod deletion;
+mod erasure;
 mod handover;
 mod handshakes;
 mod held_messages;

@@ -2,8 +2,11 @@
 
 pub(crate) mod alert_rules;
 mod alerting;
+mod audit_log;
 mod backups;
 mod cdc_cleanup;
+pub(crate) mod erasure;
+mod memory;
 mod server_database;
 mod shared_sqlite;
 mod store_migration;
@@ -94,6 +97,24 @@ impl TestPlatform {
 
     pub(crate) fn call(&self, method: &str, path: &str, body: &Value) -> TestHttpResponse {
         call(self.node.address, &self.token, method, path, body)
+    }
+
+    /// Stops a workflow, and deletes it with its messages.
+    fn discard_workflow(&self, id: &str) {
+        self.stop_workflow(id);
+        let path = format!("/api/workflows/{id}");
+        wait_for("the deletion", || {
+            let workflow = self.call("GET", &path, &Value::Null).json();
+            let header = format!("if-match: {}\r\n", workflow["etag"].as_str().unwrap());
+            self.call_with(
+                "DELETE",
+                &format!("{path}?discard=true"),
+                &header,
+                &Value::Null,
+            )
+            .status
+                < 300
+        });
     }
 
     /// Like `call`, with additional headers. Each header must end in CRLF.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreObject,
-    StoreTransaction, registry::WorkerRecord,
+    StoreTransaction, internal::allow_audit_reserve, registry::WorkerRecord,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -16,8 +16,8 @@ use crate::{
     base::node_id::hex,
     context::PlatformContext,
     documents::compatibility::{
-        BLOCKS, FIRST, KEPT_DEAD_LETTERS, NEWEST, OutdatedMember, PACKED_KEYS, PARKING,
-        REPORT_POLL_INTERVAL, SNAPSHOT_ENDS,
+        AUDIT_RESERVE, BLOCKS, FIRST, KEPT_DEAD_LETTERS, NEWEST, OutdatedMember, PACKED_KEYS,
+        PARKING, REPORT_POLL_INTERVAL, SNAPSHOT_ENDS,
     },
 };
 
@@ -144,6 +144,10 @@ async fn refresh(context: &PlatformContext) -> bool {
         }
     }
     context.compatibility.update(outdated);
+    allow_audit_reserve(
+        context.registry(),
+        context.compatibility.all_support(AUDIT_RESERVE),
+    );
     allow_formats(&context.engine, |level| {
         context.compatibility.all_support(level)
     });

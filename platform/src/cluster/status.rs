@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use hermod_api::platform::{BufferGroupStatus, ClusterStatus, PlatformError};
+use hermod_sdk::internal::MemoryBudget;
 use hermod_storage::internal::{clock_skews, rebuilding_members};
 
 use super::{buffer_groups, disk_reports, members};
@@ -35,6 +36,8 @@ pub(crate) async fn gather(
     let spare_voters = overview.survives;
     let mut status = ClusterStatus::new(overview, &groups, cut_links);
     status.set_secret_mismatches(context.metadata.secret_mismatches());
+    status.memory_budget_bytes = MemoryBudget::installed().map(MemoryBudget::limit_bytes);
+    status.memory_used_bytes = MemoryBudget::installed().map(MemoryBudget::used_bytes);
     status.clock_skew_ms = skews;
     status.slow_sync_ms = slow_syncs(context).await;
     status.conflicts = context.cluster_buffer.conflicts().await;

@@ -7,14 +7,15 @@
 //! Every node applies tombstones as they appear. Code that delivers or passes on a workflow's data
 //! does not rely on that having happened, and applies the workflow's tombstone first.
 
-use std::time::Duration;
+use std::{convert::Infallible, time::Duration};
 
 use hermod_engine::{
     LogError,
     internal::{WorkflowDeletion, WorkflowTombstone, apply_deletion, begin_incarnation},
 };
 use hermod_storage::{
-    ObjectKey, ObjectKind, ReadConsistency, StoreError, StoreEvent, registry::RegistryError,
+    ObjectKey, ObjectKind, ObjectRange, ReadConsistency, StoreError, StoreEvent,
+    registry::RegistryError,
 };
 
 use crate::context::PlatformContext;
@@ -116,33 +117,48 @@ async fn find_deletion<'a>(
 
 /// Applies all tombstones, and then each new one, until the future is dropped.
 pub(crate) async fn follow(context: &PlatformContext) {
-    let mut watch = context.store().watch();
     loop {
-        if let Err(error) = apply_all(context).await {
-            tracing::warn!(%error, "cannot remove the data of deleted workflows; retrying");
-            tokio::time::sleep(RETRY_DELAY).await;
-            continue;
-        }
-        while !watch.changed().await.iter().any(may_be_deletion) {}
+        let Err(error) = apply_until_failure(context).await;
+        tracing::warn!(%error, "cannot remove the data of deleted workflows; retrying");
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
-fn may_be_deletion(event: &StoreEvent) -> bool {
-    match event {
-        StoreEvent::Object { key, .. } => key.id.starts_with(PREFIX),
-        StoreEvent::Lease { .. } => false,
-        StoreEvent::Lagged => true,
+async fn apply_until_failure(context: &PlatformContext) -> Result<Infallible, TombstoneError> {
+    let mut watch = context.store().watch();
+    apply_all(context).await?;
+    loop {
+        for event in watch.changed().await {
+            match event {
+                StoreEvent::Object { key, .. } => apply_key(context, &key).await?,
+                StoreEvent::Lease { .. } => {}
+                StoreEvent::Lagged => apply_all(context).await?,
+            }
+        }
+    }
+}
+
+async fn apply_key(context: &PlatformContext, key: &ObjectKey) -> Result<(), TombstoneError> {
+    match key.id.strip_prefix(PREFIX) {
+        Some(workflow) => apply(context, workflow, ReadConsistency::Local).await,
+        None => Ok(()),
     }
 }
 
 async fn apply_all(context: &PlatformContext) -> Result<(), TombstoneError> {
-    let objects = context
-        .registry()
-        .list_by_prefix(ObjectKind::Setting, PREFIX, ReadConsistency::Local)
-        .await?;
-    for object in objects {
-        let workflow = object.key.id.strip_prefix(PREFIX).unwrap_or_default();
-        apply(context, workflow, ReadConsistency::Local).await?;
+    let mut range = ObjectRange {
+        prefix: PREFIX.into(),
+        ..ObjectRange::all(ObjectKind::Setting)
+    };
+    loop {
+        let page = context.store().list(&range, ReadConsistency::Local).await?;
+        if page.is_empty() {
+            return Ok(());
+        }
+
+        for object in page {
+            apply_key(context, &object.key).await?;
+            range.after = Some(object.key.id);
+        }
     }
-    Ok(())
 }

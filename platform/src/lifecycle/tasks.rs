@@ -1,6 +1,6 @@
 //! Spawns a node's background tasks.
 
-use hermod_host::{admin::audit_log, data_dir::reserve};
+use hermod_host::{admin::audit_log, config::NodeConfig, data_dir::reserve, node::erasure};
 
 use super::PlatformNode;
 use crate::{
@@ -44,7 +44,15 @@ impl PlatformNode {
     }
 
     /// Spawns the tasks that clean up after a previous process and track cluster membership.
-    pub(super) fn spawn_housekeeping(&self, handler: &NodeRequestHandler) {
+    pub(super) fn spawn_housekeeping(&self, config: &NodeConfig, handler: &NodeRequestHandler) {
+        erasure::spawn(
+            config,
+            self.directory.path(),
+            &self.context.engine,
+            &self.context.log,
+            &self.tasks,
+        );
+
         let jobs = handler.jobs.clone();
         self.tasks.spawn("interrupted job cleanup", async move {
             jobs.mark_interrupted().await;

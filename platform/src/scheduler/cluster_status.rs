@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
 use hermod_storage::{
     ObjectKey, ObjectKind, ReadConsistency, StoreObject,
-    registry::{workflow_id_from_lease, workflow_lease_name},
+    internal::{leases_of, workflow_leases},
+    registry::workflow_id_from_lease,
 };
 
 use super::unassigned::{self, StoredWorkflowStatus, WorkerPool};
@@ -85,16 +86,10 @@ async fn leased_workflows(
     let now_ms = context.store().now_ms();
     let leases = match workflow_ids {
         Some(ids) => {
-            let names: Vec<_> = ids
-                .iter()
-                .map(|id| workflow_lease_name(id).into())
-                .collect();
-            context
-                .store()
-                .leases_named(&names, ReadConsistency::Local)
-                .await
+            let ids: Vec<&str> = ids.iter().map(AsRef::as_ref).collect();
+            leases_of(context.registry(), &ids).await
         }
-        None => context.store().leases(ReadConsistency::Local).await,
+        None => workflow_leases(context.registry()).await,
     };
     let leases = leases.unwrap_or_default().into_iter();
     let live = leases.filter(|lease| lease.live_owner(now_ms).is_some());

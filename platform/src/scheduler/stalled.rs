@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hermod_api::platform::WorkflowState;
 use hermod_storage::{
-    ObjectKind, ReadConsistency,
+    ObjectKind,
     registry::{RegistryEntity, workflow_id_from_lease},
 };
 
@@ -17,7 +17,7 @@ const START_TIME_MS: u64 = 3_000;
 /// Returns why each active workflow is not running, by ID.
 pub(crate) async fn workflows(context: &PlatformContext) -> BTreeMap<String, String> {
     // An external database that is down has no leases to show, which its own status explains.
-    let Ok(leases) = context.store().leases(ReadConsistency::Local).await else {
+    let Ok(leases) = hermod_storage::internal::workflow_leases(context.registry()).await else {
         return BTreeMap::new();
     };
     let leases: BTreeMap<_, _> = leases

@@ -16,7 +16,7 @@ use hermod_api::{
 use hermod_host::{admin::control::PendingRecovery, node::ClusterContext};
 use hermod_sdk::{PushProtocol, PushRequest};
 use hermod_storage::{
-    ObjectKind, ReadConsistency, StoreRole,
+    ObjectKind, StoreRole,
     registry::{self, RegistryEntity},
 };
 
@@ -178,7 +178,7 @@ async fn workflow_leases(
     context: &PlatformContext,
 ) -> Result<(usize, bool), registry::RegistryError> {
     let (leases, now_ms) = (
-        context.store().leases(ReadConsistency::Local).await?,
+        hermod_storage::internal::workflow_leases(context.registry()).await?,
         context.store().now_ms(),
     );
     let owned: BTreeSet<&str> = leases

@@ -2,6 +2,7 @@
 
 mod alerts;
 mod audit_export;
+mod audit_retention;
 mod buffer_monitor;
 mod notices;
 mod snapshot;
@@ -62,7 +63,12 @@ pub(crate) fn spawn_all(context: &Arc<PlatformContext>, vitals: VitalsReporter, 
     let audit_export_runner = SingletonRunner::new(context, "duty/journal", &stop);
     tasks.spawn("audit log export", async move {
         audit_export_runner
-            .run(async |singleton| audit_export::run(singleton).await)
+            .run(async |singleton| {
+                tokio::select! {
+                    () = audit_export::run(singleton) => {}
+                    () = audit_retention::run(&singleton.context) => {}
+                }
+            })
             .await;
     });
 }

@@ -3,13 +3,19 @@
 //! Files are written in place, and only those that this replica lacks are sent. A copy may be newer
 //! than its snapshot but never older than what this replica has applied, so an interrupted transfer
 //! does no harm, and the next one resumes after the last complete segment.
+//!
+//! The exception is this replica's newest segment, if the group has sealed it. Its copy may have zeros
+//! for records that are still live here, so it is *staged* until the snapshot is installed.
 
 use std::{collections::BTreeMap, io};
 
+use hermod_wal::disk::FileAccessMode;
 use serde::{Deserialize, Serialize};
 
 use super::{CurrentFiles, ReplicaFiles};
 use crate::{state::GroupState, sync::lock, type_config::PaddedBytes};
+
+const STAGED_FILE: &str = "received.tmp";
 
 /// Part of a segment file. The chunks of a segment are sent in order.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -46,6 +52,7 @@ pub(super) struct IncomingSegments {
     /// For each complete copy, the newest snapshot that it serves.
     complete: BTreeMap<u64, u64>,
     expected: Option<ChunkPosition>,
+    staged: Option<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,6 +66,7 @@ impl IncomingSegments {
     /// Forgets the copy of a segment, because older bytes may be written over it.
     pub(super) fn invalidate(&mut self, segment: u64) {
         self.complete.remove(&segment);
+        self.staged.take_if(|staged| *staged == segment);
         self.expected.take_if(|chunk| chunk.segment == segment);
     }
 }
@@ -129,9 +137,18 @@ impl ReplicaFiles {
             }
             if chunk.offset == 0 {
                 current.incoming.invalidate(chunk.segment);
-                self.create_segment(chunk.segment, chunk.capacity)?;
             }
-            self.write_segment(current, chunk.segment, chunk.offset, &chunk.data)?;
+            if chunk.is_sealed && current.state.segments.keys().next_back() == Some(&chunk.segment)
+            {
+                self.write_staged(chunk)?;
+                current.incoming.staged = Some(chunk.segment);
+            } else {
+                if chunk.offset == 0 {
+                    self.create_segment(chunk.segment, chunk.capacity)?;
+                }
+                self.write_segment(current, chunk.segment, chunk.offset, &chunk.data)?;
+            }
+
             let offset = chunk.offset + chunk.data.padded_len();
             current.incoming.expected = Some(ChunkPosition { offset, ..position });
             if offset >= chunk.end {
@@ -153,12 +170,45 @@ impl ReplicaFiles {
         is_written.then_some(()).ok_or_else(ignored)
     }
 
+    fn write_staged(&self, chunk: &SegmentChunk) -> io::Result<()> {
+        let path = self.dir.join(STAGED_FILE);
+        if chunk.offset == 0 {
+            self.remove_if_present(&path)?;
+            self.disk
+                .open(&path, FileAccessMode::Fill)?
+                .write_at(&[0], chunk.capacity - 1)?;
+        }
+
+        let file = self.disk.open(&path, FileAccessMode::Write)?;
+        file.write_at(&chunk.data.bytes, chunk.offset)?;
+        if chunk.offset + chunk.data.padded_len() >= chunk.end {
+            file.sync_data()?;
+        }
+        Ok(())
+    }
+
+    /// Deletes a staged copy that no snapshot will use (I15).
+    pub(super) fn discard_abandoned_copy(&self) -> io::Result<()> {
+        self.modify(|current| match current.incoming.staged {
+            Some(_) => Ok(()),
+            None => self.remove_if_present(&self.dir.join(STAGED_FILE)),
+        })
+    }
+
     /// Adopts the state of a snapshot whose segments have all been received, and makes it durable.
     pub(crate) fn install(&self, snapshot: &GroupState) -> io::Result<()> {
         self.modify(|current| {
             if !current.missing_segments(snapshot).is_empty() {
                 return Err(io::Error::other("a segment of the snapshot is incomplete"));
             }
+            if let Some(segment) = current.incoming.staged
+                && current.incoming.complete.contains_key(&segment)
+            {
+                self.disk
+                    .rename(&self.dir.join(STAGED_FILE), &self.segment_path(segment))?;
+                current.dirty.remove(&segment);
+            }
+
             current.state = snapshot.clone();
             current.incoming = IncomingSegments::default();
             Ok(())

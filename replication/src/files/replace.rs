@@ -51,6 +51,7 @@ impl ReplicaFiles {
                 .rename(&replacement, &self.segment_path(segment))?;
             self.disk.sync_dir(&self.dir)?;
             current.dirty.remove(&segment);
+            current.repaired.push(segment);
             Ok(true)
         })
     }

@@ -109,6 +109,7 @@ impl OwnOutput {
             own_output: self.clone(),
             has_transactions,
             open_transaction: None,
+            skipped_position: None,
         })
     }
 
@@ -138,12 +139,20 @@ struct GuardedSource {
     has_transactions: bool,
     /// The operation of the last message passed on, unless that ended its transaction.
     open_transaction: Option<Operation>,
+    /// The position of the last skipped message, if it has parts that no later message has carried.
+    skipped_position: Option<Position>,
 }
 
 impl GuardedSource {
     fn without_own_output(&mut self, messages: Vec<Message>) -> Vec<Message> {
         let mut kept: Vec<Message> = Vec::with_capacity(messages.len());
         for mut message in messages {
+            if let Some(position) = &mut message.position
+                && let Some(skipped) = self.skipped_position.take()
+            {
+                inherit_parts(position, skipped);
+            }
+
             let origin = self.own_output.origin(&message);
             if let Some(origin) = &origin {
                 self.own_output.trails().mark(origin, &mut message);
@@ -155,7 +164,17 @@ impl GuardedSource {
                 self.open_transaction =
                     (self.has_transactions && !is_last).then_some(message.operation);
                 kept.push(message);
-            } else if message.position.is_some()
+                continue;
+            }
+
+            // A source sends each change of its pages only once.
+            if let Some(position) = &message.position
+                && !position.is_unpartitioned()
+                && !position.is_partitioned()
+            {
+                self.skipped_position = Some(position.clone());
+            }
+            if message.position.is_some()
                 && let Some(previous) = self.open_transaction.take()
             {
                 // Sinks wait for the end of the transaction. If it has changed other rows too, it is
@@ -173,6 +192,11 @@ impl GuardedSource {
     }
 }
 
+fn inherit_parts(position: &mut Position, mut earlier: Position) {
+    earlier.merge(position);
+    *position = earlier;
+}
+
 #[async_trait]
 impl Source for GuardedSource {
     async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
@@ -181,6 +205,9 @@ impl Source for GuardedSource {
             && self.own_output.shares_server()
         {
             batch.messages = self.without_own_output(std::mem::take(&mut batch.messages));
+            if let Some(skipped) = self.skipped_position.clone() {
+                inherit_parts(&mut batch.position, skipped);
+            }
         }
         Ok(outcome)
     }

@@ -48,6 +48,8 @@ const VOTE_FLOOR: &str = "floor";
 const SEGMENT_BYTES: u32 = 4 << 20;
 /// Bytes of recent entries cached in memory, which followers and the state machine read next.
 const TAIL_BYTES_MAX: usize = 16 << 20;
+/// A small entry takes many times its encoded size in memory, so their number is limited too.
+const TAIL_ENTRIES_MAX: usize = 512;
 /// Interval in bytes between the size checkpoints used by [`RaftLogStore::purge_index`].
 const CHECKPOINT_INTERVAL_BYTES: u64 = 1 << 20;
 
@@ -463,7 +465,9 @@ impl RaftLogState {
             self.tail_bytes += bytes.len();
             self.tail.push_back((entry, bytes.len()));
         }
-        while self.tail_bytes > TAIL_BYTES_MAX && self.tail.len() > 1 {
+        while self.tail.len() > TAIL_ENTRIES_MAX
+            || (self.tail_bytes > TAIL_BYTES_MAX && self.tail.len() > 1)
+        {
             self.pop_front();
         }
     }

@@ -1,5 +1,7 @@
 //! Audit log entries for administrative actions.
 
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
 use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
@@ -13,6 +15,9 @@ use crate::{
 
 /// Name of the setting that selects the sink the audit log is exported to.
 pub const AUDIT_SINK: &str = "audit_sink";
+
+/// Name of the setting that says for how long entries are kept.
+pub const AUDIT_RETENTION: &str = "audit_retention";
 
 /// The detail that marks a save which left its object as it was.
 pub const UNCHANGED: &str = "unchanged";
@@ -151,4 +156,39 @@ impl MetadataRegistry {
         self.record(entry.draft_of("journal", "")).await?;
         Ok(first)
     }
+}
+
+/// Sets whether urgent actions may exceed the audit log's limit. Every member must know the reserve.
+pub fn allow_audit_reserve(registry: &MetadataRegistry, is_allowed: bool) {
+    registry
+        .has_audit_reserve
+        .store(is_allowed, Ordering::Relaxed);
+}
+
+/// Removes the entries that are older than the retention. That adds an entry itself, so it waits until
+/// one is older by a further twentieth.
+pub async fn expire_audit_entries(
+    registry: &MetadataRegistry,
+    now_ms: u64,
+    retention_ms: u64,
+) -> Result<(), RegistryError> {
+    let until_ms = now_ms.saturating_sub(retention_ms);
+    let expired = AuditQuery {
+        before: registry.first_unexported().await?.unwrap_or(u64::MAX),
+        until_ms,
+        limit: 1,
+        ..AuditQuery::default()
+    };
+    let overdue = AuditQuery {
+        until_ms: until_ms.saturating_sub(retention_ms / 20),
+        ..expired.clone()
+    };
+
+    if !registry.entries(&overdue).await?.is_empty()
+        && let Some(newest) = registry.entries(&expired).await?.pop()
+    {
+        let audit = AuditAction::of_node("audit.trim").with("retention_ms", retention_ms);
+        registry.trim_audit_log(newest.sequence + 1, &audit).await?;
+    }
+    Ok(())
 }

@@ -2,22 +2,47 @@
 
 use serde_json::{Map, Value};
 
-use super::{AuditAction, MetadataRegistry, RegistryEntity, RegistryError, encode};
-use crate::{ObjectKey, ObjectKind, ObjectPrecondition, Revision, StoreObject, StoreTransaction};
+use super::{AuditAction, MetadataRegistry, OBJECTS_MAX, RegistryEntity, RegistryError, encode};
+use crate::{
+    ObjectKey, ObjectKind, ObjectPrecondition, ObjectRange, ReadConsistency, Revision, StoreObject,
+    StoreTransaction,
+};
 
 /// Prefix of setting IDs that are reserved for the registry's internal use.
 const INTERNAL_PREFIX: &str = ".";
 
+const PAGE_OBJECTS: usize = 256;
+
+fn is_internal(object: &StoreObject) -> bool {
+    object.key.id.starts_with(INTERNAL_PREFIX)
+}
+
 impl MetadataRegistry {
     /// Returns all settings, ordered by name. Each document holds its value in the `value` field.
     pub async fn settings(&self) -> Result<Vec<RegistryEntity>, RegistryError> {
-        let objects = self.all(ObjectKind::Setting).await?;
-        let is_public = |object: &&StoreObject| !object.key.id.starts_with(INTERNAL_PREFIX);
-        objects
-            .iter()
-            .filter(is_public)
-            .map(RegistryEntity::read)
-            .collect()
+        let mut range = ObjectRange {
+            limit: PAGE_OBJECTS,
+            ..ObjectRange::all(ObjectKind::Setting)
+        };
+        let mut settings = Vec::new();
+        loop {
+            let page = self.store.list(&range, ReadConsistency::Local).await?;
+            for object in page.iter().filter(|object| !is_internal(object)) {
+                settings.push(RegistryEntity::read(object)?);
+            }
+            if settings.len() > OBJECTS_MAX {
+                return Err(RegistryError::TooMany { kind: range.kind });
+            }
+
+            // I9: internal objects are passed over. There is one for each deleted workflow.
+            range.after = match page.get(PAGE_OBJECTS - 1) {
+                Some(last) if is_internal(last) => {
+                    Some(format!("{INTERNAL_PREFIX}{}", char::MAX).into())
+                }
+                Some(last) => Some(last.key.id.clone()),
+                None => return Ok(settings),
+            };
+        }
     }
 
     /// Writes a setting.

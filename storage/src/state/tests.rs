@@ -183,6 +183,23 @@ fn lists_are_ordered_and_bounded_by_kind_prefix_and_page() {
 }
 
 #[test]
+fn i9_audit_reserve_is_bounded_and_logins_leave_half_of_it() {
+    let mut state = MetadataState::new();
+    let mut fill = |action: &'static str| {
+        let entry = AuditEntryDraft {
+            action: action.into(),
+            ..AuditEntryDraft::default()
+        };
+        let transaction = crate::audit_reserve::claim(StoreTransaction::new().record(entry));
+        while let OperationOutcome::Committed { .. } = commit(&mut state, transaction.clone()) {}
+        state.entry_count()
+    };
+    assert_eq!(fill("workflow.save"), 100_000);
+    assert_eq!(fill("user.login"), 105_000);
+    assert_eq!(fill("workflow.stop"), 110_000);
+}
+
+#[test]
 fn i9_full_audit_log_rejects_entries_until_trimmed() {
     let mut state = MetadataState::new();
     let entry = || StoreTransaction::new().record(AuditEntryDraft::default());

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use crate::{
     AuditEntry, LeaseEpochGuard, ObjectChange, ObjectKey, ObjectPrecondition, OperationOutcome,
-    OperationRejection, Revision, StoreEvent, StoreObject, StoreTransaction,
-    limits::{CHANGES_MAX, DOCUMENT_BYTES_MAX, ENTRIES_MAX, NAME_BYTES_MAX, STATE_BYTES_MAX},
+    OperationRejection, Revision, StoreEvent, StoreObject, StoreTransaction, audit_reserve,
+    limits::{CHANGES_MAX, DOCUMENT_BYTES_MAX, NAME_BYTES_MAX, STATE_BYTES_MAX},
     operation::entry_weight,
 };
 
@@ -92,7 +92,7 @@ fn check_capacity<R: StoreRows>(
         what: bytestring::ByteString::from_static(what),
     };
     let entries = transaction.entries.len() as u64;
-    if entries > 0 && rows.entry_count() + entries > ENTRIES_MAX {
+    if entries > 0 && rows.entry_count() + entries > audit_reserve::entries_max(transaction) {
         return Err(full("the audit log"));
     }
     let stored_size = |key: &ObjectKey| rows.object(key).map_or(0, |object| object.bytes);

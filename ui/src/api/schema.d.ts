@@ -4514,6 +4514,16 @@ export interface components {
             slow_sync_ms?: {
                 [key: string]: number;
             };
+            /**
+             * Format: uint64
+             * @description The memory budget of the reporting node, in bytes.
+             */
+            memory_budget_bytes?: number | null;
+            /**
+             * Format: uint64
+             * @description How much of it is in use.
+             */
+            memory_used_bytes?: number | null;
             /** @description The conflicts that an administrator must resolve. */
             conflicts?: components["schemas"]["ReplicaConflict"][];
         };
@@ -4791,7 +4801,7 @@ export interface components {
             solved_ms?: number | null;
         };
         /** @description The condition that an alert rule checks. */
-        Kind: "workflow_failed" | "workflow_stalled" | "dead_letters" | "lag" | "disk" | "quota" | "node_gone" | "certificate" | "slot" | "buffer_unavailable" | "buffer_under_replicated" | "orphaned_backlog" | "table_diverged" | "clock_skew" | "replica_conflict" | "slow_disk";
+        Kind: "workflow_failed" | "workflow_stalled" | "dead_letters" | "lag" | "disk" | "quota" | "node_gone" | "certificate" | "slot" | "buffer_unavailable" | "buffer_under_replicated" | "orphaned_backlog" | "table_diverged" | "clock_skew" | "replica_conflict" | "slow_disk" | "audit_log" | "store_clock";
         /** @description The full set of alert rules. */
         Rules: {
             /** @description One rule per alert kind. */

@@ -57,6 +57,8 @@ export const alertsText = {
       clock_skew: "Clock skew between nodes",
       replica_conflict: "Replica conflict",
       slow_disk: "Slow disk",
+      audit_log: "Audit log filling up",
+      store_clock: "Metadata store clock ahead",
     },
     limits: {
       dead_letters: { label: "More than", unit: "" },
@@ -65,6 +67,8 @@ export const alertsText = {
       quota: { label: "At least", unit: "%" },
       certificate: { label: "Within", unit: "days" },
       slot: { label: "More than", unit: "bytes" },
+      audit_log: { label: "At least", unit: "%" },
+      store_clock: { label: "At least", unit: "s" },
     } as Readonly<Record<string, { label: string; unit: string }>>,
   },
   settings: {

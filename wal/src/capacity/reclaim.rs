@@ -2,11 +2,13 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use crate::capacity::compact::{self, CompactionOutcome};
 use crate::capacity::policy::{CompactionPolicy, SpaceUsage};
 use crate::disk::FileAccessMode;
 use crate::format::file_name::LogFileName;
+use crate::lock::lock;
 use crate::segment::{SegmentPin, SpareFile, read_preamble};
 use crate::seq::SeqRange;
 use crate::shared::SharedLogState;
@@ -229,6 +231,8 @@ enum SegmentReleaseOutcome {
 
 /// Removes a dead segment from the log, unless a reader has pinned it.
 fn release(shared: &SharedLogState, number: u64) -> SegmentReleaseOutcome {
+    let _files = lock(&shared.erasure.files);
+
     // I13: the reader of a stalled sink would hold on to this segment, and so to all later ones.
     if shared.state().default_quota.is_some() {
         shared.readers.unpin(number);
@@ -281,7 +285,9 @@ fn retire_file(shared: &SharedLogState, number: u64, pin: &SegmentPin) -> io::Re
         }
     }
     // I7: a file that failed a write or sync is never written again.
-    if !shared.is_poisoned_file(number) {
+    if !shared.is_poisoned_file(number)
+        && number >= shared.erasure.recycle_from.load(Ordering::SeqCst)
+    {
         let capacity = u32::try_from(pin.bytes).unwrap_or(0);
         let file = SpareFile::recycled(path.clone(), capacity);
         let pool = &shared.pool;

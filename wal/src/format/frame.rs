@@ -299,6 +299,45 @@ pub(crate) fn seal(
     seal_header(seed, frame, 0, seed.checksum(checksums));
 }
 
+/// Returns the stored form of a decompressed frame whose payloads have changed, at its former length.
+/// Returns `None` if it no longer compresses to that.
+pub(crate) fn reseal(
+    seed: ChecksumSeed,
+    header: &FrameHeader,
+    mut frame: Vec<u8>,
+) -> Option<Vec<u8>> {
+    let mut offset = FRAME_BYTES;
+    while let Some(op) = FrameOp::decode(&frame, offset) {
+        put_op(&mut frame, op);
+        offset = op.end();
+    }
+    seal(
+        seed,
+        &mut frame,
+        (header.number, header.durable),
+        &mut Vec::new(),
+        |op| op.seq,
+    );
+    if header.uncompressed_bytes == 0 {
+        return Some(frame);
+    }
+
+    let is_compressed = compress_frame(
+        seed,
+        &mut frame,
+        0,
+        &mut compression::FrameCompressor::default(),
+    );
+    if !is_compressed || frame.len() > header.bytes as usize {
+        return None;
+    }
+    frame.resize(header.bytes as usize, 0);
+    put_u32(&mut frame, 4, header.bytes);
+    let body_checksum = u32_at(&frame, 32);
+    seal_header(seed, &mut frame, header.uncompressed_bytes, body_checksum);
+    Some(frame)
+}
+
 fn seal_header(seed: ChecksumSeed, frame: &mut [u8], uncompressed_bytes: u32, body_checksum: u32) {
     put_u32(frame, 28, uncompressed_bytes);
     put_u32(frame, 32, body_checksum);

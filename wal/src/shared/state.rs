@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::erase::SealRequest;
 use crate::format::contents::LogStreamContents;
 use crate::format::table::{SegmentTable, StreamTableEntry};
 use crate::segment::index::SegmentIndex;
@@ -125,6 +126,9 @@ pub(crate) struct LogMemoryState {
     pub(crate) writer_is_idle: bool,
     /// Whether a durable trim or removal has happened since the capacity thread last checked.
     pub(crate) trimmed: bool,
+    /// Whether records may have been dropped since the last erasure began.
+    pub(crate) needs_erasure: bool,
+    pub(crate) seal_request: Option<SealRequest>,
 }
 
 impl LogStreamState {
@@ -180,6 +184,8 @@ impl LogMemoryState {
             counts: LogCounters::default(),
             writer_is_idle: false,
             trimmed: true,
+            needs_erasure: true,
+            seal_request: None,
         }
     }
 

@@ -45,7 +45,7 @@ impl LogSegmentWriter {
             self.poison_log(error);
             return;
         }
-        match self.roll(0, true) {
+        match self.roll(0, true, None) {
             Ok(()) => {}
             Err(SegmentRollError::OutOfSpace) => self.become_full(false),
             Err(SegmentRollError::Failed(error)) => self.poison_log(&error),

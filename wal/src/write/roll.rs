@@ -5,16 +5,28 @@ use std::io;
 use super::{LogSegmentWriter, MARKER_BYTES, SegmentRollError};
 use crate::capacity::create_urgent;
 use crate::disk::{FileAccessMode, is_out_of_space};
+use crate::erase::SealRequest;
 use crate::format::TABLE_OFFSET;
 use crate::format::file_name::LogFileName;
 use crate::segment::{ActiveSegment, NewSegmentPosition, SpareFile, activate};
 
 impl LogSegmentWriter {
+    /// Seals the active segment before it is full.
+    pub(super) fn seal_segment(&mut self, request: SealRequest) {
+        match self.roll(0, false, Some(request.file)) {
+            // The erasure may have stopped waiting.
+            Ok(()) => request.sealed.send(self.active.header.number).unwrap_or(()),
+            Err(SegmentRollError::OutOfSpace) => self.become_full(false),
+            Err(SegmentRollError::Failed(error)) => self.poison_log(&error),
+        }
+    }
+
     /// Starts a new segment with space for at least the given number of frame bytes.
     pub(super) fn roll(
         &mut self,
         needed_bytes: usize,
         reserved: bool,
+        mut offered: Option<SpareFile>,
     ) -> Result<(), SegmentRollError> {
         if !self.poisoned && self.synced_frame < self.next_frame {
             // A segment must be fully synced before its successor records where it ends.
@@ -26,7 +38,7 @@ impl LogSegmentWriter {
         let table = self.shared.state().durable_table().encode();
         let mut last_error = None;
         for _ in 0..2 {
-            match self.roll_once(needed_bytes, reserved, &table) {
+            match self.roll_once(needed_bytes, reserved, &table, offered.take()) {
                 Ok(active) => {
                     self.switch_to(active);
                     return Ok(());
@@ -59,13 +71,22 @@ impl LogSegmentWriter {
         needed_bytes: usize,
         reserved: bool,
         table: &[u8],
+        offered: Option<SpareFile>,
     ) -> Result<ActiveSegment, SegmentRollError> {
         let bytes_min = (TABLE_OFFSET + table.len() + needed_bytes + 2 * MARKER_BYTES) as u64;
-        self.shared.pool.enable_prefill();
-        self.shared.pool.record_write_rate(self.active.end);
-        let spare = match self.acquire_larger_spare(bytes_min) {
-            Some(spare) => spare,
-            None => self.acquire_spare(bytes_min, reserved)?,
+        let spare = match offered {
+            Some(file) if u64::from(file.capacity) >= bytes_min => file,
+            too_small => {
+                if let Some(file) = too_small {
+                    drop(self.shared.disk.remove(&file.path));
+                }
+                self.shared.pool.enable_prefill();
+                self.shared.pool.record_write_rate(self.active.end);
+                match self.acquire_larger_spare(bytes_min) {
+                    Some(spare) => spare,
+                    None => self.acquire_spare(bytes_min, reserved)?,
+                }
+            }
         };
 
         let position = NewSegmentPosition {

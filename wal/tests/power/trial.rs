@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use hermod_wal::disk::{SimDisk, SimDiskFault, SimDiskSnapshot, SimFaultPlan};
-use hermod_wal::{AppendTicket, BatchCompression, Log, LogOptions, SyncPolicy};
+use hermod_wal::{AppendTicket, BatchCompression, ErasureError, Log, LogOptions, SyncPolicy};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -234,6 +234,15 @@ impl<'a> PowerLossTrial<'a> {
                 history.acknowledge(disk, history.states.len() - 1, sync == SyncPolicy::Always);
             }
             (current, last) = (next, history.states.len() - 1);
+
+            if rng.random_ratio(1, 25)
+                && let Err(error) = log.erase()
+            {
+                assert!(
+                    inject_faults || matches!(error, ErasureError::Compressed(_)),
+                    "{error}"
+                );
+            }
         }
         if log.close().is_ok() {
             history.acknowledge(disk, last, true);

@@ -292,6 +292,8 @@ fn alert_summary(
             | AlertKind::BufferUnderReplicated
             | AlertKind::ClockSkew
             | AlertKind::SlowDisk
+            | AlertKind::AuditLog
+            | AlertKind::StoreClock
             | AlertKind::ReplicaConflict
             | AlertKind::OrphanedBacklog
             | AlertKind::TableDiverged,

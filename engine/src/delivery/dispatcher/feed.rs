@@ -7,7 +7,7 @@ use tokio::{
     time::Instant,
 };
 
-use super::{CHUNK_LIMIT, ChunkEvaluator, DispatcherMembership, SinkWork};
+use super::{CHUNK_LIMIT, ChunkEvaluator, DispatcherMembership, SinkWork, chunk_size::ChunkSizer};
 use crate::{
     buffer::{BlockFilter, BufferRead, BufferReader, ChunkLimit, WorkflowBuffer},
     graph::SinkSet,
@@ -26,6 +26,7 @@ pub(crate) struct SinkFeed {
     catch_up_reader: Option<(BufferReader, u64)>,
     // The sink has read up to here on its own, so queued work up to this point is stale.
     caught_up_to: u64,
+    sizer: ChunkSizer,
     block_filter: Option<BlockFilter>,
 }
 
@@ -47,6 +48,7 @@ impl SinkFeed {
             status,
             catch_up_reader: None,
             caught_up_to: 0,
+            sizer: ChunkSizer::default(),
             block_filter: None,
         }
     }
@@ -165,9 +167,12 @@ impl SinkFeed {
         let lag = self.membership.claimed().saturating_sub(*next) as usize;
         let limit = ChunkLimit {
             messages: CHUNK_LIMIT.messages.min(lag.max(1)),
-            ..CHUNK_LIMIT
+            ..self.sizer.limit()
         };
-        let work = match reader.read(limit).await? {
+        let read = reader.read(limit).await?;
+        self.sizer.record(&read);
+
+        let work = match read {
             BufferRead::Entries(mut entries) => {
                 let rest = entries.split_off(self.evaluator.chunk_len(&entries));
                 let chunk = self.evaluator.evaluate(entries, this_sink).await?;

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use tokio::sync::mpsc;
 
-use super::{CHUNK_LIMIT, GraphVersions, TURN};
+use super::{GraphVersions, TURN, chunk_size::ChunkSizer};
 use crate::{
     buffer::{BufferEntry, BufferRead, BufferReadError, BufferReader},
     dead_letter::crash_guard::CrashWatch,
@@ -16,7 +16,7 @@ use crate::{
 /// The dispatcher's source of chunks.
 pub(crate) enum ChunkPrefetcher {
     /// Reads the buffer directly, when no step inspects payloads.
-    Direct(BufferReader),
+    Direct(BufferReader, ChunkSizer),
     Task(PrefetchTask),
 }
 
@@ -39,7 +39,7 @@ impl ChunkPrefetcher {
         crash_watch: Option<CrashWatch>,
     ) -> Self {
         if !versions.may_take_long() {
-            return Self::Direct(reader);
+            return Self::Direct(reader, ChunkSizer::default());
         }
         let (sender, chunks) = mpsc::channel(1);
         let tasks = TaskGroup::new();
@@ -59,7 +59,10 @@ impl ChunkPrefetcher {
     /// No messages are skipped if the future is dropped.
     pub(super) async fn next(&mut self) -> Result<BufferRead, StopReason> {
         match self {
-            Self::Direct(reader) => Ok(reader.read(CHUNK_LIMIT).await?),
+            Self::Direct(reader, sizer) => Ok(reader
+                .read(sizer.limit())
+                .await
+                .inspect(|read| sizer.record(read))?),
             Self::Task(task) => match task.chunks.recv().await {
                 Some(chunk) => Ok(chunk?),
                 // This is never called after an error, so the task must have died.
@@ -78,8 +81,12 @@ async fn prefetch(
     crash_watch: Option<&CrashWatch>,
     sender: &mpsc::Sender<Result<BufferRead, BufferReadError>>,
 ) {
+    let mut sizer = ChunkSizer::default();
     loop {
-        let mut chunk = reader.read(CHUNK_LIMIT).await;
+        let mut chunk = reader
+            .read(sizer.limit())
+            .await
+            .inspect(|read| sizer.record(read));
         // Do not parse watched entries here: a crash could not be attributed to its record.
         let is_watched =
             |entry: &BufferEntry| crash_watch.is_some_and(|watch| watch.covers(entry.seq));

@@ -4,7 +4,10 @@ mod policy;
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
-    sync::{Arc, atomic::AtomicBool},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use hermod_sdk::{Message, Text};
@@ -113,6 +116,14 @@ impl KeyParking {
 
     pub(super) fn keys(&self) -> usize {
         self.lot.as_ref().map_or(0, ParkingLot::keys)
+    }
+
+    /// Returns whether a further key could be parked.
+    pub(super) fn has_room(&self) -> bool {
+        self.lot.is_some()
+            && self.refusal.is_none()
+            && self.keys() < self.limits.parked_keys
+            && self.gate.load(Ordering::Relaxed)
     }
 
     pub(super) fn fetch(&self, records: &[QueuedRecord]) -> MessageFetch {

@@ -7,7 +7,7 @@ mod parked;
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
-use hermod_sdk::SinkRecord;
+use hermod_sdk::{SinkRecord, internal::MemoryBudget};
 use tokio::time::Instant;
 
 use crate::{plan::BatchPlan, primitives::limits::EngineLimits, storage::settled::RecordId};
@@ -20,6 +20,9 @@ pub(super) const BARRIERS: u64 = 1;
 
 /// The limits are raised for large batches, so that this many can be in flight.
 const BATCHES_IN_FLIGHT: usize = 4;
+
+/// The size of the queues while no request succeeds. The backlog then waits on disk (I9).
+const STALLED_BYTES_MAX: usize = 256 << 10;
 
 /// What the queues know about a record.
 #[derive(Clone, Copy, Debug)]
@@ -106,10 +109,15 @@ pub(super) struct KeyedQueues {
     bytes: usize,
     pub(super) records_max: usize,
     pub(super) bytes_max: usize,
+    /// What `bytes_max` is unless memory is short or the sink is failing.
+    usual_bytes_max: usize,
 }
 
 impl KeyedQueues {
     pub(super) fn new(batch: &BatchPlan, limits: &EngineLimits) -> Self {
+        let bytes_max = limits
+            .window_bytes
+            .max(batch.bytes.saturating_mul(BATCHES_IN_FLIGHT));
         Self {
             held: VecDeque::new(),
             queues: HashMap::new(),
@@ -120,10 +128,18 @@ impl KeyedQueues {
             records_max: limits
                 .window_records
                 .max(batch.messages.saturating_mul(BATCHES_IN_FLIGHT)),
-            bytes_max: limits
-                .window_bytes
-                .max(batch.bytes.saturating_mul(BATCHES_IN_FLIGHT)),
+            bytes_max,
+            usual_bytes_max: bytes_max,
         }
+    }
+
+    /// Adapts the size of the queues to the memory budget, and to whether the sink takes records.
+    pub(super) fn resize(&mut self, is_stalled: bool) {
+        self.bytes_max = MemoryBudget::share(self.usual_bytes_max);
+        if is_stalled {
+            self.bytes_max = self.bytes_max.min(STALLED_BYTES_MAX);
+        }
+        self.admit();
     }
 
     pub(super) fn is_empty(&self) -> bool {

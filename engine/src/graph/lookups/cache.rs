@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use hermod_sdk::internal::MemoryBudget;
 use tokio::time::Instant;
 
 use super::KeyLookupOutcome;
@@ -91,8 +92,9 @@ impl LookupResultCache {
     }
 
     fn insert(&self, generations: &mut CacheGenerations, key: Box<[u8]>, entry: LookupCacheEntry) {
+        let generation_bytes = MemoryBudget::share(BYTES_MAX) / 2;
         let is_full = generations.young.len() >= self.limits.entries.div_ceil(2)
-            || generations.young_bytes + entry.size > BYTES_MAX / 2;
+            || generations.young_bytes + entry.size > generation_bytes;
         if is_full {
             generations.old = mem::take(&mut generations.young);
             generations.young_bytes = 0;

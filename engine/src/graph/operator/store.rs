@@ -69,6 +69,7 @@ pub(crate) struct OperatorStateStore {
     changed_bytes: usize,
     /// Bytes of changes not yet offset by a range snapshot.
     snapshot_debt: usize,
+    is_range_requested: bool,
     /// First key of the next range snapshot.
     next_range_start: StateKey,
     /// Number of times that range snapshots have restarted from the first key.
@@ -265,15 +266,22 @@ impl OperatorStateStore {
         self.ranges.front().map_or(0, |range| range.seq)
     }
 
-    /// Returns whether anything has changed since the last delta.
+    /// Returns whether anything is to be written.
     pub(crate) fn is_changed(&self) -> bool {
-        !self.changed_keys.is_empty()
+        !self.changed_keys.is_empty() || self.is_range_requested
+    }
+
+    /// Has the next delta include a range snapshot of the largest size.
+    pub(crate) fn request_range_snapshot(&mut self) {
+        self.snapshot_debt = self.snapshot_debt.max(RANGE_SNAPSHOT_BYTES_MAX);
+        self.is_range_requested = true;
     }
 
     /// Encodes the pending changes as a record, which must be written before the next call. The
     /// argument limits the bytes that a range snapshot can add.
     pub(crate) fn take_delta(&mut self, budget: usize) -> StateDelta {
         let mut record = vec![FORMAT];
+        self.is_range_requested = false;
         self.changed_bytes = 0;
         for key in std::mem::take(&mut self.changed_keys) {
             if let Some(slot) = self.entries.get_mut(&key) {

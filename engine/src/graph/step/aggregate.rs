@@ -16,14 +16,14 @@ use serde_json::{Map, Value, json};
 
 use super::{
     group::{GroupByFields, MessageGroup},
+    partial::{PARTIAL_FIELD, force_until, forced_until},
     typed::TypedOperator,
 };
 use crate::graph::{
     branch::OutputBranches,
     images,
     operator::{
-        EventTimeClock, LATE, OperatorContext, OperatorStateStore, StateDecoder, StateEncoder,
-        StatefulOperator,
+        EventTimeClock, LATE, OperatorContext, OperatorStateStore, StateDecoder, StatefulOperator,
     },
 };
 use config::AggregateConfig;
@@ -34,9 +34,6 @@ use window::{Aggregations, GroupWindow, WINDOW, WindowContents};
 
 /// Number of windows emitted before yielding to other work.
 const EMIT_BATCH: usize = 256;
-
-/// State key of the time up to which windows were closed for lack of room.
-const FORCED_UNTIL: u8 = 20;
 
 pub(super) struct AggregateOperator {
     grouping: GroupByFields,
@@ -213,7 +210,7 @@ impl AggregateOperator {
             fields.insert("window_start".to_owned(), format_time(window.start).into());
             fields.insert("window_end".to_owned(), format_time(window.end).into());
             if self.may_be_partial(window, cx) {
-                fields.insert("window_partial".to_owned(), true.into());
+                fields.insert(PARTIAL_FIELD.to_owned(), true.into());
             }
         }
         self.aggregations.write_results(contents, &mut root);
@@ -228,20 +225,6 @@ impl AggregateOperator {
             message.key = Some(group.0.into());
         }
         cx.emit("", message);
-    }
-}
-
-fn forced_until(cx: &OperatorContext<'_>) -> i64 {
-    cx.get(&[FORCED_UNTIL])
-        .map_or(i64::MIN, |time| StateDecoder::new(time).time())
-}
-
-fn force_until(time_ms: i64, cx: &mut OperatorContext<'_>) {
-    if time_ms > forced_until(cx) {
-        cx.put(
-            &[FORCED_UNTIL],
-            &StateEncoder::default().time(time_ms).into_bytes(),
-        );
     }
 }
 

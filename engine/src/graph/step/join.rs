@@ -14,6 +14,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     group::{GroupByFields, MessageGroup, MessageGroupKey, digest},
+    partial::{PARTIAL_FIELD, force_until, forced_until},
     typed::TypedOperator,
 };
 use crate::graph::{
@@ -289,8 +290,15 @@ impl JoinOperator {
         };
         if let Some(mut row) = cx.get(key).and_then(JoinRow::read)
             && row.state == JoinRowState::Unmatched
-            && let Some(message) = self.unmatched_output(side, row.message.clone())
+            && let Some(mut message) = self.unmatched_output(side, row.message.clone())
         {
+            // The earliest possible match has its window end at the row's time.
+            if self.clock.deadline(row.time_ms) < forced_until(cx)
+                && let Ok(Value::Object(fields)) = message.payload.value_mut()
+            {
+                fields.insert(PARTIAL_FIELD.to_owned(), true.into());
+            }
+
             row.state = JoinRowState::EmittedAlone;
             cx.put(key, &row.write());
             cx.emit("", message);
@@ -423,6 +431,7 @@ impl StatefulOperator for JoinOperator {
 
         // I12: every message that could have matched the row is late from now on.
         let watermark = end + self.clock.span_ms() + 1;
+        force_until(watermark, cx);
         EventTimeClock::close_until(watermark, cx);
         self.expire(watermark, cx);
         true

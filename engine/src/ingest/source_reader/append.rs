@@ -176,6 +176,17 @@ impl SourceReader {
         source: &mut dyn Source,
         outcome: &mut SourceReaderOutcome,
     ) -> Result<BatchAppendOutcome, StopReason> {
+        // I9: encoding a message that cannot fit would take its size in memory once more. The size
+        // is an estimate, so the log decides near the limit.
+        let max = file.log().batch_bytes_max();
+        if let Some(bytes) = messages
+            .iter()
+            .map(Message::size)
+            .find(|bytes| *bytes > max + max / 8)
+        {
+            return Ok(BatchAppendOutcome::TooLarge(ExcessSize { bytes, max }));
+        }
+
         let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
         let mut reported_full = false;
         loop {

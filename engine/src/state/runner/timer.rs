@@ -7,6 +7,7 @@ use tokio::sync::Mutex;
 
 use super::{
     OperatorRunnerInner, OperatorRuntimeState, WRITE_BYTES,
+    erasure::StateRewrite,
     inputs::{alignment_request, output_progress},
 };
 use crate::{
@@ -117,11 +118,13 @@ impl OperatorRunnerInner {
 
     pub(super) async fn tick(&self, state: &Mutex<OperatorRuntimeState>) {
         let mut has_warned = false;
+        let mut rewrite = StateRewrite::default();
         loop {
             tokio::time::sleep(TICK).await;
             let mut state = state.lock().await;
             let result = match panics::catch_async(self.advance_time(&mut state)).await {
-                Ok(result) => result,
+                Ok(Ok(())) => self.continue_rewrite(&mut rewrite, &mut state).await,
+                Ok(Err(error)) => Err(error),
                 Err(panic) => {
                     // The state may be partially updated and must not be written.
                     state.is_in_doubt = true;

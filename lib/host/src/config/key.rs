@@ -374,6 +374,22 @@ pub(crate) static KEYS: &[ConfigKey] = &[
         "Compression of messages in the write-ahead log: `off` or `lz4`",
     ),
     key(
+        "erase_after",
+        "TIME",
+        "1d",
+        KeyScope::Serve,
+        "Time within which delivered, expired and discarded messages are erased from the data \
+         directory",
+    ),
+    key(
+        "memory_budget",
+        "SIZE",
+        "80%",
+        KeyScope::Serve,
+        "Memory that the process aims to stay within: a size such as 512MiB, or a percentage of \
+         the container's limit, or else of the machine's memory",
+    ),
+    key(
         "drain_timeout",
         "TIME",
         "30s",

@@ -11,7 +11,7 @@ use hermod_api::TrustedProxies;
 use hermod_sdk::Secret;
 use tracing_subscriber::EnvFilter;
 
-use super::{GrpcPort, LogCompression, LogFormat, SyncMode};
+use super::{GrpcPort, LogCompression, LogFormat, MemorySize, SyncMode};
 
 #[expect(clippy::unnecessary_wraps, reason = "all parsers share one signature")]
 pub(super) fn text(text: &str) -> Result<String, String> {
@@ -205,6 +205,27 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
         "expected a duration with a unit, such as 250ms, 30s, 1m30s or 1h (largest unit first)"
             .to_owned()
     })
+}
+
+pub(super) fn erase_after(text: &str) -> Result<Duration, String> {
+    Some(duration(text)?)
+        .filter(|time| time.as_secs() > 0)
+        .ok_or_else(|| "must be at least 1s".to_owned())
+}
+
+pub(super) fn memory_size(text: &str) -> Result<MemorySize, String> {
+    let size = match text.strip_suffix('%') {
+        Some(percent) => percent
+            .trim()
+            .parse()
+            .ok()
+            .filter(|percent| (1..=100).contains(percent))
+            .map(MemorySize::Percent),
+        None => hermod_sdk::parse_size(text)
+            .filter(|bytes| *bytes >= 64 << 20)
+            .map(MemorySize::Bytes),
+    };
+    size.ok_or_else(|| "expected a size of at least 64MiB, or a percentage such as 80%".to_owned())
 }
 
 /// A segment takes an eighth of the quota; with a smaller quota, a batch would barely fit in one.

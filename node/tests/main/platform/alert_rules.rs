@@ -37,6 +37,7 @@ const WORKFLOW_ALERTS: [&str; 7] = [
     "slot.copy",
 ];
 const SPACE_ALERTS: [&str; 2] = ["disk", "quota"];
+pub(super) const STORE_ALERTS: [&str; 2] = ["audit_log", "store_clock"];
 const CERTIFICATE_ALERTS: [&str; 1] = ["certificate"];
 pub(crate) const NODE_LOSS_ALERTS: [&str; 3] =
     ["node_gone", "orphaned_backlog", "buffer_under_replicated"];
@@ -77,7 +78,7 @@ pub(crate) fn wait_for_alerts(names: &[&str], state: AlertState, list: impl Fn()
     }
 }
 
-fn workflow(id: &str, source: (&str, Value), sink: (&str, Value)) -> Value {
+pub(super) fn workflow(id: &str, source: (&str, Value), sink: (&str, Value)) -> Value {
     let mut bundle = webhook_to_file();
     bundle["workflow"]["id"] = id.into();
     for (index, list, (kind, config)) in [(0, "sources", source), (1, "sinks", sink)] {
@@ -87,11 +88,11 @@ fn workflow(id: &str, source: (&str, Value), sink: (&str, Value)) -> Value {
     bundle
 }
 
-fn webhook(path: &str) -> (&'static str, Value) {
+pub(super) fn webhook(path: &str) -> (&'static str, Value) {
     ("webhook", json!({"path": path}))
 }
 
-fn file(name: &str) -> (&'static str, Value) {
+pub(super) fn file(name: &str) -> (&'static str, Value) {
     ("file", json!({"filename": name}))
 }
 
@@ -127,6 +128,7 @@ fn every_default_rule_has_a_test() {
     let tested: BTreeSet<_> = [
         &WORKFLOW_ALERTS[..],
         &SPACE_ALERTS,
+        &STORE_ALERTS,
         &CERTIFICATE_ALERTS,
         &NODE_LOSS_ALERTS,
         &UNFIT_NODE_ALERTS,

@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::{
     CLUSTER_BUFFER, CONNECTORS, ClusterCompatibility, EDITIONS, FILE_BUFFER_ALIAS,
     INTEGRITY_ALERTS, MANAGED_SERVICES, NAMED_CONNECTIONS, OIDC_EMAIL_RULES, OutdatedMember,
-    RETENTION, SCHEMAS, SIZE_SETTINGS, SLOW_DISKS, STEP_SETTINGS, STEPS,
+    RETENTION, SCHEMAS, SIZE_SETTINGS, SLOW_DISKS, STEP_SETTINGS, STEPS, STORE_ALERTS,
 };
 use connectors::{
     config_unsupported_at_level_6, config_unsupported_at_level_7, config_unsupported_at_level_8,
@@ -190,6 +190,8 @@ impl ClusterCompatibility {
                 ("clock_skew", INTEGRITY_ALERTS),
                 ("replica_conflict", INTEGRITY_ALERTS),
                 ("slow_disk", SLOW_DISKS),
+                ("audit_log", STORE_ALERTS),
+                ("store_clock", STORE_ALERTS),
             ];
             return levels
                 .into_iter()

@@ -8,7 +8,7 @@ use std::{
 use hermod_engine::DeadLetterQueue;
 use hermod_storage::{
     Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Revision, StoreObject,
-    internal::{connection_of, list_connections},
+    internal::{connection_of, leases_of, list_connections},
     registry::{self, ConnectorReferences, RegistryEntity, WorkerRecord},
 };
 use serde_json::{Map, Value};
@@ -236,8 +236,14 @@ impl DesiredStateReader {
         }
         let workers = workers.into_iter().map(|(_, worker)| worker);
         let live = LiveWorkers::new(workers.collect(), &self.context, now_ms);
-        let leases = self.context.store().leases(ReadConsistency::Local).await?;
-        let leases: HashMap<_, _> = leases
+        let ids: Vec<&str> = self
+            .workflows
+            .keys()
+            .map(String::as_str)
+            .filter(|id| self.is_active(id))
+            .collect();
+        let leases: HashMap<_, _> = leases_of(self.context.registry(), &ids)
+            .await?
             .into_iter()
             .map(|lease| (lease.name.to_string(), lease))
             .collect();

@@ -57,6 +57,7 @@ async fn evaluate(
     let (snapshot, tables, causes) = snapshot::take(context).await?;
     evaluator.set_causes(causes);
     let buffers = snapshot::buffers(context).await;
+    evaluator.set_store(snapshot::store(context, &buffers));
     let update = evaluator.update_with_tables(&alerts, &snapshot, &buffers, &tables, &rules);
     for line in &update.told {
         tracing::warn!(name: "alert", alert = line.alert, what = ?line.what, "alert: {}", line.text);

@@ -4,21 +4,23 @@ use std::{collections::BTreeMap, time::UNIX_EPOCH};
 
 use hermod_alerts::{
     BlockedConnector, BufferObservation, NodeObservation, PlatformSnapshot, SlotRetention,
-    TableObservation, WorkflowAlertStatus, WorkflowObservation,
+    StoreObservation, TableObservation, WorkflowAlertStatus, WorkflowObservation,
 };
 use hermod_api::platform::{
     BufferGroupState, ConnectorOutageStatus, WorkflowState,
     extended::{ExtendedSourceState, ExtendedWorkflowStatus},
 };
 use hermod_sdk::ErrorCause;
-use hermod_storage::{ObjectKind, ReadConsistency, registry};
+use hermod_storage::{ObjectKind, ReadConsistency, limits::ENTRIES_MAX, registry};
 use serde_json::Value;
 
 use super::vitals::{PREFIX, STALE_AFTER_MS, VitalsReport};
 use crate::{
     cluster::{members, status},
     context::PlatformContext,
-    documents::compatibility::{CLUSTER_BUFFER, INTEGRITY_ALERTS, SLOW_DISKS, TABLE_STATUS},
+    documents::compatibility::{
+        CLUSTER_BUFFER, INTEGRITY_ALERTS, SLOW_DISKS, STORE_ALERTS, TABLE_STATUS,
+    },
     scheduler::{backlogs, cluster_status},
 };
 
@@ -101,6 +103,22 @@ pub(super) async fn buffers(context: &PlatformContext) -> BufferObservation {
             let nodes = observation.orphaned.entry(backlog.workflow).or_default();
             *nodes.entry(backlog.node).or_default() += messages;
         }
+    }
+    observation
+}
+
+pub(super) fn store(context: &PlatformContext, nodes: &BufferObservation) -> StoreObservation {
+    let mut observation = StoreObservation::default();
+    if !context.compatibility.all_support(STORE_ALERTS) {
+        return observation;
+    }
+
+    let store = context.store();
+    observation.audit_percent = store.health().entries * 100 / ENTRIES_MAX;
+    // A node whose own clock is wrong has another alert.
+    if !nodes.skewed_clocks.contains_key(&context.name) {
+        let system_s = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        observation.clock_ahead_s = (store.now_ms() / 1_000).saturating_sub(system_s);
     }
     observation
 }

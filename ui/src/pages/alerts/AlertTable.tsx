@@ -24,6 +24,8 @@ const NODE_ALERT_KINDS: readonly Alert["kind"][] = [
   "clock_skew",
   "replica_conflict",
   "slow_disk",
+  "audit_log",
+  "store_clock",
 ];
 
 export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {

@@ -1,5 +1,6 @@
 //! Decides which spare files to keep for the writer.
 
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use crate::segment::SpareFile;
@@ -174,6 +175,30 @@ impl SpareInventory {
         });
         self.checked_out_bytes = taken.as_ref().map_or(0, |spare| u64::from(spare.capacity));
         taken
+    }
+
+    pub(crate) fn paths(&self) -> Vec<PathBuf> {
+        [&self.ready, &self.reserve, &self.surplus]
+            .into_iter()
+            .flatten()
+            .map(|file| file.path.clone())
+            .collect()
+    }
+
+    /// Takes a file out of the pool, if it is still there.
+    pub(crate) fn start_zeroing(&mut self, path: &Path) -> Option<SpareFile> {
+        let file = [&mut self.ready, &mut self.reserve, &mut self.surplus]
+            .into_iter()
+            .find_map(|files| files.extract_if(.., |file| file.path == path).next())?;
+        self.in_progress_bytes = file.capacity.into();
+        Some(file)
+    }
+
+    pub(crate) fn end_zeroing(&mut self, zeroed: Option<SpareFile>) {
+        self.in_progress_bytes = 0;
+        if let Some(file) = zeroed {
+            self.add(file);
+        }
     }
 
     /// Returns a file to delete. Surplus files that are needed again are kept instead.

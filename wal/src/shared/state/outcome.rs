@@ -199,10 +199,13 @@ impl LogMemoryState {
                 self.streams.remove(&span.stream);
                 self.index.rewind(span.stream, Seq::ZERO);
                 self.trimmed = true;
+                self.needs_erasure = true;
                 return;
             }
             FrameOpKind::Trim | FrameOpKind::Rewind | FrameOpKind::Start => {
+                let before = durable.contents.extent();
                 durable.reposition(span.kind, span.seq, segment);
+                self.needs_erasure |= durable.contents.extent() != before;
                 if span.kind != FrameOpKind::Trim {
                     self.index.rewind(span.stream, span.seq);
                 }

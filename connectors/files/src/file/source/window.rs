@@ -148,6 +148,9 @@ impl FileWindow {
             return Ok(FillOutcome::Rewritten);
         }
         self.idle = !has_more;
+        if self.idle {
+            self.buffer.shrink_to_fit();
+        }
         self.buffer.extend_from_slice(&bytes[overlap..]);
         Ok(if has_more {
             FillOutcome::More

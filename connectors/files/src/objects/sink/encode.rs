@@ -12,6 +12,7 @@ use tempfile::{SpooledData, SpooledTempFile};
 use super::{
     config::{ObjectCompression, ObjectFormat, ObjectSinkSettings},
     pending::{FinishedObject, spool},
+    spill::ObjectText,
 };
 use crate::objects::client::ObjectBody;
 
@@ -23,14 +24,11 @@ pub(super) fn encode_object(
     object: FinishedObject,
     settings: &ObjectSinkSettings,
 ) -> Result<ObjectBody, ConnectorError> {
-    let FinishedObject { name, text, .. } = object;
+    let FinishedObject { name, mut text, .. } = object;
     let unreadable = |error: io::Error| {
         let message = format!("cannot read `{name}` back from the spool");
         ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
     };
-    let text = text
-        .into_spool(spool(MEMORY_BYTES, settings.spool_dir.as_deref()))
-        .map_err(unreadable)?;
 
     let encoded = match (settings.format, settings.compression) {
         #[cfg(feature = "parquet")]
@@ -48,7 +46,14 @@ pub(super) fn encode_object(
             let message = "this build of Hermod does not include Parquet support";
             return Err(ConnectorError::new(ErrorKind::Internal, message));
         }
-        (_, ObjectCompression::None) => text,
+        (_, ObjectCompression::None) if text.is_in_memory() => {
+            return Ok(ObjectBody::Memory(text.tail.into()));
+        }
+        (_, ObjectCompression::None) => {
+            let mut output = spool(MEMORY_BYTES, settings.spool_dir.as_deref());
+            io::copy(&mut text, &mut output).map_err(unreadable)?;
+            output
+        }
         (_, compression) => compress(text, compression, settings).map_err(|error| {
             let message = format!("cannot compress `{name}`");
             ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
@@ -58,7 +63,7 @@ pub(super) fn encode_object(
 }
 
 fn compress(
-    mut text: SpooledTempFile,
+    mut text: ObjectText,
     compression: ObjectCompression,
     settings: &ObjectSinkSettings,
 ) -> io::Result<SpooledTempFile> {
@@ -85,13 +90,11 @@ fn into_body(mut output: SpooledTempFile) -> io::Result<ObjectBody> {
 }
 
 #[cfg(test)]
-pub(super) fn read_text(object: super::spill::ObjectText) -> String {
+pub(super) fn read_text(mut object: ObjectText) -> String {
     use std::io::Read as _;
 
     let mut text = String::new();
     object
-        .into_spool(spool(MEMORY_BYTES, None))
-        .expect("the text is readable")
         .read_to_string(&mut text)
         .expect("the spool contains UTF-8 text");
     text

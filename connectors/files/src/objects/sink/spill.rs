@@ -2,15 +2,13 @@
 
 use std::{
     fs::File,
-    io::{self, BufWriter, Seek as _, Write as _},
+    io::{self, BufWriter, Read, Seek, SeekFrom, Write as _},
     mem,
     ops::Range,
     os::unix::fs::FileExt as _,
     path::Path,
     sync::Arc,
 };
-
-use tempfile::SpooledTempFile;
 
 const COPY_BYTES: usize = 64 << 10;
 
@@ -20,23 +18,50 @@ pub(super) struct ObjectText {
     spilled: Vec<(Arc<File>, Range<u64>)>,
     /// What follows the spilled ranges.
     pub(super) tail: Vec<u8>,
+    read_position: u64,
+}
+
+impl Read for ObjectText {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut offset = self.read_position;
+        for (file, range) in &self.spilled {
+            if let Some(rest) = offset.checked_sub(range.end - range.start) {
+                offset = rest;
+                continue;
+            }
+
+            let count = buffer
+                .len()
+                .min((range.end - range.start - offset) as usize);
+            file.read_exact_at(&mut buffer[..count], range.start + offset)?;
+            self.read_position += count as u64;
+            return Ok(count);
+        }
+
+        let count = self
+            .tail
+            .get(offset as usize..)
+            .unwrap_or_default()
+            .read(buffer)?;
+        self.read_position += count as u64;
+        Ok(count)
+    }
+}
+
+impl Seek for ObjectText {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.read_position = match to {
+            SeekFrom::Start(position) => position,
+            SeekFrom::Current(offset) => self.read_position.saturating_add_signed(offset),
+            SeekFrom::End(_) => return Err(io::ErrorKind::Unsupported.into()),
+        };
+        Ok(self.read_position)
+    }
 }
 
 impl ObjectText {
-    /// Copies the text into a spool, and rewinds that.
-    pub(super) fn into_spool(self, mut spool: SpooledTempFile) -> io::Result<SpooledTempFile> {
-        let mut chunk = Vec::new();
-        for (file, range) in self.spilled {
-            for offset in range.clone().step_by(COPY_BYTES) {
-                chunk.resize(COPY_BYTES.min((range.end - offset) as usize), 0);
-                file.read_exact_at(&mut chunk, offset)?;
-                spool.write_all(&chunk)?;
-            }
-        }
-
-        spool.write_all(&self.tail)?;
-        spool.rewind()?;
-        Ok(spool)
+    pub(super) fn is_in_memory(&self) -> bool {
+        self.spilled.is_empty()
     }
 }
 

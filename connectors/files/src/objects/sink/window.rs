@@ -9,7 +9,8 @@ use std::{
 use hermod_connectors_kit::text::{interpolation::TemplateMessageContext, lines::OutcomeCollector};
 use hermod_sdk::{
     Batch, ColumnChange, ConnectorError, ErrorKind, Message, SinkContext, SinkRecord,
-    SinkWriteResult, TableEvent, TableNotice, Text, fingerprint, internal::TableNotices,
+    SinkWriteResult, TableEvent, TableNotice, Text, fingerprint,
+    internal::{MemoryBudget, TableNotices},
 };
 
 use super::{
@@ -22,7 +23,8 @@ use crate::objects::client::ObjectContentMarker;
 /// Maximum number of objects buffered at a time (I9).
 pub(super) const MAX_PENDING_OBJECTS: usize = 65_536;
 /// Total memory for buffered objects. Anything beyond it spills to disk (I9).
-const MEMORY_BYTES: usize = 64 << 20;
+/// The last batch takes an object somewhat beyond the default `object_bytes`.
+const MEMORY_BYTES: usize = 96 << 20;
 
 /// The objects that messages were added to since the last flush.
 pub(super) struct ObjectFlushWindow {
@@ -254,7 +256,7 @@ impl ObjectFlushWindow {
             Err(reason) => return Ok(ObjectPlacement::Rejected(reason)),
         }
 
-        if self.memory_bytes > MEMORY_BYTES {
+        if self.memory_bytes > MemoryBudget::share(MEMORY_BYTES) {
             let texts = objects.iter_mut().map(|object| &mut object.text);
             self.spill.take(texts, self.settings.spool_dir.as_deref())?;
             self.memory_bytes = 0;

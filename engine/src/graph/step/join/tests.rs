@@ -176,3 +176,14 @@ fn i9_overdue_row_expires_at_the_limit_and_its_match_is_late() {
     let pairs = simulator.process(row("payments", 2, 3_595)).unwrap();
     assert_eq!(ids(&pairs), ["orders-2/payments-2"]);
 }
+
+#[test]
+fn i12_row_that_is_unmatched_at_the_limit_is_marked() {
+    let fixture = OperatorFixture::new("join", &config("left"), &[]);
+    let mut simulator = fixture.start(NOON + 3_600_000);
+    simulator.process(row("orders", 1, 0)).unwrap();
+    assert!(simulator.expire_overdue());
+
+    let mut unmatched = simulator.advance_time().remove(0);
+    assert_eq!(unmatched.payload.value().unwrap()["window_partial"], true);
+}

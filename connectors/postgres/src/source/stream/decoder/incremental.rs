@@ -394,13 +394,21 @@ impl PgoutputDecoder {
         self.complete_chunk(chunk.last_key).await
     }
 
+    /// Returns `false` if the last message belongs to an earlier transaction than the open one. It must
+    /// then be sent with the base that it was decoded under.
+    pub(super) fn may_await_commit(&self) -> bool {
+        self.transaction
+            .as_ref()
+            .is_none_or(|transaction| transaction.has_output)
+    }
+
     /// Records the progress after a chunk, whose last key is empty at the end of the table.
     async fn complete_chunk(
         &mut self,
         last_key: Vec<hermod_sdk::Text>,
     ) -> Result<(), CdcStopReason> {
         // Flush first: the chunk counts as complete only from its last row onward.
-        self.output.send(true).await?;
+        self.output.send(self.may_await_commit()).await?;
         let mut base = self.output.base().clone();
         if let Some((repair, mut state)) = self.repair.take() {
             state.after = last_key;

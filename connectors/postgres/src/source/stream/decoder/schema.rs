@@ -272,7 +272,7 @@ impl PgoutputDecoder {
             return Ok(());
         }
         // I2: flush first, since the new baseline holds only from the last event onward.
-        self.output.send(true).await?;
+        self.output.send(self.may_await_commit()).await?;
         let mut base = self.output.base().clone();
         base.schemas = SchemaBaseline::of(read).encode();
         self.schemas.check_publication(read, &mut base);
