@@ -7,6 +7,7 @@
 pub(crate) mod api;
 mod backlog;
 mod batches;
+mod erasure;
 mod failover;
 mod haproxy;
 mod idle;
@@ -46,8 +47,9 @@ const ONE_NODE: &str = "one-node";
 /// The longest pause that a failover may cause, in milliseconds.
 const FAILOVER_LIMIT_MS: f64 = 3000.0;
 
-const WORKLOADS: [&str; 9] = [
+const WORKLOADS: [&str; 10] = [
     "webhooks", "senders", "batches", "idle", "catch-up", "backlog", "keys", "steady", "failover",
+    "erasure",
 ];
 
 /// Runs the selected workloads.
@@ -75,6 +77,7 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
             "webhooks" => runtime.block_on(webhooks::run(&mut bench)),
             "senders" => runtime.block_on(senders::run(&mut bench)),
             "batches" => runtime.block_on(batches::run(&mut bench)),
+            "erasure" => runtime.block_on(erasure::run(&mut bench)),
             "idle" => runtime.block_on(idle::run(&mut bench)),
             "catch-up" | "backlog" => runtime.block_on(backlog::run(&mut bench)),
             "keys" => runtime.block_on(keys::run(&mut bench)),

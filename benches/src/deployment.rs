@@ -1,4 +1,4 @@
-//! Local `hermod` processes with default settings: a single node or a cluster.
+//! Local `hermod` processes: a single node or a cluster.
 
 use std::{
     fs,
@@ -23,6 +23,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
 pub(crate) struct Deployment {
     pub(crate) nodes: Vec<DeployedNode>,
     binary: PathBuf,
+    flags: &'static [&'static str],
     token: String,
     dir: TempDir,
 }
@@ -38,8 +39,18 @@ pub(crate) struct DeployedNode {
 }
 
 impl Deployment {
-    /// Starts `count` nodes and waits until they are ready.
+    /// Starts `count` nodes with default settings and waits until they are ready.
     pub(crate) async fn start(dir: TempDir, binary: &Path, count: usize) -> anyhow::Result<Self> {
+        Self::start_with(dir, binary, count, &[]).await
+    }
+
+    /// Starts nodes like [`start`](Self::start), with additional flags.
+    pub(crate) async fn start_with(
+        dir: TempDir,
+        binary: &Path,
+        count: usize,
+        flags: &'static [&'static str],
+    ) -> anyhow::Result<Self> {
         fs::write(
             dir.path().join("secret"),
             "the secret of the bench's cluster",
@@ -56,6 +67,7 @@ impl Deployment {
         let mut deployment = Self {
             nodes: Vec::new(),
             binary: binary.to_owned(),
+            flags,
             token: String::new(),
             dir,
         };
@@ -65,7 +77,7 @@ impl Deployment {
             let membership = discovery
                 .as_deref()
                 .map(|flag| (cluster_address.as_str(), flag));
-            let server = spawn(binary, &dir, &name, free_port(), membership)?;
+            let server = spawn(binary, flags, &dir, &name, free_port(), membership)?;
             let discovery = discovery.clone();
             deployment.nodes.push(DeployedNode {
                 name,
@@ -133,6 +145,7 @@ impl Deployment {
             .map(|flag| (node.cluster_address.as_str(), flag));
         node.server = spawn(
             &self.binary,
+            self.flags,
             &node.dir,
             &node.name,
             node.server.port,
@@ -186,6 +199,7 @@ impl Drop for Deployment {
 /// Starts a node. `membership` has its cluster address and its discovery flag.
 fn spawn(
     binary: &Path,
+    flags: &[&str],
     dir: &Path,
     name: &str,
     port: u16,
@@ -195,7 +209,8 @@ fn spawn(
     command
         .args(["--mode=standalone", "--node-name", name, "--grpc-port=off"])
         .args(["--data-dir=data", "--trusted-proxies=127.0.0.1"])
-        .args(["--port", &port.to_string()]);
+        .args(["--port", &port.to_string()])
+        .args(flags);
     if let Some((address, discovery)) = membership {
         command.args([
             "--cluster-listen",

@@ -66,7 +66,7 @@ pub(super) async fn run(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
 }
 
 /// Warms a workflow up for a second, and returns its rate once its messages have arrived.
-async fn measure(
+pub(super) async fn measure(
     wrk: &Wrk,
     receiver: &Receiver,
     (port, workflow): (u16, &str),
