@@ -26,6 +26,7 @@ use hermod_sdk::{ConfigProblem, SinkEntry, SinkFactory, SourceEntry, SourceOpene
 use serde::{Deserialize, Serialize};
 
 pub(crate) use execution::{ExecutionPlan, LookupFactory, LookupSource};
+pub(crate) use graph::DECODE;
 pub use graph::{EdgeDocument, GraphDocument, StepDocument};
 pub use hermod_sdk::nearest;
 pub(crate) use lane_key::{LaneKey, LaneRoute};

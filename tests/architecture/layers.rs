@@ -31,7 +31,7 @@ fn wal_modules_depend_one_way() {
     assert_layered(
         "wal/src",
         "seq error stats signal lock format disk options batch segment recover shared ticket \
-         waits read capacity write log snapshot offline simulated compat",
+         waits read capacity write log erase snapshot offline simulated compat",
     );
 }
 
@@ -41,8 +41,8 @@ fn replication_modules_depend_one_way() {
         "replication/src",
         "sync codec error timing type_config status state files shared_wal raft_log \
          extension state_machine liveness rpc conflict transfer network replica survey election \
-         membership maintenance repair scrub restore retirement proposal leader_disk session group \
-         host handler",
+         membership maintenance repair scrub restore retirement proposal leader_disk session \
+         erasure group host handler",
     );
 }
 

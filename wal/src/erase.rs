@@ -1,79 +1,29 @@
 //! Erasure (I15): removes the contents of trimmed records from a log's files.
 //!
 //! A pass zeroes the spare files, seals the active segment, and replaces each sealed segment that has
-//! such records with a [copy](rewrite) that has zeros instead. Live records keep their places.
-
-mod rewrite;
-pub(crate) mod sealed;
+//! such records with a copy that has zeros instead. Live records keep their places.
 
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use crate::Log;
 use crate::capacity::{FIRST_SEGMENT_BYTES, create_unused, publish_capacity};
 use crate::disk::FileAccessMode;
+use crate::error::ErasureError;
 use crate::format::{PAGE_BYTES, TABLE_OFFSET};
 use crate::lock::lock;
 use crate::segment::SpareFile;
+use crate::segment::eraser::SegmentOwner;
+use crate::segment::eraser::rewrite::{CHUNK_BYTES, has_data};
 use crate::shared::SharedLogState;
+use crate::shared::erasure::SealRequest;
 use crate::shared::state::LogPhase;
 use crate::write::MARKER_BYTES;
-use rewrite::{CHUNK_BYTES, has_data};
-use sealed::{SegmentEraser, SegmentOwner};
 
 /// How often a pass that waits for the writer checks that the log is still open.
 const WRITER_POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Why some contents have not been erased. A later pass continues.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum ErasureError {
-    /// A backup or a transfer still needs the contents.
-    #[error("the log is being copied")]
-    InUse,
-    /// The log is closing, full or poisoned.
-    #[error("the log accepts no writes")]
-    NotWritable,
-    /// I6: a damaged segment is left as it is.
-    #[error("segment {0} is damaged")]
-    Damaged(u64),
-    /// A compressed batch would not fit into its place without its trimmed records.
-    #[error("a compressed batch in segment {0} can only be erased together with its other records")]
-    Compressed(u64),
-    /// A file operation failed.
-    #[error(transparent)]
-    Io(#[from] io::Error),
-}
-
-impl ErasureError {
-    /// Returns whether an early retry may succeed.
-    pub fn is_transient(&self) -> bool {
-        !matches!(self, Self::Damaged(_) | Self::Compressed(_))
-    }
-}
-
-/// What passes share with the rest of the log.
-#[derive(Debug, Default)]
-pub(crate) struct ErasureState {
-    /// Held during a pass.
-    pub(crate) eraser: Mutex<SegmentEraser>,
-    /// Held while segment and spare files are removed, created or replaced in the background.
-    pub(crate) files: Mutex<()>,
-    /// Earlier segments are deleted, because recycling would carry their contents past the pass.
-    pub(crate) recycle_from: AtomicU64,
-    /// Each [`LogSnapshot`](crate::LogSnapshot) holds a reference.
-    pub(crate) snapshots: Arc<()>,
-}
-
-/// Asks the writer to continue in a file that has never been used.
-#[derive(Debug)]
-pub(crate) struct SealRequest {
-    pub(crate) file: SpareFile,
-    /// Receives the number of the new segment.
-    pub(crate) sealed: mpsc::SyncSender<u64>,
-}
 
 impl Log {
     /// Overwrites all durably trimmed or removed records with zeros. Blocks, and pauses for as long as
@@ -101,7 +51,7 @@ impl Log {
     }
 
     /// Does only the sealing of [`erase`](Self::erase), for a log whose replicas each run a
-    /// [`SegmentEraser`].
+    /// [`SegmentEraser`](crate::SegmentEraser).
     pub fn seal_for_erasure(&self) -> Result<(), ErasureError> {
         let shared = self.shared();
         let _pass = lock(&shared.erasure.eraser);

@@ -253,3 +253,31 @@ pub enum LogRepairError {
         dir: PathBuf,
     },
 }
+
+/// Why some contents have not been erased. A later pass continues.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ErasureError {
+    /// A backup or a transfer still needs the contents.
+    #[error("the log is being copied")]
+    InUse,
+    /// The log is closing, full or poisoned.
+    #[error("the log accepts no writes")]
+    NotWritable,
+    /// I6: a damaged segment is left as it is.
+    #[error("segment {0} is damaged")]
+    Damaged(u64),
+    /// A compressed batch would not fit into its place without its trimmed records.
+    #[error("a compressed batch in segment {0} can only be erased together with its other records")]
+    Compressed(u64),
+    /// A file operation failed.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+impl ErasureError {
+    /// Returns whether an early retry may succeed.
+    pub fn is_transient(&self) -> bool {
+        !matches!(self, Self::Damaged(_) | Self::Compressed(_))
+    }
+}

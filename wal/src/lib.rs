@@ -65,10 +65,9 @@ mod write;
 pub use batch::Batch;
 #[doc(hidden)]
 pub use compat::*;
-pub use erase::ErasureError;
-pub use erase::sealed::{SegmentEraser, SegmentOwner};
 pub use error::{
-    AppendError, LogCloseError, LogOpenError, LogReadError, LogRepairError, LogWaitError,
+    AppendError, ErasureError, LogCloseError, LogOpenError, LogReadError, LogRepairError,
+    LogWaitError,
 };
 pub use log::Log;
 pub use offline::dump::{StreamDumpItem, dump};
@@ -80,6 +79,7 @@ pub use options::{BatchCompression, LogIoBackend, LogOptions, SyncPolicy};
 pub use read::{LogReadLimit, LogStreamReader, LogStreamRecord, ReadVisibility};
 pub use recover::LogRecoveryReport;
 pub use recover::damage::{DamagedSegmentPart, LogDamage, LostRecordRange};
+pub use segment::eraser::{SegmentEraser, SegmentOwner};
 pub use seq::{Lsn, Seq, StreamId};
 pub use shared::quota::{QuotaGroup, QuotaUsage};
 pub use snapshot::{LogSnapshot, LogSnapshotFile};

@@ -1,5 +1,6 @@
 //! Segment files: how they are started and read.
 
+pub(crate) mod eraser;
 pub(crate) mod index;
 pub(crate) mod scan;
 

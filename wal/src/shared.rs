@@ -2,6 +2,7 @@
 
 mod budget;
 pub(crate) mod cache;
+pub(crate) mod erasure;
 mod indexes;
 pub(crate) mod pool;
 pub(crate) mod quarantine;
@@ -17,7 +18,6 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
 use crate::AppendError;
 use crate::disk::Disk;
-use crate::erase::ErasureState;
 use crate::format::file_name::LogFileName;
 use crate::lock::lock;
 use crate::options::SyncPolicy;
@@ -26,6 +26,7 @@ use crate::recover::listing::LogDirListing;
 use crate::segment::index::SegmentIndex;
 use crate::segment::{ActiveSegment, SealedSegment};
 use crate::shared::cache::LogReadCaches;
+use crate::shared::erasure::ErasureState;
 use crate::shared::indexes::IndexFileStore;
 use crate::shared::pool::SpareFilePool;
 use crate::shared::quarantine::SegmentQuarantine;

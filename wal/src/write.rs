@@ -17,7 +17,6 @@ use std::time::{Duration, Instant};
 
 use crate::batch::Batch;
 use crate::capacity::publish_capacity;
-use crate::erase::SealRequest;
 use crate::format::PAGE_BYTES;
 use crate::format::compression::FrameCompressor;
 use crate::format::frame::{FRAME_BYTES, FrameOpKind, compress_frame, seal};
@@ -25,6 +24,7 @@ use crate::options::{BatchCompression, LogOptions, SyncPolicy};
 use crate::segment::ActiveSegment;
 use crate::segment::index::FrameLocation;
 use crate::shared::SharedLogState;
+use crate::shared::erasure::SealRequest;
 use crate::shared::state::{DequeuedBatch, LogPhase, WriteGroupLimits};
 use crate::signal::wake_all;
 use crate::write::background_sync::SegmentBackgroundSync;

@@ -44,7 +44,8 @@ use super::{
     selection::RowSelection,
 };
 use crate::plan::{
-    DocumentSection, StepDocument, UnparsedKeys, ValidationReport, encoded_option_keys, nearest,
+    DECODE, DocumentSection, StepDocument, UnparsedKeys, ValidationReport, encoded_option_keys,
+    nearest,
 };
 use typed::{TypedOperator, TypedStep};
 
@@ -248,9 +249,6 @@ pub(super) struct CompiledStep {
     pub(super) selection: Option<RowSelection>,
     normalized: Map<String, Value>,
 }
-
-/// Key in a source step under which the graph stores the decoding settings.
-pub(crate) const DECODE: &str = "decode";
 
 /// Key in a sink step under which the graph stores the encoding settings.
 pub(crate) const ENCODE: &str = "encode";

@@ -4,6 +4,9 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+/// Key in a source step under which the graph stores the decoding settings.
+pub(crate) const DECODE: &str = "decode";
+
 /// The steps and edges of a workflow.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct GraphDocument {

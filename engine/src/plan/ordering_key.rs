@@ -3,8 +3,7 @@
 use hermod_sdk::{Message, Operation, SinkFactory, SinkOrdering, fingerprint};
 use serde_json::Value;
 
-use super::{ExecutionPlan, LaneKey, LaneRoute, SafetyChecks, SinkPlan};
-use crate::graph::DECODE;
+use super::{DECODE, ExecutionPlan, LaneKey, LaneRoute, SafetyChecks, SinkPlan};
 
 /// The types of steps that leave a message's fields as they are.
 const READ_ONLY_STEPS: [&str; 8] = [

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::{
-    graph::{DECODE, ENCODE, ON_ROW_EXIT, stateful_kind},
-    plan::{GraphDocument, SinkPlan, StepDocument, WorkflowPlan, stores_rows},
+    graph::{ENCODE, ON_ROW_EXIT, stateful_kind},
+    plan::{DECODE, GraphDocument, SinkPlan, StepDocument, WorkflowPlan, stores_rows},
 };
 
 /// Step settings that do not affect the rows that have passed.

@@ -10,10 +10,10 @@ use super::{
     short_form::misspelled_setting,
 };
 use crate::{
-    graph::{DECODE, ENCODE},
+    graph::ENCODE,
     plan::{
-        ConnectorCatalog, DeliveryPlan, DocumentSection, SinkPlan, SourcePlan, ValidationReport,
-        escape, is_empty,
+        ConnectorCatalog, DECODE, DeliveryPlan, DocumentSection, SinkPlan, SourcePlan,
+        ValidationReport, escape, is_empty,
     },
 };
 

@@ -11,10 +11,10 @@ use super::{
     notes::{self, GraphWithoutNotes},
 };
 use crate::{
-    graph::{self, CompiledGraph, DECODE, ENCODE, GraphTarget, SCHEMA},
+    graph::{self, CompiledGraph, ENCODE, GraphTarget, SCHEMA},
     plan::{
-        DocumentSection, EdgeDocument, GraphDocument, StepDocument, ValidationReport, check_label,
-        encoded_option_keys,
+        DECODE, DocumentSection, EdgeDocument, GraphDocument, StepDocument, ValidationReport,
+        check_label, encoded_option_keys,
     },
 };
 

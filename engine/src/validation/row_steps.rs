@@ -8,10 +8,10 @@ use serde_json::Value;
 
 use crate::{
     graph::{
-        CompiledGraph, DECODE, ENCODE, EvaluationOutput, GraphInput, GraphObserver, GraphTarget,
-        SCHEMA, SinkSet, stateful_kind,
+        CompiledGraph, ENCODE, EvaluationOutput, GraphInput, GraphObserver, GraphTarget, SCHEMA,
+        SinkSet, stateful_kind,
     },
-    plan::{EdgeDocument, GraphDocument, StepDocument, WorkflowPlan},
+    plan::{DECODE, EdgeDocument, GraphDocument, StepDocument, WorkflowPlan},
 };
 
 /// The stateless steps between one source and one sink. Nothing is written, logged or looked up.

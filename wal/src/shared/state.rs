@@ -11,12 +11,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::erase::SealRequest;
 use crate::format::contents::LogStreamContents;
 use crate::format::table::{SegmentTable, StreamTableEntry};
 use crate::segment::index::SegmentIndex;
 use crate::segment::{ActiveSegment, SegmentPin};
 use crate::seq::StreamIdMap;
+use crate::shared::erasure::SealRequest;
 use crate::shared::quota::{DefaultGroupQuota, QuotaGroup};
 use crate::signal::LogWakeSignal;
 use crate::{Seq, StreamId};

@@ -5,10 +5,10 @@ use std::io;
 use super::{LogSegmentWriter, MARKER_BYTES, SegmentRollError};
 use crate::capacity::create_urgent;
 use crate::disk::{FileAccessMode, is_out_of_space};
-use crate::erase::SealRequest;
 use crate::format::TABLE_OFFSET;
 use crate::format::file_name::LogFileName;
 use crate::segment::{ActiveSegment, NewSegmentPosition, SpareFile, activate};
+use crate::shared::erasure::SealRequest;
 
 impl LogSegmentWriter {
     /// Seals the active segment before it is full.

@@ -10,7 +10,7 @@ use std::{
     },
 };
 
-use hermod_sdk::{Message, Text};
+use hermod_sdk::{Message, Text, internal::MemoryBudget};
 use hermod_wal::{AppendError, LogReadLimit};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -81,10 +81,10 @@ impl MessageFetch {
         }
 
         let bytes: usize = records.iter().map(|record| record.ticket.bytes).sum();
-        let permit = self
-            .memory
-            .acquire_many_owned(bytes.min(self.bytes_max) as u32)
-            .await;
+        // When memory is short, each byte takes several permits.
+        let weight = self.bytes_max / MemoryBudget::share(self.bytes_max).max(1);
+        let permits = bytes.saturating_mul(weight).min(self.bytes_max);
+        let permit = self.memory.acquire_many_owned(permits as u32).await;
         for (index, parked) in self.locations.read().await? {
             records[index].record.message = parked.message;
         }

@@ -24,6 +24,9 @@ const BATCHES_IN_FLIGHT: usize = 4;
 /// The size of the queues while no request succeeds. The backlog then waits on disk (I9).
 const STALLED_BYTES_MAX: usize = 256 << 10;
 
+/// Stalled queues hold this many large records, because that limits how many new keys are tried per second.
+const STALLED_RECORDS_MIN: usize = 4;
+
 /// What the queues know about a record.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RecordTicket {
@@ -137,7 +140,9 @@ impl KeyedQueues {
     pub(super) fn resize(&mut self, is_stalled: bool) {
         self.bytes_max = MemoryBudget::share(self.usual_bytes_max);
         if is_stalled {
-            self.bytes_max = self.bytes_max.min(STALLED_BYTES_MAX);
+            let record_bytes = self.bytes / self.records.max(1);
+            let stalled_bytes = STALLED_BYTES_MAX.max(record_bytes * STALLED_RECORDS_MIN);
+            self.bytes_max = self.bytes_max.min(stalled_bytes);
         }
         self.admit();
     }

@@ -9,15 +9,15 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::ErasureError;
 use crate::disk::DiskFile;
+use crate::error::ErasureError;
 use crate::format::SegmentHeader;
 use crate::format::frame::{FRAME_BYTES, FrameHeader, FrameOp, FrameOpKind, ops, reseal};
 use crate::format::table::SegmentTable;
 use crate::segment::scan::{SegmentScanEvent, SegmentScanner};
 use crate::{Seq, StreamId};
 
-pub(super) const CHUNK_BYTES: usize = 256 << 10;
+pub(crate) const CHUNK_BYTES: usize = 256 << 10;
 
 /// For each stream, the lowest and highest record whose contents a segment has.
 #[derive(Debug, Default)]
@@ -168,7 +168,7 @@ fn records_in(frame: &[u8]) -> impl Iterator<Item = FrameOp> {
 }
 
 /// Returns whether a range of a file has anything but zeros.
-pub(super) fn has_data(file: &dyn DiskFile, range: Range<u32>) -> io::Result<bool> {
+pub(crate) fn has_data(file: &dyn DiskFile, range: Range<u32>) -> io::Result<bool> {
     let mut chunk = Vec::new();
     for offset in range.clone().step_by(CHUNK_BYTES) {
         file.read_into(

@@ -1,17 +1,19 @@
 //! Erases the sealed segments of a directory, whether or not a log is open on it.
 
+pub(crate) mod rewrite;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
 use std::{io, thread};
 
-use super::ErasureError;
-use super::rewrite::{SealedFile, UnerasedRecords};
 use crate::disk::{Disk, FileAccessMode};
+use crate::error::ErasureError;
 use crate::format::SegmentHeaderStatus;
 use crate::format::file_name::LogFileName;
 use crate::format::table::SegmentTable;
 use crate::segment::read_preamble;
+use rewrite::{SealedFile, UnerasedRecords};
 
 /// The copy that is being written. No spare file has this number.
 const COPY: LogFileName = LogFileName::Filling(0);

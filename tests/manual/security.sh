@@ -1,0 +1,3 @@
+hermod --mode=standalone
+administrator
+hermod login --user admin >/dev/null
