@@ -17,10 +17,9 @@ const REQUESTS_MAX: usize = 64;
 /// A request with a larger body is forwarded on its own.
 pub(super) const BODY_BYTES_MAX: usize = 64 << 10;
 
-/// How long a batch stays open for each earlier one that is unanswered. The owner's next group commit
+/// How long a batch stays open while an earlier one is unanswered. The owner's next group commit
 /// would make it wait about as long.
-const LINGER: Duration = Duration::from_millis(2);
-const LINGER_MAX: Duration = Duration::from_millis(4);
+const LINGER: Duration = Duration::from_millis(1);
 
 type PendingRequest = (ForwardedRequest, oneshot::Sender<ForwardOutcome>);
 
@@ -64,7 +63,7 @@ impl PushBatcher {
             let (workflows, id) = (self.workflows.clone(), workflow.to_owned());
             self.tasks.spawn("forwarded requests", async move {
                 if earlier_batches > 0 {
-                    tokio::time::sleep(LINGER_MAX.min(LINGER * earlier_batches as u32)).await;
+                    tokio::time::sleep(LINGER).await;
                 } else {
                     tokio::task::yield_now().await;
                 }
