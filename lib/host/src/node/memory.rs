@@ -1,11 +1,14 @@
 //! Sizes the [`MemoryBudget`], and measures the process for it.
 
-use std::{fs, path::Path};
+use std::{fs, io, path::Path};
 
 use hermod_sdk::internal::MemoryBudget;
 use prometheus::{PullingGauge, Registry};
 
 use crate::config::MemorySize;
+
+/// Below this budget, the process does without huge pages, whose unused parts are resident too.
+const HUGE_PAGES_BUDGET_MIN: u64 = 4 << 30;
 
 /// A metric's name, help text and accessor.
 type MemoryMetric = (&'static str, &'static str, fn(&MemoryBudget) -> u64);
@@ -35,6 +38,12 @@ pub(super) fn install(size: MemorySize, registry: &Registry) {
             available_bytes(Path::new("/")).unwrap_or(u64::MAX) / 100 * percent
         }
     };
+    if limit_bytes < HUGE_PAGES_BUDGET_MIN
+        && let Err(error) = disable_huge_pages()
+    {
+        tracing::warn!(%error, "cannot disable transparent huge pages; the node may use more memory");
+    }
+
     let budget = MemoryBudget::install(limit_bytes, || {
         read_kibibytes(Path::new("/proc/self/status"), "RssAnon:").unwrap_or(0)
     });
@@ -45,6 +54,18 @@ pub(super) fn install(size: MemorySize, registry: &Registry) {
         if let Err(error) = registered {
             tracing::error!(%error, "cannot register memory metrics");
         }
+    }
+}
+
+#[expect(unsafe_code, reason = "calls a C function")]
+fn disable_huge_pages() -> io::Result<()> {
+    const SET: libc::c_ulong = 1;
+    const UNUSED: libc::c_ulong = 0;
+
+    // SAFETY: this operation takes only integers, and sets a flag of the process.
+    match unsafe { libc::prctl(libc::PR_SET_THP_DISABLE, SET, UNUSED, UNUSED, UNUSED) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
     }
 }
 

@@ -137,7 +137,10 @@ impl FileWindow {
         self.hashed_len = self.read_index;
         let overlap = self.buffer.len().min(TAIL_BYTES as usize);
         let start = self.end() - overlap as u64;
-        let bytes = bytes_at(&self.file, start, overlap as u64 + CHUNK_BYTES)?;
+        // Polling an idle file must not allocate a chunk each time.
+        let is_still_idle = self.idle && bytes_at(&self.file, self.end(), 1)?.is_empty();
+        let ahead = if is_still_idle { 0 } else { CHUNK_BYTES };
+        let bytes = bytes_at(&self.file, start, overlap as u64 + ahead)?;
         let expected = &self.buffer[self.buffer.len() - overlap..];
         // `get` returns `None` if the file has shrunk below the buffered range.
         if bytes.get(..overlap) != Some(expected) {
