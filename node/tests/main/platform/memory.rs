@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    ops::RangeInclusive,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering::SeqCst},
@@ -43,7 +44,7 @@ fn outlast_outage(budget: &str, workflows: usize, messages: usize) -> u64 {
     let line = format!("{{\"text\":\"{}\"}}\n", "x".repeat(20_000));
     fs::write(directory.join("in.ndjson"), line.repeat(messages)).unwrap();
     let mut peak = 0;
-    let mut wait_for_backlog = |number, backlog: usize| {
+    let mut wait_for_backlog = |number, expected: RangeInclusive<usize>| {
         wait_for("the backlog", || {
             peak = peak.max(used_mebibytes(&platform));
             let status = platform
@@ -53,8 +54,9 @@ fn outlast_outage(budget: &str, workflows: usize, messages: usize) -> u64 {
                     &Value::Null,
                 )
                 .json();
-            (status["sinks"][0]["backlog"] == backlog)
-                .then_some(())
+            status["sinks"][0]["backlog"]
+                .as_u64()
+                .filter(|backlog| expected.contains(&(*backlog as usize)))
                 .ok_or(status)
         });
     };
@@ -68,7 +70,7 @@ fn outlast_outage(budget: &str, workflows: usize, messages: usize) -> u64 {
         bundle["workflow"]["edition"] = 2.into();
         bundle["sinks"][0]["ordered"] = false.into();
         platform.start_bundle(&bundle);
-        wait_for_backlog(number, messages);
+        wait_for_backlog(number, messages..=messages);
     }
 
     // This message exceeds every share.
@@ -83,7 +85,10 @@ fn outlast_outage(budget: &str, workflows: usize, messages: usize) -> u64 {
 
     is_down.store(false, SeqCst);
     for number in 0..workflows {
-        wait_for_backlog(number, 0);
+        // All workflows drain at once, so the timeout applies to each part of a backlog.
+        for remaining in (0..messages).step_by(250).rev() {
+            wait_for_backlog(number, 0..=remaining);
+        }
     }
     peak
 }
