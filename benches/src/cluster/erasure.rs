@@ -16,7 +16,7 @@ const WAITING: &str = "waiting";
 const BATCH: u64 = 64;
 
 pub(super) async fn run(bench: &mut ClusterBench<'_>) -> anyhow::Result<()> {
-    let backlog_bytes = bench.size("BACKLOG_MB", [20, 2000, 2000])? * 1_000_000;
+    let backlog_bytes = bench.size("BACKLOG_MB", [50, 2000, 2000])? * 1_000_000;
     let slow_receiver = Receiver::start().await?;
     slow_receiver.set_throttled(true);
 
