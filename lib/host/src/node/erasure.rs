@@ -73,7 +73,10 @@ async fn repeat(pass: ErasurePass, engine: Engine, interval: Duration) {
         }
 
         let pass = pass.clone();
-        let needs_retry = spawn_blocking(move || pass.run()).await.unwrap_or(true);
+        let needs_retry = spawn_blocking(move || pass.run())
+            .await
+            .inspect_err(|error| tracing::error!(%error, "the erasure pass died; will retry"))
+            .unwrap_or(true);
         pause = if needs_retry { SHORT_PAUSE } else { interval };
     }
 }

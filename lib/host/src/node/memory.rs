@@ -44,9 +44,12 @@ pub(super) fn install(size: MemorySize, registry: &Registry) {
         tracing::warn!(%error, "cannot disable transparent huge pages; the node may use more memory");
     }
 
-    let budget = MemoryBudget::install(limit_bytes, || {
-        read_kibibytes(Path::new("/proc/self/status"), "RssAnon:").unwrap_or(0)
-    });
+    if used_bytes().is_none() {
+        tracing::warn!(
+            "cannot read `RssAnon` in /proc/self/status, so the memory budget is not enforced"
+        );
+    }
+    let budget = MemoryBudget::install(limit_bytes, || used_bytes().unwrap_or(0));
 
     for (name, help, read) in METRICS {
         let registered = PullingGauge::new(name, help, Box::new(move || read(budget) as f64))
@@ -55,6 +58,10 @@ pub(super) fn install(size: MemorySize, registry: &Registry) {
             tracing::error!(%error, "cannot register memory metrics");
         }
     }
+}
+
+fn used_bytes() -> Option<u64> {
+    read_kibibytes(Path::new("/proc/self/status"), "RssAnon:")
 }
 
 #[expect(unsafe_code, reason = "calls a C function")]

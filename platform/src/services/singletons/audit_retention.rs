@@ -17,7 +17,7 @@ const INTERVAL: Duration = Duration::from_secs(10);
 pub(super) async fn run(context: &PlatformContext) {
     loop {
         if let Err(error) = expire(context).await {
-            tracing::debug!(%error, "cannot remove expired audit log entries");
+            tracing::warn!(%error, "cannot remove expired audit log entries; will retry");
         }
         sleep(INTERVAL).await;
     }
