@@ -110,7 +110,7 @@ fn i9_hundred_stalled_workflows_stay_within_the_budget() {
 #[ignore = "long: creates, runs and deletes 2,000 workflows"]
 fn i9_deleted_workflows_leave_little_memory_behind() {
     let directory = tempfile::tempdir().unwrap();
-    let platform = TestPlatform::start(directory.path(), &["--memory-budget", "512MiB"]);
+    let platform = TestPlatform::start(directory.path(), &[]);
 
     let mut samples = Vec::new();
     for cycle in 1..=2_000 {
