@@ -64,7 +64,23 @@ struct LogRingInner {
 struct LogRingEntries {
     /// Each line with the message that replaces its own for a Viewer.
     entries: VecDeque<(LogLine, String)>,
+    /// The same for lines from other nodes, which must not evict those of this one.
+    remote: VecDeque<(LogLine, String)>,
     next_sequence: u64,
+}
+
+/// What a reader gets to see.
+#[derive(Clone, Copy)]
+pub(crate) struct LogView {
+    pub(crate) may_see_payloads: bool,
+    pub(crate) has_all_nodes: bool,
+}
+
+pub(crate) struct LogPage {
+    pub(crate) lines: Vec<LogLine>,
+    pub(crate) next: u64,
+    /// How many lines were evicted, or are beyond the limit.
+    pub(crate) missed: u64,
 }
 
 impl LogRing {
@@ -87,17 +103,47 @@ impl LogRing {
 
     /// Like [`push`](Self::push), with the message that Viewers see. It must not quote a message's
     /// data (I10).
-    pub fn push_with_summary(&self, mut line: LogLine, mut summary: String) {
+    pub fn push_with_summary(&self, line: LogLine, summary: String) {
+        self.append(line, summary, false);
+    }
+
+    /// Appends the lines that another node has [exported](Self::export).
+    #[doc(hidden)]
+    pub fn import(&self, node: &str, lines: Vec<(LogLine, String)>) {
+        for (mut line, summary) in lines {
+            line.message = format!("[{node}] {}", line.message);
+            self.append(line, format!("[{node}] {summary}"), true);
+        }
+    }
+
+    /// Returns this node's first lines at or after `sequence`, each with its summary.
+    #[doc(hidden)]
+    pub fn export(&self, sequence: u64, limit: usize) -> Vec<(LogLine, String)> {
+        self.lines()
+            .entries
+            .iter()
+            .filter(|(line, _)| line.sequence >= sequence)
+            .take(limit)
+            .cloned()
+            .collect()
+    }
+
+    fn append(&self, mut line: LogLine, mut summary: String, is_remote: bool) {
         summary.truncate(summary.floor_char_boundary(MAX_MESSAGE_BYTES));
         let end = line.message.floor_char_boundary(MAX_MESSAGE_BYTES);
         line.message.truncate(end);
         let mut lines = self.lines();
         line.sequence = lines.next_sequence;
         lines.next_sequence += 1;
-        if lines.entries.len() == self.inner.capacity {
-            lines.entries.pop_front();
+        let entries = if is_remote {
+            &mut lines.remote
+        } else {
+            &mut lines.entries
+        };
+        if entries.len() == self.inner.capacity {
+            entries.pop_front();
         }
-        lines.entries.push_back((line, summary));
+        entries.push_back((line, summary));
         let next = lines.next_sequence;
         drop(lines);
         self.inner.next_sequence.send_replace(next);
@@ -105,31 +151,56 @@ impl LogRing {
 
     /// Returns the latest `limit` lines at or after `sequence`, and the next sequence number.
     pub fn since(&self, sequence: u64, limit: usize) -> (Vec<LogLine>, u64) {
-        self.read(sequence, limit, true)
+        let page = self.read(
+            sequence,
+            limit,
+            LogView {
+                may_see_payloads: true,
+                has_all_nodes: false,
+            },
+        );
+        (page.lines, page.next)
     }
 
-    /// Like [`since`](Self::since), with summaries for a reader who may not see messages' data.
-    pub(crate) fn read(
-        &self,
-        sequence: u64,
-        limit: usize,
-        may_see_payloads: bool,
-    ) -> (Vec<LogLine>, u64) {
+    /// Like [`since`](Self::since), for one reader.
+    pub(crate) fn read(&self, sequence: u64, limit: usize, view: LogView) -> LogPage {
         let lines = self.lines();
-        let matching = lines
-            .entries
+        let mut matching: Vec<_> = lines
+            .remote
             .iter()
-            .filter(|(line, _)| line.sequence >= sequence);
-        let skip = matching.clone().count().saturating_sub(limit);
+            .filter(|(line, _)| line.sequence >= sequence)
+            .collect();
+        let hidden = if view.has_all_nodes {
+            0
+        } else {
+            std::mem::take(&mut matching).len()
+        };
+        matching.extend(
+            lines
+                .entries
+                .iter()
+                .filter(|(line, _)| line.sequence >= sequence),
+        );
+        matching.sort_by_key(|(line, _)| line.sequence);
 
-        let shown = matching.skip(skip).map(|(line, summary)| {
-            let mut line = line.clone();
-            if !may_see_payloads {
-                line.message.clone_from(summary);
-            }
-            line
-        });
-        (shown.collect(), lines.next_sequence)
+        let shown: Vec<LogLine> = matching[matching.len().saturating_sub(limit)..]
+            .iter()
+            .map(|(line, summary)| {
+                let mut line = line.clone();
+                if !view.may_see_payloads {
+                    line.message.clone_from(summary);
+                }
+                line
+            })
+            .collect();
+        LogPage {
+            missed: lines
+                .next_sequence
+                .saturating_sub(sequence)
+                .saturating_sub((hidden + shown.len()) as u64),
+            lines: shown,
+            next: lines.next_sequence,
+        }
     }
 
     /// Returns the sequence number of the next line.

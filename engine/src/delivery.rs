@@ -5,6 +5,7 @@
 //! with many requests at once. Both share the dead letters, the reporting and the sink cursor.
 //! [`tables`] wraps them for database tables.
 
+mod backlog_update;
 mod batch_size;
 mod batcher;
 mod block_queue;
@@ -56,7 +57,7 @@ use crate::{
     dead_letter::{DeadLetterQueue, coordinator::ReplayCoordinator, crash_guard::CrashWatch},
     observe::{fault::Fault, metrics::EngineMetrics, status::WorkflowStatusReporter},
     plan::{DeliveryPlan, SinkPlan},
-    primitives::{backoff::Backoff, stop::StopReason},
+    primitives::{backoff::Backoff, limits::EngineLimits, stop::StopReason},
 };
 use dead_letters::SinkDeadLetters;
 use open::SinkTarget;
@@ -103,6 +104,8 @@ pub(crate) struct DeliverySetup {
     pub(crate) flow: Arc<FlowControl>,
     pub(crate) crash_watch: Option<CrashWatch>,
     pub(crate) tables: Arc<TableStore>,
+    pub(crate) limits: EngineLimits,
+    pub(crate) steps: Arc<dispatcher::EvaluatorContext>,
 }
 
 /// Everything that writes to one sink. Clones share the sink's state.
@@ -118,6 +121,7 @@ pub(crate) struct SinkDelivery {
     dead_letters: SinkDeadLetters,
     positions: SinkPositions,
     tables: SinkTables,
+    steps: Arc<dispatcher::EvaluatorContext>,
     flow: Arc<FlowControl>,
     rate_limiter: Option<Arc<SinkRateLimiter>>,
     progress: Arc<DeliveryProgress>,
@@ -140,6 +144,7 @@ impl SinkDelivery {
             reporter: Arc::new(SinkReporter::new(&setup)),
             dead_letters: SinkDeadLetters::new(&setup),
             index: setup.index,
+            steps: setup.steps,
             workflow: setup.context.workflow.clone(),
             id: setup.plan.id,
             plan: setup.plan.delivery,

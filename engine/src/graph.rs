@@ -11,12 +11,14 @@ mod numeral;
 pub(crate) mod operator;
 mod operator_inputs;
 mod passthrough;
+mod position;
 mod predicate;
 mod schema_gate;
 mod script;
 mod selection;
 mod sink_set;
 mod step;
+mod succession;
 mod timestamp;
 mod topology;
 mod value;
@@ -41,6 +43,7 @@ pub(crate) use evaluation::{
 };
 pub(crate) use lineage::DIVERGED_REASON;
 pub(crate) use lookups::{LookupObserver, LookupResults, MissingLookupKey};
+pub(crate) use position::EvaluationPosition;
 pub(crate) use schema_gate::{SCHEMA, STOP_REASON, SchemaDriftPolicy};
 pub(crate) use selection::ON_ROW_EXIT;
 pub(crate) use sink_set::SinkSet;
@@ -48,6 +51,8 @@ pub(crate) use step::{
     ENCODE, GO_FUNCTIONS, LookupStep, UNFINISHED, is_step_type, lookup_query, stateful_kind,
 };
 pub use step::{StepTypeInfo, node_types};
+pub use succession::BacklogObstacle;
+pub(crate) use succession::{backlog_obstacle, stranded_lookup};
 pub(crate) use timestamp::{read_timestamp, timestamp_at};
 
 /// A step's identity, for metrics and display.
@@ -179,6 +184,11 @@ impl CompiledGraph {
     /// endpoints.
     pub(crate) fn edges(&self) -> &[Text] {
         &self.edges
+    }
+
+    /// Returns whether the graph has the step and branch at which a message enters.
+    pub(crate) fn has_entry_for(&self, message: &Message) -> bool {
+        self.entry_point(message).is_some()
     }
 
     /// Returns the decoder for a message at its entry point.

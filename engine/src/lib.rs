@@ -66,6 +66,7 @@ pub use ingest::ingress::{Ingress, SubmitError};
 pub use observe::counters::{EdgeCount, GraphCounts, LastError, StepCount};
 pub use observe::fault::{Fault, OngoingFault, WorkflowFaults};
 pub use observe::flow::{BreakerState, SinkFlow};
+pub use observe::lag::{Bottleneck, BottleneckKind, WorkflowLag};
 pub use observe::metrics::EngineMetrics;
 pub use observe::operators::OperatorStatus;
 pub use observe::preview::MessagePreview;
@@ -109,6 +110,7 @@ pub use validation::{TestOutcome, WorkflowTestResults, run_tests};
 pub mod internal {
     pub use crate::buffer::tombstone::{WorkflowDeletion, WorkflowTombstone};
     pub use crate::dead_letter::replay_tally::{AutomaticReplay, ReplayTrigger};
+    pub use crate::graph::BacklogObstacle;
     pub use crate::primitives::limits::EngineLimits;
     pub use crate::runtime::engine::allow_deferred_truncates;
     pub use crate::runtime::engine::dead_letter_compaction::allow_dead_letter_compaction;
@@ -116,6 +118,7 @@ pub mod internal {
         apply_deletion, begin_incarnation, discard_workflow_data,
     };
     pub use crate::runtime::engine::repeat::{EarlierRuns, RepeatScope, start_over};
+    pub use crate::runtime::engine::request_backlog_update;
     pub use crate::runtime::engine::salvage::{RecordDigest, SalvageReport, SurvivingLog, salvage};
     pub use crate::runtime::engine::take_automatic_replays;
     pub use crate::runtime::engine::{
@@ -138,6 +141,7 @@ pub mod internal {
     };
     pub use crate::storage::epoch::{DEFAULTS_VERSION, defaults_version};
     pub use crate::tables::ended::EndedTables;
+    pub use crate::validation::change::StepChange;
     pub use crate::validation::connection::{apply_connection, check_connection};
     pub use crate::validation::edition::{Edition, UnknownEdition, defaults::EditionChange};
     pub use crate::validation::short_form::{

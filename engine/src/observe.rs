@@ -1,8 +1,10 @@
 //! What a running workflow reports: status, metrics, step and edge counters, spans and live taps.
 
+pub(crate) mod activity;
 pub(crate) mod counters;
 pub(crate) mod fault;
 pub(crate) mod flow;
+pub(crate) mod lag;
 pub(crate) mod metrics;
 pub(crate) mod operators;
 pub(crate) mod preview;

@@ -45,8 +45,7 @@ async fn messages_skipped_just_before_a_crash_are_not_reported_as_delivered() {
     crashed.ended().await;
     assert_eq!(sink.ids(), ["2"]);
 
-    // The sink now confirms all three. A real one takes the first two for repeats and does not
-    // write them, which the engine cannot tell.
+    // The next run continues the skip.
     let workflow = engine(Some(&log)).start(plan_with(&sink)).await.unwrap();
     wait_until("the backlog is gone", || workflow.status().buffered == 0).await;
 
@@ -57,8 +56,8 @@ async fn messages_skipped_just_before_a_crash_are_not_reported_as_delivered() {
     assert_eq!(
         outcomes,
         [
-            DeliveryOutcome::Unknown,
-            DeliveryOutcome::Unknown,
+            DeliveryOutcome::Skipped,
+            DeliveryOutcome::Skipped,
             DeliveryOutcome::Delivered
         ]
     );

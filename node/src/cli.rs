@@ -23,6 +23,7 @@ mod help;
 mod import;
 mod init;
 mod login;
+mod logs;
 mod node;
 mod prove;
 mod run;
@@ -121,6 +122,12 @@ enum CliCommand {
     Logout(login::LogoutArgs),
     Apply(apply::ApplyArgs),
     Workflow(workflow::WorkflowArgs),
+    Status(workflow::StatusArgs),
+    Logs(logs::LogsArgs),
+    /// Start a server with the web UI; unlike plain `hermod`, it runs workflows unless `--mode` says otherwise
+    Serve,
+    /// Print the version
+    Version,
     Verify(verify::VerifyArgs),
     Tap(tap::TapArgs),
     /// List, create, update and test the named connections that sources and sinks share
@@ -191,6 +198,7 @@ fn command() -> Command {
             key::add_flags(copy::describe_migrate(command), DATA).mut_args(copy::describe_flag)
         })
         .mut_subcommand("run", |command| key::add_flags(command, SERVE))
+        .mut_subcommand("serve", |command| key::add_flags(command, NODE))
         .mut_subcommand("config", |command| key::add_flags(command, NODE))
         .mut_subcommand("dlq", |command| {
             command.mut_subcommands(|sub| key::add_flags(sub, DATA))
@@ -214,9 +222,10 @@ fn command() -> Command {
         })
 }
 
+#[expect(clippy::too_many_lines, reason = "one line per command")]
 fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError> {
     let file = cli.config_file;
-    if cli.build_ui && cli.command.is_some() {
+    if cli.build_ui && !matches!(cli.command, None | Some(CliCommand::Serve)) {
         let message =
             "`--build-ui` applies only when running a node; subcommands do not serve the web UI";
         return Err(CommandError::new(ErrorCode::Configuration, message));
@@ -236,7 +245,7 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
     };
 
     match cli.command {
-        None => {
+        None | Some(CliCommand::Serve) => {
             let (config, logs, reloads) = configure_node(matches, file.as_deref())?;
             log_failure(&config, node::run(&config, &logs, cli.build_ui, reloads))
         }
@@ -258,6 +267,9 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
         Some(CliCommand::Apply(arguments)) => apply::run(&arguments),
         Some(CliCommand::Workflow(arguments)) => workflow::run(&arguments),
         Some(CliCommand::Verify(arguments)) => verify::run(&arguments, data_dir_given, load_config),
+        Some(CliCommand::Status(arguments)) => arguments.run(),
+        Some(CliCommand::Logs(arguments)) => logs::run(&arguments),
+        Some(CliCommand::Version) => Ok(print_version()),
         Some(CliCommand::Tap(arguments)) => tap::run(&arguments),
         Some(CliCommand::Connection(arguments)) => connection::run("connection", &arguments),
         Some(CliCommand::Source(arguments)) => connection::run("source", &arguments),
@@ -285,6 +297,11 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
             config_command::run(&settings, &arguments)
         }
     }
+}
+
+fn print_version() -> ProcessExit {
+    output::line(command().render_version().trim_end());
+    ProcessExit::Success
 }
 
 fn settings(matches: &ArgMatches, file: Option<&Path>) -> Result<RawSettings, ConfigErrors> {
@@ -324,6 +341,7 @@ fn set_command_defaults(settings: &mut RawSettings, subcommand: Option<&str>) {
         setting.text = match (subcommand, setting.key.name) {
             (Some("run"), "log") if !std::io::stderr().is_terminal() => continue,
             (Some("copy" | "migrate"), "log") => copy::DEFAULT_LOG.to_owned(),
+            (Some("serve"), "mode") => "standalone".to_owned(),
             (Some("run" | "verify"), "log") => "warn".to_owned(),
             (Some("copy" | "migrate" | "verify"), "log_format") => log_format.to_owned(),
             (Some("copy" | "migrate"), "data_dir") => {

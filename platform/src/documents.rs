@@ -1,6 +1,7 @@
 //! Workflow, source and sink documents: the connector catalog, validation, compatibility levels,
 //! the endpoints that documents claim, connection tests and dry runs.
 
+pub(crate) mod alert_rules;
 pub(crate) mod catalog;
 pub(crate) mod compatibility;
 pub(crate) mod paths;

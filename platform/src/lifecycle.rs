@@ -52,6 +52,7 @@ use super::{
     },
     startup,
 };
+use crate::services::logs::ClusterLogs;
 
 pub(crate) use assembly::run;
 
@@ -142,6 +143,7 @@ impl PlatformNode {
             jobs: jobs::JobService::new(context.clone()),
             taps: Arc::default(),
             waits: Arc::default(),
+            logs: ClusterLogs::new(frontend.logs.clone()),
         });
         self.register_peer_handlers(&handler);
         link_probes::spawn(context);

@@ -9,6 +9,7 @@ pub(crate) mod access_policy;
 pub(crate) mod handler;
 pub(crate) mod history;
 pub(crate) mod jobs;
+pub(crate) mod logs;
 pub(crate) mod plans;
 pub(crate) mod provision;
 pub(crate) mod retained;

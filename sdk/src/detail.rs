@@ -159,6 +159,10 @@ pub enum TableEvent {
         /// rows until then, and remove those that were not written in between.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         until_snapshot_end: bool,
+        /// Whether the table was not truncated at the source, but is read again, as at a user's request.
+        /// For a sink that supports no truncates, this counts as `before_snapshot`.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        reread: bool,
     },
     /// The table's schema changed.
     #[non_exhaustive]
@@ -217,6 +221,7 @@ impl TableEvent {
             cascade,
             restart_identity,
             before_snapshot: false,
+            reread: false,
             until_snapshot_end: false,
         }
     }
@@ -226,8 +231,20 @@ impl TableEvent {
         Self::Truncate {
             cascade: false,
             restart_identity: false,
+            reread: false,
             before_snapshot: true,
             until_snapshot_end: false,
+        }
+    }
+
+    /// Creates the truncate of a table that is read again, as at a user's request.
+    pub fn truncate_for_reread() -> Self {
+        Self::Truncate {
+            cascade: false,
+            restart_identity: false,
+            before_snapshot: false,
+            until_snapshot_end: false,
+            reread: true,
         }
     }
 

@@ -93,6 +93,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-engine",
             "hermod-history",
             "hermod-host",
+            "hermod-migration",
             "hermod-replication",
             "hermod-sdk",
             "hermod-storage",

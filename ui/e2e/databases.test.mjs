@@ -72,7 +72,7 @@ const source = (id, tables, user = "postgres") => ({
 });
 
 test("selects two tables by keyboard, previews them and replicates them to another database", async () => {
-  await openTemplate("Database → database");
+  await openTemplate("PostgreSQL or MySQL → SQL database");
   const from = dialog().getByRole("group", { name: "Read from" });
   const list = from.getByRole("button", { name: "List tables" });
   await dialog().getByRole("button", { name: "Validate and start" }).click();
@@ -140,13 +140,15 @@ async function expectReplication(title, table, rows, url) {
 }
 
 test("replicates rows and changes to a file", LONG, () =>
-  expectReplication("Database → file", "parcels", () => messages(node, "data/database-to-files.ndjson")),
+  expectReplication("PostgreSQL or MySQL → file", "parcels", () =>
+    messages(node, "data/database-to-files.ndjson"),
+  ),
 );
 
 test("replicates rows and changes to an HTTP API", LONG, async () => {
   const received = [];
   const service = await startAcceptingService((body) => received.push(JSON.parse(body)));
-  await expectReplication("Database → HTTP API", "letters", () => received, service.url);
+  await expectReplication("PostgreSQL or MySQL → HTTP API", "letters", () => received, service.url);
   service.close();
 });
 

@@ -57,7 +57,7 @@ async function openWizard(upload, tab = page) {
   await openPage(tab, "/workflows");
   const user = countingUser(tab);
   await user.click(tab.getByRole("button", { name: "Create workflow" }));
-  await user.click(tab.getByRole("menuitem", { name: "CSV or Excel file → database" }));
+  await user.click(tab.getByRole("menuitem", { name: "CSV or Excel file → SQL database" }));
   if (upload) await user.upload(button("Choose file"), upload);
   return user;
 }

@@ -52,7 +52,7 @@ test("a database is copied and verified in at most 12 interactions", async (t) =
   await openPage(page, "/workflows");
   const user = countingUser(page);
   await user.click(button("Create workflow"));
-  await user.click(page.getByRole("menuitem", { name: "Database → database" }));
+  await user.click(page.getByRole("menuitem", { name: "PostgreSQL or MySQL → SQL database" }));
   await page.locator('[id="/sources/config/host"]:focus').waitFor();
   await user.type(server.url("shop"));
   await user.click(button("List tables"));

@@ -88,7 +88,12 @@ async function postMessages(title, id, url, bodies) {
 
 test("every template asks for all required connector settings", LONG, async () => {
   const { data: connectors } = await apiRequest(page, "GET", "/api/connectors");
-  for (const title of ["Broker → database", "Webhook → broker", "Webhook → bucket", "Database → broker"]) {
+  for (const title of [
+    "Kafka or another broker → SQL database",
+    "Webhook → Kafka or another broker",
+    "Webhook → S3, GCS or Azure",
+    "PostgreSQL or MySQL → Kafka or another broker",
+  ]) {
     await openTemplate(title);
     for (const side of ["sources", "sinks"]) {
       await connectorGroup(side).waitFor();
@@ -103,17 +108,17 @@ test("every template asks for all required connector settings", LONG, async () =
 });
 
 test("delivers webhook messages through a Redis stream into a table", LONG, async () => {
-  await openTemplate("Webhook → broker");
+  await openTemplate("Webhook → Kafka or another broker");
   await fillRedis("sinks");
   await start("webhook-to-broker");
   await button("Send test message").click();
   await page.getByTestId("accepted").locator("[data-end=delivered]").waitFor();
-  await openTemplate("Broker → database");
+  await openTemplate("Kafka or another broker → SQL database");
   await fillRedis("sources");
   await fillPostgresSink();
   await start("broker-to-database");
   assert.equal(await deliveredRows("broker-to-database", 1, "note"), "hello");
-  await openTemplate("Broker → file");
+  await openTemplate("Kafka or another broker → file");
   await fillRedis("sources");
   await start("broker-to-file");
   assert.match(await readWhenWritten("broker-to-file"), /hello/);
@@ -126,7 +131,7 @@ test("loads records from an HTTP API into a table", LONG, async (t) => {
   });
   await new Promise((resolve) => service.listen(0, "127.0.0.1", resolve));
   t.after(() => service.close().closeAllConnections());
-  await openTemplate("HTTP API → database");
+  await openTemplate("HTTP API → PostgreSQL, MySQL or SQLite");
   await field("sources", "url").fill(`http://127.0.0.1:${service.address().port}/`);
   await field("sources", "data_path").fill("orders");
   await field("sources", "id").fill("number");
@@ -135,13 +140,24 @@ test("loads records from an HTTP API into a table", LONG, async (t) => {
   assert.equal(await deliveredRows("service-to-database", 1, "item"), "book");
 });
 
-test("loads webhook messages into a table", async () => {
-  await openTemplate("Webhook → database");
+test("loads webhook messages into a table, under the key that was asked for", async () => {
+  await openTemplate("Browse all templates");
+  await page.getByLabel("Search templates").last().fill("webhook sqlite");
+  const found = page.getByRole("dialog").getByRole("group").getByRole("button");
+  assert.equal(await found.count(), 1);
+  await found.click();
+  await page.getByText("Key fields").first().waitFor();
   await fillPostgresSink();
   await start("webhook-to-database");
+
   await button("Send test message").click();
   await waitForStatus(page, "webhook-to-database", (status) => status.sinks[0]?.delivered === 1);
-  assert.equal(server.sql("SELECT note FROM webhook_to_database").trim(), "hello");
+  await postWebhook(node, "webhook-to-database", ['{"id":1,"note":"new"}', '{"id":1,"note":"paid"}']);
+  await waitForStatus(page, "webhook-to-database", (status) => status.sinks[0].delivered === 3);
+  assert.equal(
+    server.sql("SELECT string_agg(note, ' ' ORDER BY id) FROM webhook_to_database").trim(),
+    "hello paid",
+  );
 });
 
 test("routes large orders to an HTTP API and small ones to a file", LONG, async (t) => {

@@ -9,7 +9,7 @@ use std::{
     ops::{Deref, DerefMut},
 };
 
-use hermod_engine::{OperatorStatus, TableSummary};
+use hermod_engine::{OperatorStatus, TableSummary, WorkflowLag};
 use hermod_sdk::ErrorCause;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
@@ -115,6 +115,16 @@ impl ExtendedWorkflowStatus {
         self.source.as_ref()?.more.workflow_cause
     }
 
+    /// Returns the lag, if the workflow does not keep up.
+    pub fn lag(&self) -> Option<&WorkflowLag> {
+        self.source.as_ref()?.more.lag.as_ref()
+    }
+
+    /// Returns whether the lag exceeds its limit.
+    pub fn is_behind(&self) -> bool {
+        self.lag().is_some_and(|lag| lag.behind)
+    }
+
     /// Returns how many messages wait for the slowest sink, including orphaned ones.
     pub fn undelivered(&self) -> u64 {
         let slowest = self.sinks.iter().map(|sink| sink.backlog).max();
@@ -190,6 +200,18 @@ pub struct SourceStateExtension {
     /// do not include. Absent if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub orphaned: Option<u64>,
+    /// The workflow's lag. Absent while it keeps up or is not running.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag: Option<WorkflowLag>,
+    /// Number of undelivered messages that keep the steps of an earlier version. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub old_steps: Option<u64>,
+    /// Whether the current steps cannot be applied to some of them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub old_steps_locked: bool,
+    /// The objects of the source's schema that a copy to a SQL database leaves out, as of the start of this run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_copied: Vec<String>,
 }
 
 /// A sink's status, as reported by its owner.
@@ -227,6 +249,12 @@ pub struct SinkStateExtension {
     /// The key or the ordering rule that holds the sink back, and what to do about it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bottleneck: Option<String>,
+    /// The age of the oldest message that the sink has yet to receive, in milliseconds. Absent while it keeps up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag_ms: Option<u64>,
+    /// The estimated time until its backlog is gone, in milliseconds. Absent unless that is shrinking.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub catch_up_ms: Option<u64>,
     /// Whether a user has paused the sink. A paused sink receives nothing, and its backlog is
     /// retained.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

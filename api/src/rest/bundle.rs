@@ -9,6 +9,8 @@ use hermod_storage::{
     internal::{attach_connections, connection_key, object_name, rebase_precondition},
     registry::{ConnectorWrite, WorkflowWrite},
 };
+use schemars::JsonSchema;
+use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -20,8 +22,10 @@ use super::{
     request::{ApiRequest, ApiResponse},
     schema::ensure_cluster_support,
     secret, url_paths,
-    workflow::redact::may_see_payloads,
-    workflow::{self, edition, strip_read_only, workflow_write},
+    workflow::{
+        self, backlog::BacklogDecision, edition, redact::may_see_payloads, strip_read_only,
+        workflow_write,
+    },
 };
 use crate::{
     diagnostic::DocumentDiagnostic, http::problem::HttpProblem, platform::ConnectorDirection,
@@ -214,21 +218,43 @@ pub(super) async fn save(
     // validation.
     let scopes = &request.caller()?.scopes;
     connections.retain(|part| scopes.authorize_object("change", &part.key).is_ok());
+    let backlog = BacklogDecision::for_edit(&context, &request, &id, &write, &connections).await?;
     // Save atomically, because a partial import is worse than none.
-    context
-        .registry
-        .save_bundle(&id, write, connections)
+    backlog
+        .save(&context, &id, write, connections)
         .await
         .map_err(|error| match operation {
             BundleOperation::Update => precondition_failed(error),
             BundleOperation::Import | BundleOperation::Create => error.into(),
         })?;
-    request.path_params.insert("id".to_owned(), id);
-    let response = workflow::read(context, request).await?;
+    let response = backlog.respond(&context, &request, &id).await?;
     if operation == BundleOperation::Update {
         return Ok(response);
     }
     Ok(response.mark_created())
+}
+
+/// The text of a workflow file.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct DocumentText {
+    /// YAML or JSON.
+    text: String,
+}
+
+pub(crate) async fn parse(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let DocumentText { text } = request.body()?;
+    let document = context.platform.workflows.parse_document(&text)?;
+    if !document.is_object() {
+        return Err(super::error::invalid_at(
+            "/text",
+            "must be a workflow or a bundle",
+        ));
+    }
+    Ok(ApiResponse::json(&document))
 }
 
 /// Removes a bundle's workflow, and returns its ID and the document to store.

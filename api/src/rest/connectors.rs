@@ -14,6 +14,7 @@ use super::{
 use crate::{
     LogLevel,
     http::problem::HttpProblem,
+    log_ring::{LogPage, LogView},
     platform::{ConnectorDescriptor, ConnectorDirection},
 };
 
@@ -100,16 +101,33 @@ pub(crate) fn level(request: &ApiRequest) -> LogLevel {
     }
 }
 
+/// A workflow's log comes from all nodes, because any of them may have run it.
+pub(crate) fn log_view(request: &ApiRequest) -> LogView {
+    LogView {
+        may_see_payloads: may_see_payloads(request),
+        has_all_nodes: request.query_flag("all_nodes") || request.query_param("workflow").is_some(),
+    }
+}
+
 pub(crate) async fn logs(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let limit = request.query_number("limit", 200) as usize;
-    let (mut data, next) = context.platform.cluster.logs().read(
-        request.query_number("from", 0),
-        usize::MAX,
-        may_see_payloads(&request),
-    );
+    let view = log_view(&request);
+    if view.has_all_nodes {
+        context.platform.cluster.collect_logs().await;
+    }
+    let LogPage {
+        lines: mut data,
+        next,
+        ..
+    } = context
+        .platform
+        .cluster
+        .logs()
+        .read(request.query_number("from", 0), usize::MAX, view);
+
     let (min_level, workflow) = (level(&request), request.query_param("workflow"));
     let time_range = request.query_number("from_ms", 0)..request.query_number("until_ms", u64::MAX);
     data.retain(|line| {
@@ -117,6 +135,11 @@ pub(crate) async fn logs(
             && time_range.contains(&line.at_ms)
             && workflow.is_none_or(|id| line.workflow.as_deref() == Some(id))
     });
+    // Lines from other nodes are numbered as they arrive, and old ones must not displace newer ones.
+    if view.has_all_nodes {
+        data.sort_by_key(|line| line.at_ms);
+    }
     data.drain(..data.len().saturating_sub(limit));
+    data.sort_by_key(|line| line.sequence);
     Ok(ApiResponse::json(&LogLinesResponse { data, next }))
 }

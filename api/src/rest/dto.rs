@@ -28,8 +28,9 @@ pub(crate) use user::{
     PasswordChange, PasswordReset, SessionView, SetupState, TokenView, UserChange, UserView,
 };
 pub(crate) use version::{
-    NotRestored, NotRestoredReason, RollbackChange, RollbackPreview, RollbackReport,
-    RollbackRequest, RollbackSecret, RolledBackWorkflow, SecretMarkView, WorkflowVersionView,
+    BacklogEffect, NotRestored, NotRestoredReason, PublishPreview, RollbackChange, RollbackPreview,
+    RollbackReport, RollbackRequest, RollbackSecret, RolledBackWorkflow, SecretMarkView,
+    WorkflowVersionView,
 };
 
 /// The pattern for IDs, which must be safe to use in URL paths.

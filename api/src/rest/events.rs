@@ -8,14 +8,18 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::{
-    connectors::level,
+    connectors::{level, log_view},
     context::ApiContext,
     request::{ApiRequest, ApiResponse},
     status_cache::{SentStatusTracker, StatusCacheEntry},
     stream::{self, EventProducer, StreamControl, event},
-    workflow::redact::{Redact, may_see_payloads},
+    workflow::redact::Redact,
 };
-use crate::{LogLevel, LogRing, http::problem::HttpProblem};
+use crate::{
+    LogLevel, LogRing,
+    http::problem::HttpProblem,
+    log_ring::{LogPage, LogView},
+};
 
 /// Maximum number of log lines sent at once. The rest are reported as missed.
 const MAX_LOG_LINES: usize = 200;
@@ -26,7 +30,7 @@ struct StatusEventProducer {
     /// The workflow that the stream is restricted to, and its status cache.
     workflow: Option<(String, Arc<StatusCacheEntry>)>,
     with_logs: bool,
-    may_see_payloads: bool,
+    view: LogView,
     next_line: u64,
     tracker: SentStatusTracker,
 }
@@ -41,13 +45,13 @@ pub(crate) async fn open(
         level: level(&request),
         workflow: workflow.map(|id| (id.to_owned(), context.status_cache.entry(id))),
         with_logs: request.query_flag("logs"),
-        may_see_payloads: may_see_payloads(&request),
+        view: log_view(&request),
         next_line: ring.next(),
         ring,
         tracker: SentStatusTracker::default(),
     };
     // I10: a stream with error details is closed if its client is demoted to Viewer.
-    let role = if producer.may_see_payloads {
+    let role = if producer.view.may_see_payloads {
         AccessRole::Editor
     } else {
         AccessRole::Viewer
@@ -78,6 +82,9 @@ impl EventProducer for StatusEventProducer {
             events.push_back(event("gone", &delta.removed));
         }
         if self.with_logs {
+            if self.view.has_all_nodes {
+                context.platform.cluster.collect_logs().await;
+            }
             self.poll_logs(events);
         }
         StreamControl::Continue
@@ -87,7 +94,7 @@ impl EventProducer for StatusEventProducer {
 impl StatusEventProducer {
     /// Builds an event from `items`, redacted according to the client's role.
     fn event<T: Clone + Redact + Serialize>(&self, name: &str, items: &[&T]) -> Bytes {
-        if self.may_see_payloads {
+        if self.view.may_see_payloads {
             return event(name, &items);
         }
         let mut items: Vec<T> = items.iter().copied().cloned().collect();
@@ -96,10 +103,11 @@ impl StatusEventProducer {
     }
 
     fn poll_logs(&mut self, events: &mut VecDeque<Bytes>) {
-        let (lines, next) = self
-            .ring
-            .read(self.next_line, MAX_LOG_LINES, self.may_see_payloads);
-        let missed = next - self.next_line - lines.len() as u64;
+        let LogPage {
+            lines,
+            next,
+            missed,
+        } = self.ring.read(self.next_line, MAX_LOG_LINES, self.view);
         self.next_line = next;
         if missed > 0 {
             events.push_back(event("missed", &missed));

@@ -18,6 +18,7 @@ use super::{
     context::ApiContext,
     dependents::{self, ChangedConnection},
     draft::{DraftBody, StoredDraft},
+    dto::PublishPreview,
     endpoints,
     error::{conflict, invalid_at, precondition_failed},
     etag::etag,
@@ -25,6 +26,7 @@ use super::{
     resources, secret,
     workflow::{
         self,
+        backlog::{BacklogDecision, BacklogOptions},
         checks::{bundle_findings, reject_errors},
     },
 };
@@ -59,7 +61,7 @@ pub(crate) async fn validate(
 
 pub(crate) async fn publish(
     context: Arc<ApiContext>,
-    mut request: ApiRequest,
+    request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let body: DraftBody = request.body()?;
     if body.base_version.is_some() {
@@ -68,10 +70,26 @@ pub(crate) async fn publish(
 
     let publication = Publication::prepare(&context, &request, body.document).await?;
     let id = publication.id.clone();
-    publication.save(body.base_version).await?;
+    let backlog = publication.save(body.base_version).await?;
+    backlog.respond(&context, &request, &id).await
+}
 
-    request.path_params.insert("id".to_owned(), id);
-    workflow::read(context, request).await
+pub(crate) async fn preview(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let body: DraftBody = request.body()?;
+    let publication = Publication::prepare(&context, &request, body.document).await?;
+    let decision = BacklogDecision::new(
+        &context,
+        request.id(),
+        &publication.bundle,
+        BacklogOptions::default(),
+    )
+    .await?;
+    Ok(ApiResponse::json(&PublishPreview {
+        backlog: decision.effect,
+    }))
 }
 
 /// The writes that publishing a draft would make.
@@ -295,7 +313,7 @@ impl<'a> Publication<'a> {
     }
 
     /// Saves everything in one transaction, unless the workflow has moved on from `base_version`.
-    async fn save(self, base_version: Option<u64>) -> Result<(), HttpProblem> {
+    async fn save(self, base_version: Option<u64>) -> Result<BacklogDecision, HttpProblem> {
         let context = self.context;
         let precondition = self.precondition(base_version).await?;
         reject_errors(self.findings())?;
@@ -319,12 +337,13 @@ impl<'a> Publication<'a> {
             .into_iter()
             .map(|(_, write)| write)
             .collect();
-        context
-            .registry
-            .save_bundle(&self.id, write, connectors)
+        let backlog =
+            BacklogDecision::for_edit(context, self.request, &self.id, &write, &connectors).await?;
+        backlog
+            .save(context, &self.id, write, connectors)
             .await
             .map_err(precondition_failed)?;
-        Ok(())
+        Ok(backlog)
     }
 
     async fn precondition(

@@ -20,11 +20,11 @@ use super::{
         ConnectionUsage, ConnectionView, ConnectorListResponse, CreatedTokenResponse,
         CurrentUserView, DeclareLostRequest, DependentWorkflows, InitialSetupRequest,
         LogLinesResponse, LoginRequest, NamedConnectionDraft, NamedConnectionView, NewToken,
-        NewUser, OverviewResponse, PagedList, PasswordChange, PasswordReset, RegisterWorkerRequest,
-        RollbackPreview, RollbackRequest, RolledBackWorkflow, SaveSettingRequest, SessionView,
-        SettingView, SetupState, TokenView, TrimAuditRequest, TrimAuditResponse, UnpagedList,
-        UserChange, UserView, ValidationResponse, WorkerView, WorkflowDraft, WorkflowStatusView,
-        WorkflowVersionView, WorkflowView,
+        NewUser, OverviewResponse, PagedList, PasswordChange, PasswordReset, PublishPreview,
+        RegisterWorkerRequest, RollbackPreview, RollbackRequest, RolledBackWorkflow,
+        SaveSettingRequest, SessionView, SettingView, SetupState, TokenView, TrimAuditRequest,
+        TrimAuditResponse, UnpagedList, UserChange, UserView, ValidationResponse, WorkerView,
+        WorkflowDraft, WorkflowStatusView, WorkflowVersionView, WorkflowView,
     },
     events,
     filter::{CONNECTION_FILTERS, WORKFLOW_FILTERS},
@@ -303,6 +303,14 @@ const EXACT: QueryParameter = flag(
     "exact",
     "Whether to store the draft as it is sent. Otherwise, omitted secrets are kept, and `null` removes one",
 );
+const APPLY_TO_BACKLOG: QueryParameter = flag(
+    "apply_to_backlog",
+    "Whether the new steps also apply to the undelivered messages",
+);
+const ALL_NODES: QueryParameter = flag(
+    "all_nodes",
+    "Whether to include the log lines of the other nodes, as `workflow` does",
+);
 const DISCARD: QueryParameter = flag("discard", "Whether to discard undelivered messages");
 
 #[rustfmt::skip]
@@ -316,20 +324,26 @@ fn workflows() -> Vec<ApiRoute> {
             .body::<WorkflowDraft>().or_short_form(by!(short_form::create)).query(&[MESSAGE]).etag().errors(&[404, 409]),
         route(post("/api/workflows/validate"), "validateBundle", EDITOR, "Validates an unsaved bundle", json::<ValidationResponse>(), by!(workflow::validate))
             .body::<AnyObject>().or_short_form(by!(short_form::validate)),
+        route(post("/api/workflows/parse"), "parseDocument", EDITOR, "Converts a workflow file from YAML to JSON", json::<AnyObject>(), by!(bundle::parse))
+            .body::<bundle::DocumentText>(),
         route(post("/api/workflows/trace"), "traceMessage", EDITOR, "Traces a message through a saved or unsaved workflow, without writing anything", json::<WorkflowTraceView>(), by!(trace::trace))
             .body::<TraceRequest>(),
         route(post("/api/workflows/import"), "importBundle", EDITOR, "Imports a bundle atomically, leaving the workflow stopped", created::<WorkflowView>(), by!(bundle::import))
-            .body::<BundleDraft>().or_short_form(by!(short_form::import)).query(&[REPLACE]).etag().errors(&[404, 409]),
+            .body::<BundleDraft>().or_short_form(by!(short_form::import)).query(&[REPLACE, APPLY_TO_BACKLOG]).etag().errors(&[404, 409]),
         route(get("/api/workflows/{id}"), "getWorkflow", VIEWER, "Returns a workflow", json::<WorkflowView>(), by!(workflow::read)).etag(),
         route(put("/api/workflows/{id}"), "updateWorkflow", EDITOR, "Saves a new version of a workflow", json::<WorkflowView>(), by!(workflow::update))
-            .body::<WorkflowDraft>().or_short_form(by!(short_form::update)).query(&[MESSAGE]).if_match().etag().errors(&[409]),
+            .body::<WorkflowDraft>().or_short_form(by!(short_form::update)).query(&[MESSAGE, APPLY_TO_BACKLOG]).if_match().etag().errors(&[409]),
         route(delete("/api/workflows/{id}"), "deleteWorkflow", EDITOR, "Deletes a stopped workflow", NO_CONTENT, by!(workflow::delete))
             .query(&[DISCARD]).if_match().errors(&[409]),
         route(get("/api/workflows/{id}/versions"), "listVersions", VIEWER, "Lists the retained versions of a workflow, newest first", json::<UnpagedList<WorkflowVersionView>>(), by!(workflow::version::list)),
         route(get("/api/workflows/{id}/versions/{version}"), "getVersion", VIEWER, "Returns a version of a workflow, with its sources and sinks", json::<WorkflowVersionView>(), by!(workflow::version::read)),
-        route(get("/api/workflows/{id}/rollback/{version}"), "previewRollback", EDITOR, "Returns what a rollback would change in sources, sinks and connections, and which secrets it needs", json::<RollbackPreview>(), by!(workflow::rollback::preview)),
+        route(get("/api/workflows/{id}/rollback/{version}"), "previewRollback", EDITOR, "Returns what a rollback would change in sources, sinks and connections, and which secrets it needs", json::<RollbackPreview>(), by!(workflow::rollback::preview)).errors(&[409]),
         route(post("/api/workflows/{id}/rollback/{version}"), "rollBack", EDITOR, "Rolls back by saving an earlier version as a new one, with its sources and sinks", json::<RolledBackWorkflow>(), by!(workflow::rollback::roll_back))
             .optional_body::<RollbackRequest>().if_match().etag().errors(&[409, 422]),
+        route(post("/api/workflows/{id}/apply-to-backlog"), "applyToBacklog", EDITOR, "Applies the current steps to the undelivered messages, as a new version", json::<WorkflowView>(), by!(workflow::backlog::apply))
+            .etag().errors(&[409]),
+        route(get("/api/workflows/{id}/preview"), "previewAction", EDITOR, "Returns what an action would do, or why it is not possible", json::<workflow::effects::ActionPreview>(), by!(workflow::effects::preview))
+            .query(&[workflow::effects::ACTION, text("sink", "Only the effects on this sink and on the workflow")]),
         route(get("/api/workflows/{id}/export"), "exportBundle", VIEWER, "Exports a workflow with its sources and sinks, without secrets", json::<BundleView>(), by!(bundle::export)),
     ]
 }
@@ -509,9 +523,11 @@ fn drafts() -> Vec<ApiRoute> {
         route(delete("/api/workflows/{id}/draft"), "deleteDraft", EDITOR, "Deletes the caller's draft of a workflow", NO_CONTENT, by!(draft::delete)),
         route(post("/api/workflows/{id}/draft/validate"), "validateDraft", EDITOR, "Validates a draft with its `sources` and `sinks`; masked secrets are taken from the stored draft", json::<ValidationResponse>(), by!(publication::validate))
             .body::<DraftBody>().errors(&[409]),
+        route(post("/api/workflows/{id}/draft/preview"), "previewDraft", EDITOR, "Returns what publishing a draft would do to the backlog", json::<PublishPreview>(), by!(publication::preview))
+            .body::<DraftBody>().errors(&[409]),
         route(post("/api/workflows/{id}/draft/publish"), "publishDraft", EDITOR, "Saves a draft as the workflow's next version, atomically with its `sources` and `sinks`: one with an \
          `etag` is updated, and one without is created under a free ID", json::<WorkflowView>(), by!(publication::publish))
-            .body::<DraftBody>().query(&[MESSAGE]).etag().errors(&[409, 412]),
+            .body::<DraftBody>().query(&[MESSAGE, APPLY_TO_BACKLOG]).etag().errors(&[409, 412]),
         route(get("/api/workflows/{id}/drafts"), "listOthersDrafts", EDITOR, "Lists other users' drafts of a workflow", json::<UnpagedList<DraftSummary>>(), by!(draft::others)),
     ]
 }
@@ -622,12 +638,12 @@ fn platform() -> Vec<ApiRoute> {
         route(post("/api/config/database/test"), "testDatabase", ADMINISTRATOR, "Tests a database configuration, and reports how saving it would affect the existing state", json::<DatabaseChange>(), by!(database::test))
             .body::<DatabaseDraft>().errors(&[409]),
         route(get("/api/config/database/pending"), "getPendingDatabase", ADMINISTRATOR, "Returns the saved database configuration that is waiting for a restart", json::<PendingDatabase>(), by!(database::pending)),
-        route(get("/api/logs"), "listLogs", VIEWER, "Lists this node's recent log lines", json::<LogLinesResponse>(), by!(connectors::logs))
-            .query(&[LEVEL, WORKFLOW, number("from", 0, u64::MAX, "Lowest sequence number to return"), number("limit", 1, 1000, "Maximum number of lines; the most recent are returned. Defaults to 200"),
+        route(get("/api/logs"), "listLogs", VIEWER, "Lists this node's recent log lines, or a workflow's on all nodes", json::<LogLinesResponse>(), by!(connectors::logs))
+            .query(&[LEVEL, WORKFLOW, ALL_NODES, number("from", 0, u64::MAX, "Lowest sequence number to return"), number("limit", 1, 1000, "Maximum number of lines; the most recent are returned. Defaults to 200"),
                 number("from_ms", 0, u64::MAX, "Only lines at or after this time, in milliseconds since the Unix epoch"), number("until_ms", 0, u64::MAX, "Only lines before this time, in milliseconds since the Unix epoch")]),
         route(get("/api/events"), "streamEvents", VIEWER, "Streams workflow status changes, at most twice a second; with `workflow`, also \
          includes step and edge counts", SuccessResponse::Events(STATUS_EVENTS), by!(events::open))
-            .query(&[LEVEL, WORKFLOW, flag("logs", "Whether to include log lines")]).errors(&[429]),
+            .query(&[LEVEL, WORKFLOW, ALL_NODES, flag("logs", "Whether to include log lines")]).errors(&[429]),
         route(get("/api/history"), "getHistory", VIEWER, "Returns throughput, backlog and error metrics for up to 30 days, in total or for one \
          workflow, source, sink or node", json::<MetricsHistoryResponse>(), by!(history::metrics))
             .query(&[WORKFLOW, text("source", "Only metrics for this source"), text("sink", "Only metrics for this sink"), text("node", "Only metrics for this node"), FROM_MS, UNTIL_MS]).errors(&[404, 409, 422]),

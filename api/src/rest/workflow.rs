@@ -1,8 +1,10 @@
 //! Handlers for workflows: documents, versions, starting and stopping, and status.
 
+pub(super) mod backlog;
 pub(super) mod buffer;
 pub(super) mod checks;
 pub(super) mod edition;
+pub(super) mod effects;
 mod health;
 pub(super) mod list;
 pub(super) mod redact;
@@ -51,7 +53,8 @@ use checks::{
 };
 
 /// Fields that the API adds to responses and ignores in requests.
-const READ_ONLY_FIELDS: [&str; 12] = [
+const READ_ONLY_FIELDS: [&str; 13] = [
+    "backlog",
     "rollback",
     "etag",
     "created_at",
@@ -175,10 +178,7 @@ impl WorkflowViewContext {
                 .get(&*entity.id)
                 .copied()
                 .unwrap_or_default();
-            let status = WorkflowStatusView {
-                buffer: Some(buffer::in_use(&entity.document, status, placement)),
-                status: status.clone(),
-            };
+            let status = status_view(entity, status.clone(), placement, self.now_ms);
             document.insert("status".to_owned(), json!(status));
         }
         add_metadata(&mut document, entity);
@@ -278,13 +278,12 @@ pub(crate) async fn update(
     let _claim = validate_and_claim(&context, &request, &document).await?;
     let precondition = rebase_precondition(&context.registry, &id, request.precondition()).await?;
     let write = workflow_write(&request, document, precondition, "workflow.update");
-    context
-        .registry
-        .save_workflow(&id, write)
+    let backlog = backlog::BacklogDecision::for_edit(&context, &request, &id, &write, &[]).await?;
+    backlog
+        .save(&context, &id, write, Vec::new())
         .await
         .map_err(precondition_failed)?;
-    let (view, entity) = load_view(&context, &request, &id).await?;
-    Ok(ApiResponse::json(&view).etag(entity.version))
+    backlog.respond(&context, &request, &id).await
 }
 
 pub(crate) async fn delete(
@@ -499,10 +498,29 @@ pub(crate) async fn status(
         return Err(not_found("the workflow has not run yet"));
     };
     let placement = BufferPlacement::read(&context, id).await;
-    Ok(ApiResponse::json(&WorkflowStatusView {
-        buffer: Some(buffer::in_use(&entity.document, &status, placement)),
-        status: redact_for_caller(&request, status),
-    }))
+    let now_ms = context.registry.store().now_ms();
+    Ok(ApiResponse::json(&status_view(
+        &entity,
+        redact_for_caller(&request, status),
+        placement,
+        now_ms,
+    )))
+}
+
+fn status_view(
+    workflow: &RegistryEntity,
+    status: ExtendedWorkflowStatus,
+    placement: BufferPlacement,
+    now_ms: u64,
+) -> WorkflowStatusView {
+    WorkflowStatusView {
+        buffer: Some(buffer::in_use(&workflow.document, &status, placement)),
+        health: Some(
+            health::WorkflowHealth::of(workflow.is("active"), Some(&status), now_ms).as_str(),
+        ),
+        behind: Some(status.is_behind()),
+        status,
+    }
 }
 
 /// A request to re-snapshot tables.

@@ -10,7 +10,6 @@
 pub mod elasticsearch;
 #[cfg(feature = "mongodb")]
 pub mod mongodb;
-mod shared_targets;
 mod truncates;
 
 /// The metadata key of an update whose document was deleted before it could be looked up.

@@ -7,7 +7,7 @@
 //! - [`text`]: lines, CSV, keys and templates; [`unreadable`]: payloads that cannot be decoded.
 //! - [`offset`] and [`outcome`]: committed offsets and per-message outcomes of transactional sinks;
 //!   [`idempotency`]: deduplication settings.
-//! - [`value`]: whether a column holds a value.
+//! - [`value`]: whether a column holds a value; [`shared_targets`]: tables that overwrite each other.
 //! - [`schedule`]: cron schedules; [`finding`]: errors as preflight findings.
 //! - [`block`] and [`postgres_json`]: conversions of rows that the engine shares.
 
@@ -22,5 +22,6 @@ pub mod idempotency;
 pub mod offset;
 pub mod outcome;
 pub mod schedule;
+pub mod shared_targets;
 pub mod text;
 pub mod unreadable;

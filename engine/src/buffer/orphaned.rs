@@ -203,6 +203,7 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
         keys::buffer(scope),
         keys::epoch(scope),
         keys::key_history(scope),
+        keys::backlog_update(scope),
         keys::level(scope),
         keys::pending_replays(scope),
         keys::replayed(scope),

@@ -15,6 +15,7 @@ mod stored;
 mod tests;
 
 use std::{
+    collections::BTreeMap,
     ops::Range,
     sync::{Mutex, MutexGuard, PoisonError},
 };
@@ -87,6 +88,10 @@ impl OutcomeLedger {
         }
     }
 
+    pub(crate) fn has_sinks(&self) -> bool {
+        !self.sinks.is_empty()
+    }
+
     /// Names the workflow version that accepts messages in this run.
     pub(crate) fn set_version(&self, version: u64) {
         let mut state = self.lock();
@@ -114,6 +119,14 @@ impl OutcomeLedger {
         match &self.skips {
             Some(skips) => skips.store(sink, until).await,
             None => Ok(()),
+        }
+    }
+
+    /// Returns where each sink's latest skip in a buffer ends.
+    pub(crate) fn stored_skips(scope: &str, buffer: &WorkflowBuffer) -> BTreeMap<Text, u64> {
+        match buffer {
+            WorkflowBuffer::File(file) => skips::load(file.log(), scope, file.name()),
+            WorkflowBuffer::Ring(_) => BTreeMap::new(),
         }
     }
 

@@ -6,8 +6,10 @@
 //! record that it does not cover, so after a restart each record is either parked or in the buffer.
 //! Checkpoints also trim the streams, together with the progress of their keys (I4).
 
+mod input;
 mod queue;
 pub(crate) mod recovery;
+mod rewrite;
 mod stream;
 mod write;
 
@@ -25,6 +27,7 @@ use super::{
 use crate::storage::{parked::ParkedRecord, settled::RecordId};
 use queue::ParkedQueue;
 
+pub(crate) use input::input_of;
 pub(crate) use stream::{ParkedReadError, ParkedStream};
 pub(crate) use write::ParkingRefusal;
 
@@ -41,7 +44,8 @@ pub(crate) struct ParkingLot {
     only_replays: bool,
     unpublished: ParkedUpdate,
     is_changed: bool,
-    oldest_ms: Option<i64>,
+    /// The latest update of the backlog's steps, which all records that are parked from now on have.
+    backlog_update: u64,
 }
 
 /// What follows the loaded records of a key.
@@ -60,6 +64,10 @@ impl ParkingLot {
         self.queues.len()
     }
 
+    pub(crate) fn backlog_update(&self) -> u64 {
+        self.backlog_update
+    }
+
     pub(crate) fn has_key(&self, key: u64) -> bool {
         self.queues.contains_key(&key)
     }
@@ -69,11 +77,6 @@ impl ParkingLot {
         self.queues
             .iter()
             .map(|(key, queue)| (*key, queue.definition))
-    }
-
-    /// Returns the ingest time of the oldest record.
-    pub(crate) fn oldest_ms(&self) -> Option<i64> {
-        self.oldest_ms
     }
 
     /// Returns whether a record in memory is also parked.
@@ -183,9 +186,10 @@ impl ParkingLot {
             .values()
             .map(|queue| (queue.oldest_seq, queue.oldest_ms))
             .min();
-        self.oldest_ms = oldest.map(|(_, ms)| ms);
+
         let update = ParkedUpdate {
             oldest: oldest.map(|(seq, _)| seq),
+            oldest_ms: oldest.map(|(_, ms)| ms),
             records: self.queues.values().map(ParkedQueue::len).sum(),
             ..std::mem::take(&mut self.unpublished)
         };

@@ -261,6 +261,11 @@ impl DeliveryProgress {
         self.lock().sinks[sink].backlog(end)
     }
 
+    /// Returns the ingest time of a sink's oldest parked record.
+    pub(crate) fn oldest_parked_ms(&self, sink: usize) -> Option<i64> {
+        self.lock().sinks[sink].oldest_parked_ms
+    }
+
     pub(crate) fn parked_records(&self, sink: usize) -> u64 {
         self.lock().sinks[sink].parked_records
     }

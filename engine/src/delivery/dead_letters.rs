@@ -16,6 +16,7 @@ use crate::{
         self, DeadLetterOrigin, DeadLetterQueue, crash_guard::CrashWatch, store_dead_letters_with,
     },
     primitives::{clock, stop::StopReason},
+    storage::resend_mark::ResendMark,
 };
 
 /// Where a sink's dead letters go, and which messages must go there without being written.
@@ -79,10 +80,11 @@ impl SinkDelivery {
 
     pub(super) fn dead_letter_entry(
         &self,
-        pending: PendingRecord,
+        mut pending: PendingRecord,
         kind: ErrorKind,
         reason: &str,
     ) -> dead_letter::DeadLetterEntry {
+        ResendMark::take(&mut pending.record.message);
         let seq = pending.record.seq;
         self.progress.exclude(seq..seq + 1);
         dead_letter::DeadLetterEntry {

@@ -34,6 +34,8 @@ pub(crate) struct FlowControl {
     waits_for_recovery: bool,
     controls: SinkControls,
     pub(super) eviction: Eviction,
+    /// The same for a message that is stuck at a step before the sink.
+    pub(super) step_eviction: Eviction,
     /// How many batches ran out of retries since the last success.
     exhausted: AtomicU32,
     keyed: Mutex<KeyedFlow>,
@@ -55,6 +57,7 @@ impl FlowControl {
             waits_for_recovery: plan.on_outage == OnOutage::Wait,
             controls: SinkControls::default(),
             eviction: Eviction::default(),
+            step_eviction: Eviction::default(),
             exhausted: AtomicU32::default(),
             keyed: Mutex::default(),
         }
@@ -67,10 +70,14 @@ impl FlowControl {
             breaker: keyed.breaker.unwrap_or_else(|| self.breaker.state()),
             requests_max: keyed.requests_max,
             parked,
-            blocking_seq: self.eviction.blocking_seq(),
+            blocking_seq: self
+                .eviction
+                .blocking_seq()
+                .or_else(|| self.step_eviction.blocking_seq()),
             bottleneck: keyed.bottleneck,
             batch_messages: self.batch_size.current(),
             is_paused: self.controls.is_paused(),
+            ..SinkFlow::default()
         }
     }
 
@@ -83,7 +90,7 @@ impl FlowControl {
         self.controls.subscribe()
     }
 
-    pub(super) fn is_paused(&self) -> bool {
+    pub(crate) fn is_paused(&self) -> bool {
         self.controls.is_paused()
     }
 
@@ -93,7 +100,7 @@ impl FlowControl {
         if is_accepted {
             self.retry_now();
         }
-        is_accepted
+        is_accepted || self.step_eviction.request(seq)
     }
 
     /// Makes the batches that probe an unreachable sink small, unless they become dead letters.

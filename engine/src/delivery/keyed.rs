@@ -147,6 +147,10 @@ impl SinkDelivery {
 impl KeyedDelivery {
     /// Writes until the feed ends, then flushes and closes the writers.
     pub(super) async fn run(mut self, mut feed: SinkFeed) -> Result<(), StopReason> {
+        if let Some(lot) = &mut self.parking.lot {
+            Box::pin(self.delivery.update_parked(lot)).await?;
+        }
+
         let writers = if self.is_adaptive() {
             1
         } else {

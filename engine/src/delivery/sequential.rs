@@ -20,8 +20,12 @@ impl SinkDelivery {
     pub(super) async fn run(
         self,
         feed: WriterInput,
-        lot: Option<ParkingLot>,
+        mut lot: Option<ParkingLot>,
     ) -> Result<(), StopReason> {
+        if let Some(lot) = &mut lot {
+            Box::pin(self.update_parked(lot)).await?;
+        }
+
         let mut parked = lot.map(ParkedBacklog::new);
         let capabilities = self.target.factory.terms();
         let partial = self.target.factory.spec().partial;

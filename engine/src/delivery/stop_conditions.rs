@@ -1,6 +1,6 @@
 //! Handles messages that stop the workflow.
 
-use hermod_sdk::{Message, SinkRecord, TableEventKind};
+use hermod_sdk::{Message, SinkRecord, TableEvent, TableEventKind};
 
 use super::SinkDelivery;
 use crate::{graph::STOP_REASON, primitives::stop::StopReason};
@@ -9,12 +9,33 @@ impl SinkDelivery {
     /// Cuts the records off before the first that must stop the workflow, and returns the reason:
     /// either a schema violation, or an event after which the target would diverge from the source.
     pub(super) fn cut_at_stop(&self, records: &mut Vec<SinkRecord>) -> Option<StopReason> {
+        for record in records.iter_mut() {
+            self.adapt_truncate(&mut record.message);
+        }
+
         let (index, reason) = records
             .iter()
             .enumerate()
             .find_map(|(index, record)| Some((index, self.stop_reason(&record.message)?)))?;
         records.truncate(index);
         Some(reason)
+    }
+
+    /// Nobody has truncated a table that is only read again, so a sink that cannot truncate must not stop for it.
+    fn adapt_truncate(&self, message: &mut Message) {
+        if let Some(event @ TableEvent::Truncate { reread: true, .. }) = message.table_event()
+            && !self.target.ignores_table_events
+            && self.tables.unapplicable_change(message).is_some()
+        {
+            let mut event = event.clone();
+            if let TableEvent::Truncate {
+                before_snapshot, ..
+            } = &mut event
+            {
+                *before_snapshot = true;
+            }
+            *message = message.clone().with_table_event(event);
+        }
     }
 
     fn stop_reason(&self, message: &Message) -> Option<StopReason> {

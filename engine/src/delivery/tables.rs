@@ -6,6 +6,7 @@
 mod failed_rows;
 mod newer_rows;
 mod overtaking;
+mod resent_rows;
 mod screening;
 mod superseded;
 mod tracked_sink;
@@ -15,7 +16,7 @@ use std::sync::{Arc, atomic::AtomicI64};
 
 use hermod_sdk::{DeliveryGuarantee, Message, SinkCapabilities, SinkRecord, TableEventKind, Text};
 
-use super::DeliverySetup;
+use super::{DeliverySetup, dispatcher::EvaluatorContext};
 use crate::{
     buffer::{WorkflowBuffer, progress::DeliveryProgress, table_store::TableStore},
     dead_letter::{DeadLetterEntry, DeadLetterQueue},
@@ -35,6 +36,7 @@ pub(super) struct SinkTables {
     workflow: Text,
     scope: Text,
     sink: Text,
+    index: usize,
     terms: SinkCapabilities,
     /// Whether the sink keeps the latest state of each row.
     stores_rows: bool,
@@ -48,6 +50,8 @@ pub(super) struct SinkTables {
     dead_letters: Option<DeadLetterQueue>,
     failed_rows: Arc<tokio::sync::Mutex<FailedRows>>,
     newer_rows: Arc<NewerRowGuard>,
+    resends: Arc<resent_rows::ResendGuard>,
+    steps: Arc<EvaluatorContext>,
     /// Ingest time of the newest change that the writer has been given in its turn, or 0.
     newest_ms: Arc<AtomicI64>,
 }
@@ -72,6 +76,9 @@ impl SinkTables {
             dead_letters: setup.dead_letters.clone(),
             failed_rows: Arc::default(),
             newer_rows: Arc::default(),
+            resends: Arc::new(resent_rows::ResendGuard::new(setup.limits.resend_rows)),
+            steps: setup.steps.clone(),
+            index: setup.index,
             newest_ms: Arc::default(),
         }
     }

@@ -99,8 +99,8 @@ impl SinkDelivery {
                 (first, Some(rest)) => return Ok(BatchWriteEnd::Split(first, rest)),
                 (unsplit, None) => batch = unsplit,
             }
-            self.enforce_key_order(&mut batch).await?;
             self.drop_skipped(&mut batch).await?;
+            self.enforce_key_order(&mut batch).await?;
             if batch.is_empty() {
                 return Ok(self.end_batch(&batch));
             }

@@ -3,14 +3,14 @@
 mod row_changes;
 mod walk;
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, sync::Arc};
 
 use hermod_formats::DecoderOutput;
 use hermod_sdk::{Message, MessageMetadata, Operation, Text, TransformError, TransformOutputs};
 
 use self::walk::GraphWalk;
 use super::{
-    CompiledGraph, SinkSet, lookups::LookupResults, operator::branch_name,
+    CompiledGraph, EvaluationPosition, SinkSet, lookups::LookupResults, operator::branch_name,
     schema_gate::SchemaVerdict, step::StepAction,
 };
 use crate::primitives::panics;
@@ -81,6 +81,7 @@ pub(crate) struct EvaluationOutput {
     /// Lookups requested by steps. If a result is missing, all other output for the message must be
     /// [undone](Self::undo).
     pub(crate) lookups: LookupResults,
+    pub(crate) position: Arc<EvaluationPosition>,
     // Kept between messages only to reuse the allocations.
     outputs: TransformOutputs,
     pending: VecDeque<(usize, Message)>,
@@ -174,6 +175,8 @@ impl CompiledGraph {
                 return;
             }
         };
+        out.position.set_step(step);
+
         // I13: a message that the source could not read becomes a dead letter. Its replay is
         // evaluated normally unless it has no content.
         if let Some(reason) = message.unreadable().map(ToString::to_string) {
@@ -284,6 +287,24 @@ impl CompiledGraph {
             cause: FailureCause::Crashes(crashes),
         };
         self.reject(step, message, failure, only, out, observer);
+    }
+
+    /// Fails a message that an operator no longer wants to wait for at a step.
+    pub(crate) fn abandon(
+        &self,
+        input: GraphInput,
+        step: usize,
+        reason: String,
+        only: SinkSet,
+        out: &mut EvaluationOutput,
+        observer: &mut impl GraphObserver,
+    ) {
+        let failure = EntryFailure {
+            reason,
+            is_raw: input.is_raw && self.decoder_of(&input.message).is_some(),
+            cause: FailureCause::Step,
+        };
+        self.reject(step, input.message, failure, only, out, observer);
     }
 
     /// Records that a message, or a part of it, failed at its entry step.

@@ -15,6 +15,13 @@ impl SinkSet {
         set
     }
 
+    /// Returns the set of one sink.
+    pub(crate) fn of(sink: usize) -> Self {
+        let mut set = Self::default();
+        set.insert(sink);
+        set
+    }
+
     /// Adds a sink. An index beyond the maximum is ignored, since no plan has one.
     pub(crate) fn insert(&mut self, sink: usize) {
         if sink < Self::MAX {

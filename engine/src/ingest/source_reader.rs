@@ -226,6 +226,9 @@ impl SourceReader {
                         .messages
                         .iter()
                         .filter(|message| message.table_event().is_none());
+                    if let Some(newest) = records.clone().next_back() {
+                        self.status.record_source_delay(newest);
+                    }
                     self.status
                         .count_read(records.map(Message::row_count).sum());
                     if !self.ingest(source, batch, &mut pending, outcome).await? {

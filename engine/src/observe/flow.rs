@@ -47,4 +47,8 @@ pub struct SinkFlow {
     pub parked: u64,
     /// The key or the ordering rule that holds the sink back, and what to do about it.
     pub bottleneck: Option<String>,
+    /// The age of the oldest message that the sink has yet to receive, in milliseconds. It is 0 while the sink keeps up.
+    pub lag_ms: u64,
+    /// The estimated time until its backlog is gone, in milliseconds, if that is shrinking.
+    pub catch_up_ms: Option<u64>,
 }

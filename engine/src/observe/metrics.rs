@@ -48,6 +48,7 @@ pub struct EngineMetrics {
     tables_diverged: IntGaugeVec,
     breaker: IntGaugeVec,
     batch_size: IntGaugeVec,
+    pub(crate) lag: IntGaugeVec,
     pub(crate) source_gauges: GaugeVec,
     spans: SpanRecorder,
 }
@@ -128,6 +129,7 @@ impl EngineMetrics {
             breaker: gauge(&engine("sink_breaker"), sink, "Circuit breaker state of a sink: 0 closed (writing), 1 half-open (probing with a \
              small batch), 2 open (paused after outages)"),
             batch_size: gauge(&engine("sink_batch_messages"), sink, "Current maximum batch size of a sink, in messages"),
+            lag: gauge(&engine("lag_seconds"), workflow, "Age of the oldest undelivered message of a workflow"),
             source_gauges: register(&registry, source_gauges),
             registry: registry.clone(),
             spans: SpanRecorder::default(),
@@ -161,6 +163,7 @@ impl EngineMetrics {
     pub(crate) fn remove_workflow(&self, plan: &ExecutionPlan) {
         let workflow = &*plan.id;
         for gauge in [
+            &self.lag,
             &self.buffered,
             &self.dead_letters_open,
             &self.taps,
@@ -211,6 +214,7 @@ impl EngineMetrics {
             &self.tables,
             &self.tables_diverged,
             &self.breaker,
+            &self.lag,
             &self.batch_size,
         ] {
             remove_series(gauge, workflow);

@@ -5,13 +5,15 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use hermod_sdk::Text;
+use hermod_sdk::{Message, Operation, Text};
 use serde::Serialize;
 
 use super::{
     counters::LastError,
     fault::{Fault, OngoingFault, WorkflowFaults},
+    lag::SourceDelay,
 };
+use crate::primitives::clock;
 
 /// Lifecycle state of a workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -128,6 +130,7 @@ struct ReportedStatus {
     sinks: Vec<ReportedSinkStatus>,
     /// Messages other than table events that the sources have produced in this run.
     read_records: u64,
+    source_delay: Option<SourceDelay>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -158,6 +161,7 @@ impl WorkflowStatusReporter {
             input_errors: BTreeMap::new(),
             source_failures: None,
             read_records: 0,
+            source_delay: None,
             sinks,
         };
         Self {
@@ -273,6 +277,23 @@ impl WorkflowStatusReporter {
     /// Counts messages from a source that are not table events.
     pub(crate) fn count_read(&self, records: usize) {
         self.lock().read_records += records as u64;
+    }
+
+    /// Records how old the newest message of a source is.
+    pub(crate) fn record_source_delay(&self, newest: &Message) {
+        let read_ms = clock::now_ms();
+        self.lock().source_delay = newest
+            .event_time_ms
+            .filter(|_| newest.operation != Operation::Snapshot)
+            .map(|event_ms| SourceDelay {
+                read_ms,
+                delay_ms: read_ms.saturating_sub(event_ms).max(0) as u64,
+                is_from_commit: newest.operation != Operation::Event,
+            });
+    }
+
+    pub(crate) fn source_delay(&self) -> Option<SourceDelay> {
+        self.lock().source_delay
     }
 
     /// Returns the number of messages read, and delivered to each sink, without table events.

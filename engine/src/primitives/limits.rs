@@ -9,6 +9,8 @@ pub struct EngineLimits {
     pub window_bytes: usize,
     /// The most keys that a sink parks.
     pub parked_keys: usize,
+    /// The most rows whose newer messages a resend is compared with. They take about 50 MiB.
+    pub resend_rows: usize,
     /// The size of the register with what a sink has settled ahead of its cursor.
     pub settled_bytes: usize,
     /// The size of a step's state in bytes.
@@ -18,6 +20,7 @@ pub struct EngineLimits {
 impl Default for EngineLimits {
     fn default() -> Self {
         Self {
+            resend_rows: 1_000_000,
             window_records: 16_384,
             window_bytes: 16 << 20,
             parked_keys: 1_024,

@@ -16,6 +16,7 @@ use crate::{
         envelope::{self, MessageEnvelope, ReplayInfo, ReplayTarget, RowSchemaEncoding},
         epoch,
         log::{DataLog, LogError},
+        resend_mark::ResendMark,
         row_records::RowRecords,
         row_schemas::BufferRowSchemas,
     },
@@ -150,7 +151,8 @@ impl BufferSearch<'_> {
                 let decoded = is_match.then(|| {
                     envelope::decode(&record.payload, &|id| self.row_schemas.find(id)).ok()
                 });
-                if let Some(MessageEnvelope { message, .. }) = decoded.flatten() {
+                if let Some(MessageEnvelope { mut message, .. }) = decoded.flatten() {
+                    ResendMark::take(&mut message);
                     messages.push(BufferedMessage {
                         seq: record.seq.0,
                         message: MessagePreview::of(&message, self.preview_bytes()),
@@ -286,6 +288,26 @@ fn resend_info(previous: Option<ReplayInfo>, request: &ResendRequest) -> ReplayI
     }
 }
 
+/// Marks a message, so that it does not overwrite a row whose newer message is not resent (I12).
+fn mark_as_resent(
+    message: &mut hermod_sdk::Message,
+    seq: u64,
+    until: u64,
+    request: &ResendRequest,
+) {
+    let mark = match ResendMark::of(message) {
+        Some(earlier) => ResendMark {
+            followed_until: 0,
+            ..earlier
+        },
+        None => ResendMark {
+            original: seq,
+            followed_until: if request.contains.is_some() { 0 } else { until },
+        },
+    };
+    mark.put(message);
+}
+
 /// Reads the messages to resend, along with their replay targets.
 pub(super) fn read_for_resend(
     log: &Log,
@@ -301,6 +323,7 @@ pub(super) fn read_for_resend(
     let (mut next, until) = request.seqs;
     let first = log.bounds(stream).map_or(next, |bounds| bounds.first.0);
     next = next.max(first);
+    let end = log.bounds(stream).map_or(until, |bounds| bounds.next.0);
     let mut replays: ReplayedMessages = Vec::new();
     let (mut bytes, mut bytes_scanned) = (0, 0);
     while next < until
@@ -352,6 +375,7 @@ pub(super) fn read_for_resend(
             // A resent message must not advance the source position, and counts as ingested now.
             message.position = None;
             message.ingest_time_ms = now_ms;
+            mark_as_resent(&mut message, record.seq.0, until.min(end), request);
             replays.push((message, resend_info(replay, request)));
         }
     }

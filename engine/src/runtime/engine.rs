@@ -14,6 +14,7 @@ use std::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use hermod_sdk::{RemoteLogName, SinkHost, Text};
@@ -61,6 +62,8 @@ struct EngineInner {
     gauges: Mutex<()>,
     /// Paused sinks, by workflow. A workflow that starts later starts with them paused.
     paused: Mutex<HashMap<Text, BTreeSet<String>>>,
+    /// The backlog updates for the next start of each scope.
+    backlog_updates: Mutex<HashMap<Text, u64>>,
     /// The deletions that this process has applied, by workflow. Held while one is applied.
     applied_tombstones: tokio::sync::Mutex<HashMap<Text, WorkflowTombstone>>,
 }
@@ -104,6 +107,12 @@ pub fn prepare_erasure(engine: &Engine) {
     engine.start_dead_letter_compaction();
 }
 
+/// Has the next start of a workflow or orphaned buffer apply its steps to the backlog, unless an update
+/// with this ID or a higher one has already been applied to it.
+pub fn request_backlog_update(engine: &Engine, scope: &str, id: u64) {
+    engine.backlog_updates().insert(scope.into(), id);
+}
+
 /// Creates an engine with other limits than the usual ones.
 pub fn engine_with_limits(options: EngineOptions, limits: EngineLimits) -> Engine {
     Engine::with_limits(options, limits)
@@ -143,6 +152,7 @@ impl Engine {
             cluster_logs: Mutex::default(),
             gauges: Mutex::default(),
             paused: Mutex::default(),
+            backlog_updates: Mutex::default(),
             applied_tombstones: tokio::sync::Mutex::default(),
         };
         Self {
@@ -200,13 +210,14 @@ impl Engine {
         previous: Option<&RemoteBufferRecord>,
     ) -> Result<Workflow, StartError> {
         let mut plan = ExecutionPlan::from(plan).without_feedback();
+
         let dead_letter_sink = plan.dead_letter_sink();
         plan.sinks
             .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
         let buffer_sink = plan.buffer_sink();
         self.ensure_not_running(&plan.id)?;
         self.ensure_ring_hides_nothing(&plan, ownership.as_ref())?;
-        let (options, has_store) = (&self.inner.options, ownership.is_some());
+        let has_store = ownership.is_some();
         let remote_sink = buffer_sink.as_ref().map(|(sink, _)| sink.id.clone());
         let remote_buffer = match buffer_sink {
             Some((sink, replicas)) => Some(self.open_remote_buffer(&plan, sink, replicas).await?),
@@ -238,13 +249,7 @@ impl Engine {
             None => None,
         };
         let takeover = match &log {
-            Some(log) => {
-                let droppable_sinks = &options.drop_removed_sinks;
-                let takeover =
-                    takeover::take_over(log, &plan, droppable_sinks, ownership.as_ref()).await?;
-                state::remove_stale_state(log, &plan.id, &plan.sinks).await?;
-                takeover
-            }
+            Some(log) => self.take_over_log(log, &plan, ownership.as_ref()).await?,
             None => takeover::in_memory(&plan)?,
         };
         if let Some(node_log) = self.log().filter(|_| !has_store) {
@@ -269,6 +274,21 @@ impl Engine {
             remote_buffer,
             dead_letter_sink,
         )
+    }
+
+    async fn take_over_log(
+        &self,
+        log: &DataLog,
+        plan: &ExecutionPlan,
+        ownership: Option<&WorkflowOwnership>,
+    ) -> Result<takeover::WorkflowTakeover, StartError> {
+        let droppable_sinks = &self.inner.options.drop_removed_sinks;
+        let backlog_update = self.backlog_updates().remove(&plan.id).unwrap_or(0);
+
+        let takeover =
+            takeover::take_over(log, plan, droppable_sinks, ownership, backlog_update).await?;
+        state::remove_stale_state(log, &plan.id, &plan.sinks).await?;
+        Ok(takeover)
     }
 
     /// Opens the log of a workflow that uses a remote buffer.
@@ -325,6 +345,7 @@ impl Engine {
         scope: &str,
         epoch: u64,
     ) -> Result<Workflow, StartError> {
+        let backlog_update = self.backlog_updates().remove(scope).unwrap_or(0);
         self.ensure_not_running(scope)?;
         let mut plan = ExecutionPlan::from(plan);
         plan.sinks
@@ -332,7 +353,8 @@ impl Engine {
         let log = self.log().ok_or(StartError::NoLog)?;
         let droppable_sinks = &self.inner.options.drop_removed_sinks;
         let takeover =
-            takeover::take_over_orphan(&log, &plan, droppable_sinks, scope, epoch).await?;
+            takeover::take_over_orphan(&log, &plan, droppable_sinks, scope, epoch, backlog_update)
+                .await?;
         takeover.versions.connect(&plan.lookup_sources);
         self.run(plan, takeover, Some(log), None, None, None)
     }
@@ -577,6 +599,10 @@ impl Engine {
                 .taps
                 .with_label_values(&labels)
                 .set(workflow.taps() as i64);
+            let lag_s = workflow
+                .lag(Duration::MAX)
+                .map_or(0, |lag| lag.age_ms / 1000);
+            metrics.lag.with_label_values(&labels).set(lag_s as i64);
             metrics.record_tables(&status.id, &workflow.table_summary());
             if let Some(idempotency) = workflow.idempotency() {
                 let window_seconds = idempotency.effective_window.as_secs();
@@ -612,6 +638,13 @@ impl Engine {
     fn paused(&self) -> MutexGuard<'_, HashMap<Text, BTreeSet<String>>> {
         let paused = &self.inner.paused;
         paused.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn backlog_updates(&self) -> MutexGuard<'_, HashMap<Text, u64>> {
+        self.inner
+            .backlog_updates
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn gauges(&self) -> MutexGuard<'_, ()> {

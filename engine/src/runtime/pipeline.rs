@@ -8,6 +8,7 @@ mod components;
 pub(crate) mod cutover;
 mod deliveries;
 mod inputs;
+mod lag;
 mod outcome;
 mod quota;
 mod reading;
@@ -54,6 +55,7 @@ use crate::{
         position_tracker::IngestPositionTracker, source_mailbox::SourceMailbox, source_reader,
     },
     observe::{
+        activity::StepActivity,
         fault::Fault,
         operators::OperatorStatuses,
         run_series::RunSeries,
@@ -91,6 +93,8 @@ pub(crate) struct PipelineShared {
     pub(crate) status: WorkflowStatusReporter,
     pub(crate) versions: GraphVersions,
     pub(crate) taps: Arc<TapRegistry>,
+    activity: StepActivity,
+    lags: lag::SinkLags,
     pub(crate) dead_letters: Option<DeadLetterQueue>,
     /// Entry points for pushed messages.
     pub(crate) ingresses: Vec<Ingress>,

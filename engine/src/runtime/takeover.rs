@@ -1,10 +1,12 @@
 //! Takes over a workflow: records its epoch, buffer, cursors and graph versions in one atomic
 //! write.
 
+mod graph_versions;
 mod restored_state;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
+use self::graph_versions::GraphHistory;
 use hermod_sdk::{Position, Text};
 use hermod_wal::{Batch, Log, Seq};
 
@@ -140,6 +142,7 @@ pub(crate) async fn take_over(
     plan: &ExecutionPlan,
     droppable_sinks: &[Text],
     ownership: Option<&WorkflowOwnership>,
+    backlog_update: u64,
 ) -> Result<WorkflowTakeover, StartError> {
     let latest = epoch::latest(log.log(), &plan.id);
     let epoch = ownership.map_or_else(|| epoch::next(latest), |ownership| ownership.epoch);
@@ -163,9 +166,31 @@ pub(crate) async fn take_over(
         (cursors(log.log(), plan, &plan.id, &buffer, end), removed)
     };
     let low = cursors.iter().copied().min().unwrap_or(end);
-    let versions = versions(log, plan, &plan.id, is_fenced, &buffer, low)?;
-    let recovered = recover(log, &buffer, plan, &plan.id, &cursors).await?;
+
+    // The versions of a fenced buffer stay with that buffer.
+    let mut graphs = if is_fenced || buffer.ring().is_some() {
+        GraphHistory::default()
+    } else {
+        GraphHistory::read(log.log(), &plan.id)?
+    };
+    let oldest = oldest_undelivered(log.log(), plan, &plan.id, low);
+    graphs.update(plan, &(oldest..end), backlog_update);
+    graphs.continue_with(&plan.graph, end);
+    let versions = graphs.compile(plan, &plan.id)?;
+
+    let recovered = recover(
+        log,
+        &buffer,
+        plan,
+        &plan.id,
+        &cursors,
+        graphs.backlog_update,
+    )
+    .await?;
     let mut key_history = KeyHistory::read(log.log(), &plan.id);
+    if graphs.has_replaced {
+        key_history.replace_steps(plan.key_fingerprint());
+    }
     key_history.continue_with(plan.key_fingerprint(), &(low..end));
     let watermarks = sink_watermark::registers(log.log(), plan, &buffer, epoch, end);
     let savepoint = ownership.filter(|_| fresh);
@@ -186,6 +211,7 @@ pub(crate) async fn take_over(
             record_buffer(plan, file, epoch, &cursors, &mut batch);
             recovered.record(&mut batch);
             key_history.record(&plan.id, &mut batch);
+            graphs.record(&plan.id, &mut batch);
         }
         for name in &removed {
             batch.unset(name);
@@ -195,7 +221,7 @@ pub(crate) async fn take_over(
         }
         start_position.record(&mut batch);
         restored.record(&mut batch);
-        versions.record(&mut batch);
+
         batch.reserved();
         batch
     })
@@ -213,7 +239,7 @@ pub(crate) async fn take_over(
         cursors,
         position: start_position.position,
         generation: ownership.map_or(epoch, |ownership| ownership.generation),
-        versions: versions.compiled,
+        versions,
         only_replays: false,
         replica: ownership.map(|ownership| ownership.replica.clone()),
     })
@@ -317,6 +343,7 @@ pub(crate) async fn take_over_orphan(
     droppable_sinks: &[Text],
     scope: &str,
     epoch: u64,
+    backlog_update: u64,
 ) -> Result<WorkflowTakeover, StartError> {
     let missing = || corrupt(&keys::buffer(scope), &"the buffer does not exist");
     let (name, stream) = orphaned::stream_of(log.log(), scope).ok_or_else(missing)?;
@@ -332,12 +359,28 @@ pub(crate) async fn take_over_orphan(
         droppable_sinks,
     )?;
     let cursors = cursors(log.log(), plan, scope, &buffer, end);
-    let recovered = recover(log, &buffer, plan, scope, &cursors).await?;
+
     let min_cursor = cursors.iter().copied().min().unwrap_or(end);
-    let versions = versions(log, plan, scope, false, &buffer, min_cursor)?;
+
+    let mut graphs = GraphHistory::read(log.log(), scope)?;
+    let oldest = oldest_undelivered(log.log(), plan, scope, min_cursor);
+    graphs.update(plan, &(oldest..end), backlog_update);
+    // An orphaned buffer accepts no new messages, so it needs the current version only if it has no other.
+    if graphs.is_empty() {
+        graphs.continue_with(&plan.graph, end);
+    }
+    let versions = graphs.compile(plan, scope)?;
+    let mut key_history = KeyHistory::read(log.log(), scope);
+    if graphs.has_replaced {
+        key_history.replace_steps(plan.key_fingerprint());
+    }
+
+    let recovered = recover(log, &buffer, plan, scope, &cursors, graphs.backlog_update).await?;
     log.append(|| {
         let mut batch = Batch::new();
         batch.set(&keys::epoch(scope), &epoch.to_le_bytes());
+        graphs.record(scope, &mut batch);
+        key_history.record(scope, &mut batch);
         recovered.record(&mut batch);
         batch.reserved();
         batch
@@ -346,16 +389,24 @@ pub(crate) async fn take_over_orphan(
     Ok(WorkflowTakeover {
         epoch,
         recovered,
-        key_history: KeyHistory::read(log.log(), scope),
+        key_history,
         scope: scope.into(),
         buffer,
         cursors,
         position: None,
         generation: epoch,
-        versions: versions.compiled,
+        versions,
         only_replays: orphaned::is_level_delivered(log.log(), scope),
         replica: None,
     })
+}
+
+/// I3: parked messages still need their version, to tell whether other steps can replace it.
+fn oldest_undelivered(log: &Log, plan: &ExecutionPlan, scope: &str, lowest_cursor: u64) -> u64 {
+    plan.sinks
+        .iter()
+        .filter_map(|sink| parked::oldest(log, scope, &sink.id))
+        .fold(lowest_cursor, u64::min)
 }
 
 async fn recover(
@@ -364,6 +415,7 @@ async fn recover(
     plan: &ExecutionPlan,
     scope: &str,
     cursors: &[u64],
+    backlog_update: u64,
 ) -> Result<RecoveredProgress, StartError> {
     let WorkflowBuffer::File(file) = buffer.clone() else {
         return Ok(RecoveredProgress::default());
@@ -382,7 +434,7 @@ async fn recover(
     let scope = scope.to_owned();
     let cursors = cursors.to_vec();
     tokio::task::spawn_blocking(move || {
-        RecoveredProgress::read(&file, &plan, &scope, &cursors, only_replays)
+        RecoveredProgress::read(&file, &plan, &scope, &cursors, only_replays, backlog_update)
     })
     .await
     .map_err(|error| corrupt(&name, &error))?
@@ -546,122 +598,6 @@ fn removed_sinks(
         removed.push(name);
     }
     Ok(removed)
-}
-
-/// Maximum bytes of a graph version per register.
-const PART_BYTES: usize = 60 << 10;
-
-/// The compiled graph versions, and the register changes that persist the current one.
-struct GraphVersionUpdate {
-    compiled: GraphVersions,
-    /// Registers of the current version, if it is new.
-    set: Vec<(String, Vec<u8>)>,
-    /// Registers of versions that no longer have a backlog.
-    unset: Vec<String>,
-}
-
-impl GraphVersionUpdate {
-    fn record(&self, batch: &mut Batch) {
-        for name in &self.unset {
-            batch.unset(name);
-        }
-        for (name, part) in &self.set {
-            batch.set(name, part);
-        }
-    }
-}
-
-/// Compiles the current graph and every version that still has a backlog.
-///
-/// Versions are registers rather than stream records, because a long-lived record would pin its log
-/// segment and all later ones. The versions of a fenced buffer stay with that buffer.
-fn versions(
-    log: &DataLog,
-    plan: &ExecutionPlan,
-    scope: &str,
-    is_fenced: bool,
-    buffer: &WorkflowBuffer,
-    min_cursor: u64,
-) -> Result<GraphVersionUpdate, StartError> {
-    let current = compile(&plan.graph, plan).map_err(StartError::Graph)?;
-    let WorkflowBuffer::File(file) = buffer else {
-        let compiled = GraphVersions::new(vec![(0, Arc::new(current))]);
-        return Ok(GraphVersionUpdate {
-            compiled,
-            set: Vec::new(),
-            unset: Vec::new(),
-        });
-    };
-    let (_, end) = file.bounds();
-    let prefix = keys::graphs(scope);
-    let registers = if is_fenced {
-        Vec::new()
-    } else {
-        log.log().registers(&prefix)
-    };
-    let mut texts: BTreeMap<u64, Vec<u8>> = BTreeMap::new();
-    // Concatenate the parts in name order.
-    let parts: BTreeMap<_, _> = registers.iter().map(|(name, part)| (name, part)).collect();
-    for (name, part) in parts {
-        let first_seq =
-            version_of(name, &prefix).ok_or_else(|| corrupt(name, &"invalid graph version key"))?;
-        texts.entry(first_seq).or_default().extend_from_slice(part);
-    }
-    let mut stored = Vec::new();
-    for (first_seq, text) in texts {
-        let graph = GraphDocument::from_stored(&text).map_err(|error| corrupt(&prefix, &error))?;
-        stored.push((first_seq, graph));
-    }
-    // An orphaned buffer accepts no new messages, so the current version is not recorded.
-    let is_draining_orphan = scope != &*plan.id && !stored.is_empty();
-    let is_changed =
-        !is_draining_orphan && stored.last().is_none_or(|(_, last)| *last != plan.graph);
-    // Keep the version that accepted the oldest pending message, and all later ones.
-    let first_needed = stored
-        .partition_point(|(first_seq, _)| *first_seq <= min_cursor)
-        .saturating_sub(1);
-    let oldest_kept_seq = stored
-        .get(first_needed)
-        .map_or(0, |(first_seq, _)| *first_seq);
-    let mut compiled = Vec::new();
-    for (first_seq, graph) in stored.into_iter().skip(first_needed) {
-        // A version that accepted no messages is replaced by its successor.
-        if is_changed && first_seq == end {
-            continue;
-        }
-        let mut graph = compile(&graph, plan).map_err(|error| corrupt(&prefix, &error))?;
-        graph.adopt_settings(&current);
-        compiled.push((first_seq, Arc::new(graph)));
-    }
-    let mut set = Vec::new();
-    if is_changed {
-        compiled.push((end, Arc::new(current)));
-        let text = serde_json::to_vec(&plan.graph).unwrap_or_default();
-        for (part, bytes) in text.chunks(PART_BYTES).enumerate() {
-            set.push((keys::graph_part(scope, end, part), bytes.to_vec()));
-        }
-    }
-    let is_outdated = |name: &String| {
-        let first_seq = version_of(name, &prefix).unwrap_or(0);
-        let is_replaced =
-            is_changed && first_seq == end && !set.iter().any(|(new_name, _)| new_name == name);
-        first_seq < oldest_kept_seq || is_replaced
-    };
-    let unset = registers
-        .into_iter()
-        .map(|(name, _)| name)
-        .filter(is_outdated)
-        .collect();
-    Ok(GraphVersionUpdate {
-        compiled: GraphVersions::new(compiled),
-        set,
-        unset,
-    })
-}
-
-/// Returns the first sequence number of the version that a register belongs to.
-fn version_of(name: &str, prefix: &str) -> Option<u64> {
-    name.strip_prefix(prefix)?.split('/').next()?.parse().ok()
 }
 
 fn compile(

@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use hermod_sdk::fingerprint;
 use hermod_wal::{Batch, Log};
 
 use super::keys;
@@ -41,6 +42,25 @@ impl KeyHistory {
 
         if self.settings_at(backlog.end) != settings {
             self.0.push([backlog.end, settings]);
+        }
+    }
+
+    /// Notes that the backlog gets the steps with the given fingerprint. Where it had another, its keys
+    /// then compare neither with parked ones nor with those of new messages.
+    pub(crate) fn replace_steps(&mut self, new_settings: u64) {
+        if self.0.first().is_none_or(|[from, _]| *from > 0) && new_settings != 0 {
+            self.0.insert(0, [0, 0]);
+        }
+        for [_, settings] in self
+            .0
+            .iter_mut()
+            .filter(|[_, settings]| *settings != new_settings)
+        {
+            *settings = fingerprint(
+                [*settings, new_settings]
+                    .map(u64::to_le_bytes)
+                    .as_flattened(),
+            );
         }
     }
 

@@ -1,6 +1,9 @@
-//! Tests that a replay keeps a newer row whose key only the target knows.
+//! Tests that a replay or a resend keeps a newer row whose key only the target knows.
 
-use hermod_engine::{DeadLetter, DeadLetterState, NewerRowPolicy, Workflow};
+use hermod_engine::{
+    DeadLetter, DeadLetterState, EngineOptions, NewerRowPolicy, ResendRequest, Workflow,
+    internal::{EngineLimits, engine_with_limits},
+};
 
 use super::{
     tables::{crash, reject},
@@ -158,4 +161,61 @@ async fn i12_later_row_of_the_same_batch_overtakes_a_rejected_one() {
     wait_for_refusal(&workflow).await;
     assert_eq!(sink.ids(), ["new"]);
     crash(workflow).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i12_resend_spares_newer_rows_even_beyond_its_limit() {
+    for (resend_rows, resent) in [(2, &["only"][..]), (1, &[])] {
+        let dir = tempfile::tempdir().unwrap();
+        let log = open_log(dir.path());
+        let messages = vec![
+            event("old", "1"),
+            event("only", "2"),
+            event("other", "3"),
+            event("new", "1"),
+        ];
+        let sink = MemorySink::new();
+        let mut plan = scripted_plan(
+            &ScriptedSource::new([source_batch(messages, position_at(1))]),
+            &sink,
+        );
+
+        // This sink keeps the messages in the buffer.
+        let stalled = MemorySink::new();
+        stalled.set_down(true);
+        plan.sinks = vec![sink_plan("rows", &sink), sink_plan("stalled", &stalled)];
+        plan.graph = crate::kit::direct_graph(&["rows", "stalled"]);
+        let options = EngineOptions {
+            log: Some(log.clone()),
+            ..EngineOptions::default()
+        };
+        let engine = engine_with_limits(
+            options,
+            EngineLimits {
+                resend_rows,
+                ..EngineLimits::default()
+            },
+        );
+        let workflow = engine.start(plan).await.unwrap();
+        wait_until("all are written", || sink.count() == 4).await;
+
+        let request = ResendRequest {
+            seqs: (0, 2),
+            contains: None,
+            sinks: vec!["rows".into()],
+        };
+        workflow.resend(&log, &request, |_, _| true).await.unwrap();
+        wait_until("both are settled", || {
+            sink.count() + open(&workflow).len() == 6
+        })
+        .await;
+
+        assert_eq!(sink.ids()[4..], *resent);
+        assert!(
+            open(&workflow)
+                .iter()
+                .all(|letter| letter.kind == "overtaken")
+        );
+        crash(workflow).await;
+    }
 }

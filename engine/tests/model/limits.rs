@@ -125,6 +125,8 @@ impl LimitModel {
             self.is_fenced = true;
         }
 
+        self.scenario.backlog_update += u64::from(rng.random_bool(0.3));
+
         // Room for three failing keys, which never deliver, but not for all messages.
         let failing_messages = 3 * (self.scenario.source.count() / self.service.keys + 1);
         self.scenario.plan.buffer = BufferPlan::File {

@@ -303,3 +303,45 @@ fn i13_healthy_keys_between_runs_of_failing_ones_are_found() {
     let requests = service.state().requests.concat();
     assert!(requests.iter().position(|n| *n == accepted[0]) < Some(60));
 }
+
+#[test]
+fn i4_backlog_update_reaches_parked_messages_as_they_were_accepted() {
+    let (service, mut scenario) = parked(RequestUnit::Message);
+    let graph = &mut scenario.plan.graph;
+    graph
+        .nodes
+        .push(node("step", "drop_fields", "", json!({"fields": ["n"]})));
+    graph.edges = vec![edge("source", "step", ""), edge("step", "to-out", "")];
+    scenario.backlog_update = 1;
+    scenario.run(async |workflow| {
+        until(workflow, || workflow.flows()[0].blocking_seq.is_some()).await;
+        assert_eq!(workflow.backlog_with_old_steps(), 0);
+        stop(workflow).await;
+    });
+
+    // The second update needs the field that the first has dropped.
+    scenario.plan.graph.nodes[2] = node("step", "filter", "", json!({"vrl": "int!(.n) > 100"}));
+    scenario.backlog_update = 2;
+    service.fail(|_| None);
+    let accepted = scenario.run(async |workflow| scenario.completion(workflow).await);
+
+    assert_eq!(accepted, (107..200).step_by(10).collect::<Vec<_>>());
+}
+
+#[test]
+fn accepted_skip_holds_after_a_crash() {
+    let service = KeyedService::new(RequestUnit::Message, 10);
+    let scenario = KeyedScenario::new(&service, 20, 1);
+    service.fail(|_| Some(Answered));
+    scenario.run(async |workflow| {
+        workflow.pause_sinks(&["out".to_owned()].into());
+        until(workflow, || workflow.status().next == 20).await;
+        assert!(workflow.skip_sink_durably("out", 18).await.unwrap());
+        stop(workflow).await;
+    });
+
+    service.fail(|_| None);
+    let accepted = scenario.run(async |workflow| scenario.completion(workflow).await);
+
+    assert_eq!(accepted, [18, 19]);
+}

@@ -36,6 +36,7 @@ pub(super) struct KeyedScenario {
     service: KeyedService,
     pub(super) plan: WorkflowPlan,
     pub(super) limits: EngineLimits,
+    pub(super) backlog_update: u64,
 }
 
 impl KeyedScenario {
@@ -59,6 +60,7 @@ impl KeyedScenario {
             service: service.clone(),
             plan,
             limits: EngineLimits::default(),
+            backlog_update: 0,
         }
     }
 
@@ -74,6 +76,7 @@ impl KeyedScenario {
         let log = open_log(self.dir.path());
         runtime().block_on(with_ticking_clock(async {
             let engine = limits::engine(&log, self.limits);
+            hermod_engine::internal::request_backlog_update(&engine, "w", self.backlog_update);
             script(&engine.start(self.plan.clone()).await.unwrap()).await;
         }));
         log.close().unwrap();

@@ -485,6 +485,11 @@ pub(crate) fn parse_yaml(text: &str) -> Result<(Value, LineIndex), DocumentSynta
     yaml::parse(text)
 }
 
+/// Parses the text of a YAML or JSON file.
+pub fn parse_text(text: &str) -> Result<Value, DocumentSyntaxError> {
+    parse_yaml(text.trim_start_matches('\u{feff}')).map(|(value, _)| value)
+}
+
 /// Reads a file, with a workflow in the long form that includes its edition and its schema files.
 pub fn read(file: &Path) -> Result<ParsedDocument, Vec<FileFinding>> {
     let (document, errors) = parse(file).map_err(|finding| vec![finding])?.prepare();

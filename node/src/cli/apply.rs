@@ -36,6 +36,7 @@ const AFTER_HELP: &str = "FILE is a bundle `{workflow, sources, sinks}` (*.json,
 /// Create or update workflows, sources, sinks and connections on a server from files
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(super) struct ApplyArgs {
     #[command(flatten)]
     client: ClientArgs,
@@ -51,6 +52,9 @@ pub(super) struct ApplyArgs {
     /// Keep existing secrets, even if a file has different values
     #[arg(long)]
     keep_secrets: bool,
+    /// Also apply the new steps to the messages that are still waiting
+    #[arg(long)]
+    apply_to_backlog: bool,
     /// Change description for the version history
     #[arg(long, value_name = "TEXT")]
     message: Option<String>,
@@ -110,6 +114,7 @@ fn print_outcome(outcome: &ApplyOutcome, dry_run: bool) {
         };
     }
     output::line(line);
+    super::workflow::preview::print_backlog(&outcome.id, &outcome.backlog);
     if dry_run {
         for change in &outcome.changes {
             output::line(format!("  {change}"));

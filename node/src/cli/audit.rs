@@ -109,7 +109,7 @@ fn str_or_empty(value: &Value) -> &str {
 }
 
 /// Parses a duration, date or timestamp into Unix milliseconds.
-fn moment(text: &str) -> Result<u64, String> {
+pub(super) fn moment(text: &str) -> Result<u64, String> {
     if let Some(ago) = hermod_sdk::parse_duration(text) {
         let now = SystemTime::now()
             .duration_since(UNIX_EPOCH)

@@ -28,6 +28,7 @@ const COMMANDS: &[Section] = &[
     ]),
     ("Manage a server", &[
         ("login, logout", "Save or revoke an API token"),
+        ("status, logs", "Show the health and lag of workflows; print their log lines"),
         ("apply", "Create or update everything that a set of files defines"),
         ("workflow, tap", "List, change, start and stop workflows; follow their live messages"),
         ("source, sink, connection", "List, change and test sources, sinks and their shared connections"),
@@ -36,14 +37,14 @@ const COMMANDS: &[Section] = &[
         ("user, token, worker", "Manage users, API tokens and workers"),
     ]),
     ("Operate a node", &[
-        ("setup", "Create the first administrator, or reset a password"),
+        ("serve, setup", "Start a server; create the first administrator, or reset a password"),
         ("health, cluster, config", "Check the node; manage its cluster; show its configuration"),
         ("backup, restore", "Back up a running node; restore a data directory"),
         ("store, wal, backlog", "Move the metadata store; inspect the write-ahead log and backlogs"),
         ("prove", "Run a crash test to verify that no acknowledged message is lost"),
     ]),
     ("Get help", &[
-        ("explain", "Explain an error code, such as HMD-0020"),
+        ("explain, version", "Explain an error code, such as HMD-0020; print the version"),
         ("man, completions", "Print the man page or a shell's completion script"),
     ]),
 ];

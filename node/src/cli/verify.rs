@@ -22,7 +22,10 @@ use hermod_verify::{Verification, VerificationOptions, VerificationOutcome, Veri
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{ClientArgs, unasked_server};
+use super::{
+    ClientArgs, unasked_server,
+    workflow::preview::{PreviewArgs, WorkflowAction},
+};
 pub(super) use print::report as print_report;
 pub(super) use progress::display_progress;
 
@@ -129,6 +132,18 @@ fn on_server(
 ) -> Result<Verification, CommandError> {
     let (client, workflow) = (arguments.client.client()?, arguments.workflow.as_str());
     let path = ["workflows", workflow, "verification"];
+    if arguments.repair {
+        PreviewArgs::default().show(
+            &arguments.client,
+            &client,
+            &WorkflowAction {
+                workflow,
+                name: "repair",
+                sinks: &arguments.sinks,
+            },
+        )?;
+    }
+
     let response = if arguments.cancel {
         client.post(&["workflows", workflow, "verification", "cancel"])?
     } else if arguments.last {

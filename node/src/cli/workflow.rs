@@ -1,8 +1,11 @@
 //! `hermod workflow`: manages workflows on a server.
 
+mod backlog;
 mod change;
 mod diff;
+mod lag;
 mod migrate;
+pub(super) mod preview;
 mod rollback;
 mod status;
 mod tables;
@@ -13,11 +16,14 @@ pub(super) use change::{base_etag, validate_bundle as validate};
 
 use std::path::PathBuf;
 
+use self::preview::{PreviewArgs, WorkflowAction};
 use clap::{Args, Subcommand};
 use hermod_host::{
+    client::ApiClient,
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::ClientArgs;
@@ -77,26 +83,37 @@ enum WorkflowCommand {
         /// Discard its remaining messages and dead letters
         #[arg(long)]
         discard: bool,
+        #[command(flatten)]
+        preview: PreviewArgs,
     },
     /// Start a workflow
     Start(WorkflowIdArg),
     /// Stop a workflow; messages already ingested are delivered
-    Stop(WorkflowIdArg),
-    /// Show the status of one workflow or of all workflows
-    Status {
-        /// Workflow ID [default: all workflows]
-        #[arg(value_name = "ID")]
-        id: Option<String>,
-        /// Keep printing status changes until Ctrl-C
+    Stop {
+        #[command(flatten)]
+        named: WorkflowIdArg,
+        /// Deliver the whole backlog first, however long that takes
         #[arg(long)]
-        watch: bool,
+        drain: bool,
     },
+    /// Pause delivery to sinks; their messages wait in the buffer
+    Pause(backlog::WorkflowPauseArgs),
+    /// Resume paused sinks
+    Resume(backlog::WorkflowPauseArgs),
+    /// Skip a sink's backlog; those messages are never delivered to it
+    Skip(backlog::WorkflowSkipArgs),
+    /// Send retained messages through the workflow again
+    Resend(backlog::WorkflowResendArgs),
+    /// Apply the current steps to the messages that an earlier version has accepted
+    ApplyToBacklog(backlog::ApplyToBacklogArgs),
+    /// Show the status of one workflow or of all workflows
+    Status(StatusSelection),
     /// Send the message that blocks a sink to the dead-letter queue, so that the later ones are
     /// delivered
     Unblock(unblock::WorkflowUnblockArgs),
     /// Show each table's phase, rows, lag, last schema change, last verification and divergence
     Tables(tables::WorkflowTablesArgs),
-    /// Empty tables at the sinks and snapshot them again, while their changes keep streaming
+    /// Snapshot tables again, which empties them first in most databases, while their changes keep streaming
     Snapshot(tables::WorkflowSnapshotArgs),
     /// Wait until the sinks have everything that the source has committed, and advance their
     /// sequences; fails if a table is diverged, unverified, paused or not captured
@@ -115,6 +132,43 @@ enum WorkflowCommand {
     Migrate(migrate::WorkflowMigrateArgs),
     /// Print a workflow with its sources and sinks as a bundle, with secrets redacted
     Export(WorkflowIdArg),
+}
+
+/// Show the health and lag of one workflow or of all workflows
+#[derive(Args)]
+#[command(after_help = "Examples:\n  hermod status\n  hermod status orders --watch")]
+pub(super) struct StatusArgs {
+    #[command(flatten)]
+    client: ClientArgs,
+    #[command(flatten)]
+    selection: StatusSelection,
+}
+
+impl StatusArgs {
+    pub(super) fn run(&self) -> Result<ProcessExit, CommandError> {
+        self.selection.run(&self.client, &self.client.client()?)?;
+        Ok(ProcessExit::Success)
+    }
+}
+
+#[derive(Args)]
+struct StatusSelection {
+    /// Workflow ID [default: all workflows]
+    #[arg(value_name = "ID")]
+    id: Option<String>,
+    /// Keep printing status changes until Ctrl-C
+    #[arg(long)]
+    watch: bool,
+}
+
+impl StatusSelection {
+    fn run(&self, client_args: &ClientArgs, client: &ApiClient) -> Result<(), CommandError> {
+        if self.watch {
+            status::watch(client_args, client, self.id.as_deref())
+        } else {
+            status::show(client_args, client, self.id.as_deref())
+        }
+    }
 }
 
 #[derive(Args)]
@@ -153,15 +207,18 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
         WorkflowCommand::Create(create) => create.run(client_args, &client)?,
         WorkflowCommand::Update(update) => update.run(client_args, &client)?,
         WorkflowCommand::Delete {
-            named: id_arg,
+            named,
             discard,
+            preview,
         } => {
-            let removed = client.remove(&["workflows", &id_arg.id], *discard);
-            removed.map_err(|failure| with_stop_hint(failure, &id_arg.id))?;
-            let response = json!({"id": id_arg.id, "deleted": true});
-            client_args.print(&response, |_| {
-                output::line(format!("deleted workflow `{}`", id_arg.id));
-            });
+            let action = WorkflowAction {
+                workflow: &named.id,
+                name: "delete",
+                sinks: &[],
+            };
+            if preview.show(client_args, &client, &action)? {
+                delete(client_args, &client, &named.id, *discard)?;
+            }
         }
         WorkflowCommand::Start(id_arg) => {
             let response = client.post(&["workflows", &id_arg.id, "start"])?;
@@ -169,18 +226,13 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
                 output::line(format!("requested start of workflow `{}`", id_arg.id));
             });
         }
-        WorkflowCommand::Stop(id_arg) => {
-            let response = client.post(&["workflows", &id_arg.id, "stop"])?;
-            client_args.print(&response.body, |_| {
-                output::line(format!("requested stop of workflow `{}`", id_arg.id));
-            });
-        }
-        WorkflowCommand::Status { id, watch: false } => {
-            status::show(client_args, &client, id.as_deref())?;
-        }
-        WorkflowCommand::Status { id, watch: true } => {
-            status::watch(client_args, &client, id.as_deref())?;
-        }
+        WorkflowCommand::Stop { named, drain } => stop(client_args, &client, &named.id, *drain)?,
+        WorkflowCommand::Pause(sinks) => sinks.run(client_args, &client, "pause")?,
+        WorkflowCommand::Resume(sinks) => sinks.run(client_args, &client, "resume")?,
+        WorkflowCommand::Skip(skip) => skip.run(client_args, &client)?,
+        WorkflowCommand::Resend(resend) => resend.run(client_args, &client)?,
+        WorkflowCommand::ApplyToBacklog(apply) => apply.run(client_args, &client)?,
+        WorkflowCommand::Status(selection) => selection.run(client_args, &client)?,
         WorkflowCommand::Unblock(unblock) => unblock.run(client_args, &client)?,
         WorkflowCommand::Tables(tables) => tables.run(client_args, &client)?,
         WorkflowCommand::Snapshot(snapshot) => snapshot.run(client_args, &client)?,
@@ -198,6 +250,42 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
         }
     }
     Ok(ProcessExit::Success)
+}
+
+fn stop(
+    client_args: &ClientArgs,
+    client: &ApiClient,
+    id: &str,
+    drain: bool,
+) -> Result<(), CommandError> {
+    let response = client
+        .request(Method::POST, &["workflows", id, "stop"])
+        .query_if("drain", drain.then_some("true"))
+        .send()?;
+    let condition = if drain {
+        ", once its backlog is delivered"
+    } else {
+        ""
+    };
+    client_args.print(&response.body, |_| {
+        output::line(format!("requested stop of workflow `{id}`{condition}"));
+    });
+    Ok(())
+}
+
+fn delete(
+    client_args: &ClientArgs,
+    client: &ApiClient,
+    id: &str,
+    discard: bool,
+) -> Result<(), CommandError> {
+    client
+        .remove(&["workflows", id], discard)
+        .map_err(|failure| with_stop_hint(failure, id))?;
+    client_args.print(&json!({"id": id, "deleted": true}), |_| {
+        output::line(format!("deleted workflow `{id}`"));
+    });
+    Ok(())
 }
 
 fn print_list(response: &Value) {

@@ -5,6 +5,7 @@ mod connection;
 mod dead_letter;
 mod document;
 mod login;
+mod remedies;
 mod role;
 mod rollback;
 mod server;

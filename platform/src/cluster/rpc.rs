@@ -82,6 +82,8 @@ pub(crate) enum NodeRuntimeRequest {
         workflow: String,
         command: ResendCommand,
     },
+    /// Returns the node's log lines from a cursor on.
+    Logs(LogCursor),
     /// A job request.
     Job(job::NodeJobRequest),
     /// A history query.
@@ -92,6 +94,14 @@ pub(crate) enum NodeRuntimeRequest {
     HandOverGroups,
     /// A step of moving a workflow into or out of the cluster buffer.
     BufferMigration(buffer::BufferMigrationRequest),
+}
+
+/// A place in a node's log.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LogCursor {
+    /// Identifies the process, because each one numbers its lines from 0.
+    pub(crate) process: u32,
+    pub(crate) next: u64,
 }
 
 /// A request about a workflow's tables.

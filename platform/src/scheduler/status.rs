@@ -34,6 +34,9 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
     let window = workflow.idempotency().map(|keys| keys.effective_window);
     source.more.idempotency_window_seconds = window.map(|window| window.as_secs());
     source.more.tables = Some(workflow.table_summary()).filter(|tables| tables.count > 0);
+    source.more.old_steps =
+        Some(workflow.backlog_with_old_steps()).filter(|messages| *messages > 0);
+    source.more.old_steps_locked = workflow.has_locked_backlog();
     let faults = workflow.faults();
     source.more.cause = faults.source.map(|fault| fault.latest.cause);
     source.more.workflow_cause = faults.workflow.map(|fault| fault.cause);
@@ -58,6 +61,8 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
         sink.more.paused = flow.is_paused;
         sink.more.requests_max = flow.requests_max.map(|requests| requests as u64);
         sink.more.parked = Some(flow.parked).filter(|parked| *parked > 0);
+        sink.more.lag_ms = Some(flow.lag_ms).filter(|lag_ms| *lag_ms > 0);
+        sink.more.catch_up_ms = flow.catch_up_ms;
         sink.more.blocking_seq = flow.blocking_seq;
         sink.more.bottleneck = flow.bottleneck;
         sink.more.error_kind = error_kind.map(str::to_owned);
@@ -150,6 +155,7 @@ pub(crate) fn differs(a: &ExtendedWorkflowStatus, b: &ExtendedWorkflowStatus) ->
     };
     (a.state, &a.reason, &a.node, a.epoch, a.version)
         != (b.state, &b.reason, &b.node, b.epoch, b.version)
+        || a.is_behind() != b.is_behind()
         || source(a) != source(b)
         || diverged(a) != diverged(b)
         || sinks(a) != sinks(b)

@@ -11,6 +11,7 @@ mod deleted;
 mod desired;
 mod limiter;
 mod moved_backlog;
+mod omissions;
 mod orphans;
 mod positions;
 mod presentation;
@@ -341,7 +342,15 @@ impl WorkflowWorker {
                     None => "it was removed",
                 };
                 tracing::info!(name: "workflow is stopped", workflow = id, why, "workflow is stopped on this node");
-                let timeout = HANDOVER_TIMEOUT.min(self.context.drain_timeout);
+                let mut timeout = HANDOVER_TIMEOUT.min(self.context.drain_timeout);
+                if desired
+                    .get(&id)
+                    .is_some_and(|next| next.backlog_update > running.desired.backlog_update)
+                {
+                    // The old steps must not deliver more of the backlog than what is in flight.
+                    running.pause_sinks();
+                    timeout = timeout.min(QUICK_HANDOVER_TIMEOUT);
+                }
                 self.begin_stop(id, running, timeout);
             }
         }

@@ -35,6 +35,7 @@ pub(crate) struct NodeRequestHandler {
     pub jobs: Arc<JobService>,
     pub taps: Arc<TapViewerRegistry>,
     pub waits: Arc<WaitRegistry>,
+    pub logs: Arc<super::logs::ClusterLogs>,
 }
 
 /// How long a source may take to start executing a command. Clients time out after 30 seconds.
@@ -100,9 +101,7 @@ impl NodeRequestHandler {
                 workflow,
                 sink,
                 command: order,
-            } => to_json(&sink_controls::apply_command(
-                context, &workflow, &sink, &order,
-            )?),
+            } => to_json(&sink_controls::apply_command(context, &workflow, &sink, &order).await?),
             NodeRuntimeRequest::Messages { workflow, query } => {
                 to_json(&retained::list_local(context, &workflow, &query).await?)
             }
@@ -116,6 +115,7 @@ impl NodeRequestHandler {
             NodeRuntimeRequest::ResendJob { workflow, command } => {
                 to_json(&retained::command_job(context, &workflow, command).await?)
             }
+            NodeRuntimeRequest::Logs(cursor) => to_json(&self.logs.export(cursor)),
             NodeRuntimeRequest::BufferGroups => to_json(&buffer_groups::local(context).await?),
             NodeRuntimeRequest::HandOverGroups => {
                 buffer_groups::hand_over_local(context).await;

@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 use hermod_api::platform::{
     EventHistoryResponse, EventQuery, MetricsHistoryQuery, MetricsHistoryResponse, PlatformError,
 };
-use hermod_engine::{TableTimelineKind, Workflow, WorkflowRunState};
+use hermod_engine::{BottleneckKind, TableTimelineKind, Workflow, WorkflowRunState};
 use hermod_history::{
     HistoryEvent, HistoryEventKind, HistoryRecorder, HistoryStore, HistoryStoreError,
     MetricResolution, MetricsTimeSeries, SinkCounterSample, WorkflowCounterSample,
@@ -187,7 +187,14 @@ impl HistorySampler {
     fn sample_workflow(&self, workflow: &Workflow) -> WorkflowCounterSample {
         let (status, metrics) = (workflow.status(), self.context.engine.metrics());
         let totals = workflow.totals(metrics);
-        let sinks = status.sinks.iter().zip(&totals.sinks);
+        let sinks = status.sinks.iter().zip(&totals.sinks).zip(workflow.flows());
+        let now_ms = self.context.store().now_ms();
+        // All sinks lack what is still at the source.
+        let source_lag_ms = workflow
+            .lag(Duration::MAX)
+            .filter(|lag| lag.bottleneck.kind == BottleneckKind::Source)
+            .map_or(0, |lag| lag.age_ms);
+
         WorkflowCounterSample {
             id: status.id.to_string(),
             source: status.source.id.to_string(),
@@ -197,12 +204,15 @@ impl HistorySampler {
             errors: totals.errors,
             latency: ((totals.latency_seconds * 1e6) as u64, totals.batches),
             sinks: sinks
-                .map(|(sink, (delivered, errors))| SinkCounterSample {
+                .map(|((sink, (delivered, errors)), flow)| SinkCounterSample {
                     id: sink.id.to_string(),
                     delivered: *delivered,
                     errors: *errors,
                     waiting: sink.backlog,
-                    oldest_ms: sink.oldest_ms.map(i64::cast_unsigned),
+                    oldest_ms: match flow.lag_ms.max(source_lag_ms) {
+                        0 => sink.oldest_ms.map(i64::cast_unsigned),
+                        lag_ms => Some(now_ms.saturating_sub(lag_ms)),
+                    },
                     ..SinkCounterSample::default()
                 })
                 .collect(),

@@ -9,9 +9,9 @@ use std::{
 use hermod_api::platform::{
     PAUSED_SINKS_KEY_PREFIX, PlatformError, PlatformErrorKind, SinkControlCommand,
 };
-use hermod_storage::{ObjectKind, ReadConsistency, StoreObject};
+use hermod_storage::{ObjectKind, ReadConsistency, StoreEvent, StoreObject};
 use serde_json::{Map, Value};
-use tokio::time::sleep;
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::context::PlatformContext;
@@ -53,11 +53,18 @@ pub(crate) async fn init(context: &PlatformContext) {
 /// Keeps the engine in sync with the store until `stop` is cancelled.
 pub(crate) async fn follow(context: Arc<PlatformContext>, stop: CancellationToken) {
     let mut applied = BTreeMap::<String, BTreeSet<String>>::new();
-    while stop
-        .run_until_cancelled(sleep(POLL_INTERVAL))
-        .await
-        .is_some()
-    {
+    let mut watch = context.store().watch();
+    loop {
+        // A user expects a pause to hold for the very next message.
+        let changed = async { while !watch.changed().await.iter().any(may_change_pauses) {} };
+        if stop
+            .run_until_cancelled(timeout(POLL_INTERVAL, changed))
+            .await
+            .is_none()
+        {
+            return;
+        }
+
         let Some(current) = load_paused(&context).await else {
             continue;
         };
@@ -73,8 +80,12 @@ pub(crate) async fn follow(context: Arc<PlatformContext>, stop: CancellationToke
     }
 }
 
+fn may_change_pauses(event: &StoreEvent) -> bool {
+    matches!(event, StoreEvent::Object { key, .. } if key.id.starts_with(PAUSED_SINKS_KEY_PREFIX))
+}
+
 /// Applies a command to a sink of a locally running workflow.
-pub(crate) fn apply_command(
+pub(crate) async fn apply_command(
     context: &PlatformContext,
     workflow: &str,
     sink: &str,
@@ -87,7 +98,10 @@ pub(crate) fn apply_command(
     })?;
     let exists = match command {
         SinkControlCommand::Try => running.retry_sink(sink),
-        SinkControlCommand::Skip(until) => running.skip_sink(sink, *until),
+        SinkControlCommand::Skip(until) => running
+            .skip_sink_durably(sink, *until)
+            .await
+            .map_err(|error| PlatformError::new(PlatformErrorKind::Unknown, error.to_string()))?,
         SinkControlCommand::DeadLetter(seq) if running.dead_letter_blocking(sink, *seq) => true,
         SinkControlCommand::DeadLetter(seq) => {
             let message = match seq {

@@ -159,7 +159,7 @@ impl MetadataRegistry {
         write: WorkflowWrite,
         connectors: Vec<ConnectorWrite>,
     ) -> Result<SavedWorkflow, RegistryError> {
-        self.save(id, write, connectors, None).await
+        self.save(id, write, connectors, SaveKind::Edit).await
     }
 
     /// Atomically saves a workflow that is declared in a file, together with sources and sinks.
@@ -173,15 +173,16 @@ impl MetadataRegistry {
         connectors: Vec<ConnectorWrite>,
         extra_changes: StoreTransaction,
     ) -> Result<SavedWorkflow, RegistryError> {
-        self.save(id, write, connectors, Some(extra_changes)).await
+        self.save(id, write, connectors, SaveKind::Declared(extra_changes))
+            .await
     }
 
-    async fn save(
+    pub(super) async fn save(
         &self,
         id: &str,
         write: WorkflowWrite,
         connectors: Vec<ConnectorWrite>,
-        provisioning: Option<StoreTransaction>,
+        kind: SaveKind,
     ) -> Result<SavedWorkflow, RegistryError> {
         let key = ObjectKey::new(ObjectKind::Workflow, id);
         let current = self.latest(ObjectKind::Workflow, id).await?;
@@ -196,7 +197,7 @@ impl MetadataRegistry {
         };
         let previous = current.map(|entity| entity.document).unwrap_or_default();
         let version = version_number(&previous) + 1;
-        let is_edit = current_version.is_some() && provisioning.is_none();
+        let is_edit = current_version.is_some() && !matches!(kind, SaveKind::Declared(_));
         let flag_source = if is_edit { &previous } else { &write.document };
         let active = flag_source.get("active") == Some(&Value::Bool(true));
         let mut document = write.document;
@@ -226,7 +227,11 @@ impl MetadataRegistry {
             transaction = transaction.delete(draft_key(&audit.user, id), ObjectPrecondition::Any);
         }
         let transaction = self.with_connectors(transaction, &connectors).await?;
-        let transaction = transaction.and(provisioning.unwrap_or_default());
+        let transaction = transaction.and(match kind {
+            SaveKind::Edit => StoreTransaction::new(),
+            SaveKind::ForBacklog => super::backlog_update::request(id, version, record.time_ms),
+            SaveKind::Declared(extra_changes) => extra_changes,
+        });
         let transaction = with_references(transaction, &document, &previous, &connectors)?;
         let revision = self
             .commit_version(transaction, id, &record, &connectors)
@@ -465,6 +470,14 @@ pub const DRAINING: &str = "draining";
 /// Fields that the registry manages in a workflow document: last-change metadata and the drain
 /// flag.
 pub const MANAGED_FIELDS: [&str; 3] = ["version", "changed_by", DRAINING];
+
+pub(super) enum SaveKind {
+    Edit,
+    /// An edit whose steps also apply to the backlog.
+    ForBacklog,
+    /// A workflow from a file, with further changes for the same transaction.
+    Declared(StoreTransaction),
+}
 
 /// Narrows `expected` to exactly the current version. Returns `None` if it does not hold.
 fn exact_precondition(

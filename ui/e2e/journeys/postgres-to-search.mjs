@@ -16,7 +16,7 @@ export async function buildPostgresToSearch(page, from, to) {
   await openPage(page, "/workflows");
   const user = countingUser(page);
   await user.click(button(page, "Create workflow"));
-  await user.click(page.getByRole("menuitem", { name: "Database → search index" }));
+  await user.click(page.getByRole("menuitem", { name: "PostgreSQL or MySQL → Elasticsearch" }));
   await page.waitForFunction(() => document.activeElement?.id === "/sources/config/host");
   await user.type(from);
   await user.click(button(page, "List tables"));

@@ -91,9 +91,17 @@ export async function publishDraft(
   base: number | undefined,
   document: JsonObject,
   message: string,
+  appliesToBacklog = false,
 ) {
   const request = api.POST("/api/workflows/{id}/draft/publish", {
-    params: { ...csrfHeader, ...pathParams(id), query: message === "" ? {} : { message } },
+    params: {
+      ...csrfHeader,
+      ...pathParams(id),
+      query: {
+        ...(message === "" ? {} : { message }),
+        ...(appliesToBacklog ? { apply_to_backlog: true } : {}),
+      },
+    },
     ...rawBody(draftBody(base, document)),
     parseAs: "text",
   });

@@ -819,6 +819,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/workflows/parse": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Converts a workflow file from YAML to JSON */
+        post: operations["parseDocument"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/workflows/trace": {
         parameters: {
             query?: never;
@@ -918,6 +935,40 @@ export interface paths {
         put?: never;
         /** Rolls back by saving an earlier version as a new one, with its sources and sinks */
         post: operations["rollBack"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/workflows/{id}/apply-to-backlog": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Applies the current steps to the undelivered messages, as a new version */
+        post: operations["applyToBacklog"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/workflows/{id}/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns what an action would do, or why it is not possible */
+        get: operations["previewAction"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -1626,6 +1677,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/workflows/{id}/draft/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Returns what publishing a draft would do to the backlog */
+        post: operations["previewDraft"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/workflows/{id}/draft/publish": {
         parameters: {
             query?: never;
@@ -2115,7 +2183,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists this node's recent log lines */
+        /** Lists this node's recent log lines, or a workflow's on all nodes */
         get: operations["listLogs"];
         put?: never;
         post?: never;
@@ -2766,6 +2834,17 @@ export interface components {
              *     do not include. Absent if there are none.
              */
             orphaned?: number | null;
+            /** @description The workflow's lag. Absent while it keeps up or is not running. */
+            lag?: components["schemas"]["WorkflowLag"] | null;
+            /**
+             * Format: uint64
+             * @description Number of undelivered messages that keep the steps of an earlier version. Absent if there are none.
+             */
+            old_steps?: number | null;
+            /** @description Whether the current steps cannot be applied to some of them. */
+            old_steps_locked?: boolean;
+            /** @description The objects of the source's schema that a copy to a SQL database leaves out, as of the start of this run. */
+            not_copied?: string[];
         };
         /**
          * @description Why an operation failed. Unlike the error's text, it cannot quote a message, so every user may
@@ -2787,6 +2866,32 @@ export interface components {
             /** @description Names of the first few diverged tables. */
             diverged_names?: string[];
         };
+        /** @description The age of a workflow's oldest undelivered message, wherever it waits. */
+        WorkflowLag: {
+            /**
+             * Format: uint64
+             * @description The age, in milliseconds.
+             */
+            age_ms: number;
+            /** @description Whether the age exceeds the limit of the `lag` alert rule. */
+            behind: boolean;
+            /** @description What takes the time. */
+            bottleneck: components["schemas"]["Bottleneck"];
+            /**
+             * Format: uint64
+             * @description The estimated time until the backlog is gone, in milliseconds. Absent unless it is shrinking.
+             */
+            catch_up_ms?: number | null;
+        };
+        /** @description The part of a workflow that limits its throughput. */
+        Bottleneck: {
+            /** @description Which kind of part it is. */
+            kind: components["schemas"]["BottleneckKind"];
+            /** @description The ID of the source, step or sink. A step may belong to an earlier version. */
+            id: string;
+        };
+        /** @description A kind of part of a workflow. */
+        BottleneckKind: "source" | "step" | "sink";
         /** @description A sink's status, as reported by its owner. */
         SinkState: {
             /** @description Sink ID. */
@@ -2873,6 +2978,16 @@ export interface components {
             blocking_seq?: number | null;
             /** @description The key or the ordering rule that holds the sink back, and what to do about it. */
             bottleneck?: string | null;
+            /**
+             * Format: uint64
+             * @description The age of the oldest message that the sink has yet to receive, in milliseconds. Absent while it keeps up.
+             */
+            lag_ms?: number | null;
+            /**
+             * Format: uint64
+             * @description The estimated time until its backlog is gone, in milliseconds. Absent unless that is shrinking.
+             */
+            catch_up_ms?: number | null;
             /**
              * @description Whether a user has paused the sink. A paused sink receives nothing, and its backlog is
              *     retained.
@@ -2977,6 +3092,8 @@ export interface components {
         };
         /** @description A workflow. */
         WorkflowView: {
+            /** @description After a save, what becomes of the undelivered messages that have other steps. */
+            backlog: components["schemas"]["BacklogEffect"] | null;
             /** @description Workflow ID. */
             id: string;
             /** @description Whether the workflow should be running. */
@@ -3012,6 +3129,20 @@ export interface components {
             changed_at: string;
             /** @description The user who last modified the workflow. */
             changed_by?: string | null;
+        };
+        /** @description What a new version does to the undelivered messages that have other steps. */
+        BacklogEffect: {
+            /**
+             * Format: uint64
+             * @description How many there are for the slowest sink.
+             */
+            messages: number;
+            /** @description Whether they get the new steps. */
+            applied: boolean;
+            /** @description Whether `apply_to_backlog` can give them the new steps. */
+            can_apply: boolean;
+            /** @description The same in words. */
+            message: string;
         };
         /** @description A workflow's status, with the buffer that holds its data. */
         WorkflowStatusView: {
@@ -3075,6 +3206,10 @@ export interface components {
             at_ms: number;
             /** @description The buffer that holds the workflow's data. Absent on a node that runs an older version. */
             buffer?: components["schemas"]["WorkflowBufferView"] | null;
+            /** @description The value of the list's `health` filter that selects the workflow. */
+            health?: string | null;
+            /** @description Whether the workflow's lag, in `source.lag`, exceeds its limit. */
+            behind?: boolean | null;
         };
         /**
          * @description The buffer that holds a workflow's data. It differs from the document's `buffer` if that is
@@ -3090,6 +3225,10 @@ export interface components {
             group?: number | null;
             /** @description Whether the workflow runs in a cluster, yet keeps its acknowledged messages on only one disk. */
             unreplicated?: boolean;
+        };
+        /** @description An arbitrary JSON object. */
+        AnyObject: {
+            [key: string]: unknown;
         };
         /** @description The path of a message through a workflow graph. */
         Trace: {
@@ -3229,6 +3368,8 @@ export interface components {
              *     restore.
              */
             changes: components["schemas"]["RollbackChange"][];
+            /** @description What becomes of the undelivered messages that have other steps. Absent if there are none. */
+            backlog?: components["schemas"]["BacklogEffect"] | null;
             /** @description What cannot be restored, whatever the options. */
             not_restored: components["schemas"]["NotRestored"][];
         };
@@ -3282,6 +3423,8 @@ export interface components {
         NotRestoredReason: "not_recorded" | "shared" | "kept" | "not_permitted" | "secret_changed";
         /** @description The workflow after a rollback. */
         RolledBackWorkflow: {
+            /** @description After a save, what becomes of the undelivered messages that have other steps. */
+            backlog: components["schemas"]["BacklogEffect"] | null;
             /** @description Workflow ID. */
             id: string;
             /** @description Whether the workflow should be running. */
@@ -3327,10 +3470,28 @@ export interface components {
              * @description The version that was restored.
              */
             to: number;
+            /** @description What becomes of the undelivered messages that have other steps. Absent if there are none. */
+            backlog?: components["schemas"]["BacklogEffect"] | null;
             /** @description The sources, sinks and connections that were restored, by a name such as `sink/orders`. */
             restored: string[];
             /** @description Everything that differs, or may differ, from that version. */
             not_restored: components["schemas"]["NotRestored"][];
+        };
+        /** @description What an action would do. */
+        ActionPreview: {
+            /** @description Its effects, if it is possible. */
+            effects: components["schemas"]["ActionEffect"][];
+            /** @description Why it is not possible now. */
+            refusal?: string | null;
+        };
+        /** @description One effect of an action. */
+        ActionEffect: {
+            /** @description The sink that it concerns. Absent if it concerns the whole workflow. */
+            sink?: string | null;
+            /** @description One or more sentences. */
+            message: string;
+            /** @description Whether data is removed, or never delivered. */
+            destructive: boolean;
         };
         /** @description An exported bundle, without secrets. */
         BundleView: {
@@ -4441,6 +4602,11 @@ export interface components {
              */
             changed_ms: number;
         };
+        /** @description What publishing a draft would do. */
+        PublishPreview: {
+            /** @description Absent if no undelivered message has other steps. */
+            backlog?: components["schemas"]["BacklogEffect"] | null;
+        };
         /** @description A complete list that is short enough not to need pagination. */
         Whole7: {
             /** @description The objects. */
@@ -5106,10 +5272,6 @@ export interface components {
             /** @description Whether the node runs workflows. */
             runs_workflows: boolean;
         };
-        /** @description An arbitrary JSON object. */
-        AnyObject: {
-            [key: string]: unknown;
-        };
         /** @description A request to create the first administrator, using the setup token that the node printed. */
         Setup: {
             /** @description The token from the setup link. */
@@ -5343,6 +5505,11 @@ export interface components {
             /** @description The sink that receives dead letters. */
             dead_letter_sink_id?: string | null;
         };
+        /** @description The text of a workflow file. */
+        DocumentText: {
+            /** @description YAML or JSON. */
+            text: string;
+        };
         /** @description A request to trace a message through a workflow. */
         TraceRequest: {
             /** @description The workflow, which does not have to be saved. Only its `nodes`, `edges` and `edition` are used. */
@@ -5406,6 +5573,11 @@ export interface components {
              * @default false
              */
             shared?: boolean;
+            /**
+             * @description Whether the version's steps also apply to the undelivered messages.
+             * @default false
+             */
+            apply_to_backlog?: boolean;
             /**
              * @description The sources, sinks and connections to leave as they are, by a name such as `sink/orders`.
              * @default []
@@ -12987,6 +13159,132 @@ export interface operations {
             };
         };
     };
+    parseDocument: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DocumentText"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AnyObject"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
     traceMessage: {
         parameters: {
             query?: never;
@@ -13118,6 +13416,8 @@ export interface operations {
             query?: {
                 /** @description Whether to replace existing objects */
                 replace?: boolean;
+                /** @description Whether the new steps also apply to the undelivered messages */
+                apply_to_backlog?: boolean;
             };
             header?: {
                 /** @description Required with a session: the `csrf_token` from `GET /api/me` */
@@ -13353,6 +13653,8 @@ export interface operations {
             query?: {
                 /** @description A description of the change, shown in the version history */
                 message?: string;
+                /** @description Whether the new steps also apply to the undelivered messages */
+                apply_to_backlog?: boolean;
             };
             header: {
                 /** @description The `ETag` of the version that the change is based on */
@@ -13875,6 +14177,15 @@ export interface operations {
                 };
             };
             /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
             500: {
                 headers: {
                     [name: string]: unknown;
@@ -14062,6 +14373,203 @@ export interface operations {
             };
             /** @description A problem document */
             507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    applyToBacklog: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    ETag?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["WorkflowView"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    previewAction: {
+        parameters: {
+            query: {
+                /** @description The action */
+                action: "snapshot" | "resend" | "skip" | "repair" | "delete" | "apply_to_backlog";
+                /** @description Only the effects on this sink and on the workflow */
+                sink?: string;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ActionPreview"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -19462,11 +19970,159 @@ export interface operations {
             };
         };
     };
+    previewDraft: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
+                "X-CSRF-Token"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DraftBody"];
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PublishPreview"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
     publishDraft: {
         parameters: {
             query?: {
                 /** @description A description of the change, shown in the version history */
                 message?: string;
+                /** @description Whether the new steps also apply to the undelivered messages */
+                apply_to_backlog?: boolean;
             };
             header?: {
                 /** @description Required with a session: the `csrf_token` from `GET /api/me` */
@@ -23009,6 +23665,8 @@ export interface operations {
                 level?: string;
                 /** @description Only results for this workflow */
                 workflow?: string;
+                /** @description Whether to include the log lines of the other nodes, as `workflow` does */
+                all_nodes?: boolean;
                 /** @description Lowest sequence number to return */
                 from?: number;
                 /** @description Maximum number of lines; the most recent are returned. Defaults to 200 */
@@ -23096,6 +23754,8 @@ export interface operations {
                 level?: string;
                 /** @description Only results for this workflow */
                 workflow?: string;
+                /** @description Whether to include the log lines of the other nodes, as `workflow` does */
+                all_nodes?: boolean;
                 /** @description Whether to include log lines */
                 logs?: boolean;
             };

@@ -29,6 +29,7 @@ export interface RollbackChange extends Omit<Schemas["RollbackChange"], "before"
 export interface RollbackPreview {
   readonly changes: readonly RollbackChange[];
   readonly notRestored: readonly NotRestored[];
+  readonly backlog: Schemas["RollbackPreview"]["backlog"];
 }
 
 /** What a rollback would do to the workflow with this ETag. */
@@ -47,7 +48,7 @@ export const rollbackPreviewQuery = (id: string, version: number, etag: string) 
         const documents = Array.isArray(exact) ? exact[index] : undefined;
         return { ...change, before: member(documents, "before"), after: member(documents, "after") };
       });
-      return { changes, notRestored: preview.not_restored };
+      return { changes, notRestored: preview.not_restored, backlog: preview.backlog };
     },
   });
 

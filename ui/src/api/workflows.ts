@@ -165,6 +165,15 @@ export const deleteWorkflow = (id: string, etag: string, discard: boolean) =>
   data(api.DELETE("/api/workflows/{id}", { params: { path: { id }, query: { discard }, ...ifMatch(etag) } }));
 
 /** Returns a bundle's validation errors and warnings. */
+/** Whether a workflow file is meant as JSON. */
+export const looksLikeJson = (text: string) => text.trimStart().startsWith("{");
+
+/** Returns a workflow file as JSON. The node parses YAML, so that it means the same as in the CLI. */
+export const toJsonText = async (text: string): Promise<string> =>
+  looksLikeJson(text)
+    ? text
+    : data<string>(api.POST("/api/workflows/parse", { params: csrfHeader, body: { text }, parseAs: "text" }));
+
 export const validateBundle = (text: string) =>
   data(api.POST("/api/workflows/validate", { params: csrfHeader, ...rawBody(text) }));
 

@@ -16,7 +16,7 @@ type EndpointStatus = NonNullable<Status["source"]> | Status["sinks"][number];
 
 /** The status of one source or sink of a workflow. */
 export function usageOf(
-  { workflow, state, at_ms: atMs }: Status,
+  { workflow, state, source, at_ms: atMs }: Status,
   connection: EndpointStatus,
   nowMs: number,
 ): ConnectionUsage {
@@ -24,6 +24,10 @@ export function usageOf(
   if (state === "stopped" || state === "completed") return { workflow, health: state, ...waiting };
   if (state === "unknown" || nowMs - atMs > STALE_MS) return { workflow, health: "unknown", ...waiting };
   if ("paused" in connection && connection.paused) return { workflow, health: "waiting", ...waiting };
+  const bottleneck = source?.lag?.behind ? source.lag.bottleneck : undefined;
+  const isBottleneck =
+    bottleneck?.id === connection.id && bottleneck.kind === ("backlog" in connection ? "sink" : "source");
+  if (connection.blocked == null && isBottleneck) return { workflow, health: "behind", ...waiting };
   // A failed workflow is not running, but this source or sink is the cause only if it reports an error.
   if (connection.blocked == null)
     return { workflow, health: state === "failed" ? "stopped" : "running", ...waiting };

@@ -11,6 +11,7 @@ export type Health =
   | "running"
   | "idle"
   | "degraded"
+  | "behind"
   | "waiting"
   | "retrying"
   | "diverged"
@@ -41,6 +42,7 @@ export const HEALTH_STYLES: Readonly<Record<Health, HealthStyle>> = {
   unknown: { shape: "?", color: "gray", filled: false, urgency: 7 },
   retrying: { shape: "↻", color: "yellow", filled: true, urgency: 6 },
   waiting: { shape: "▮▮", color: "yellow", filled: false, urgency: 5 },
+  behind: { shape: "◷", color: "yellow", filled: true, urgency: 5 },
   degraded: { shape: "▲", color: "yellow", filled: false, urgency: 4 },
   blocked: { shape: "⊘", color: "gray", filled: true, urgency: 4 },
   starting: { shape: "◌", color: "blue", filled: false, urgency: 3 },
@@ -89,6 +91,14 @@ export function failureHealth(sinceMs: number | undefined, nowMs: number): Healt
 /** The number of tables whose copies may differ from the source. */
 export const divergedTables = (status: Status | null | undefined) => status?.source?.tables?.diverged ?? 0;
 
+/** Whether the oldest undelivered message is older than the lag limit. */
+export const isBehind = (status: Status | null | undefined) => status?.source?.lag?.behind === true;
+
+/** The age of the oldest message that a sink has yet to receive. */
+export function sinkLagMs(sink: Status["sinks"][number], nowMs: number): number | undefined {
+  return sink.lag_ms ?? (sink.oldest_ms == null ? undefined : nowMs - sink.oldest_ms);
+}
+
 /** The number of open dead letters. */
 export const openDeadLetters = (status: Status | null | undefined) => status?.dead_letters ?? 0;
 
@@ -100,13 +110,14 @@ export function healthOf(input: HealthInput): Health {
   const health = deliveryHealth(input);
   if (health !== "running" && health !== "idle" && health !== "completed") return health;
   if (divergedTables(input.status) > 0) return "diverged";
+  if (isBehind(input.status)) return "behind";
   return openDeadLetters(input.status) > 0 ? "degraded" : health;
 }
 
 /** Whether a user should look at a workflow. Dead letters and diverged tables count even while it is stopped. */
 export function needsAttention(health: Health, status: Status | null | undefined): boolean {
   const isUrgent = HEALTH_STYLES[health].urgency >= HEALTH_STYLES.degraded.urgency;
-  return isUrgent || openDeadLetters(status) > 0 || divergedTables(status) > 0;
+  return isUrgent || isBehind(status) || openDeadLetters(status) > 0 || divergedTables(status) > 0;
 }
 
 /** Whether messages flow, regardless of what became of earlier ones. */

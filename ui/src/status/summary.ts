@@ -58,6 +58,21 @@ function describeFailure(status: Status, { nowMs, nameOf }: HealthInput): string
   return text.failure(first.at, displayName, others.length, duration, reason);
 }
 
+/** A lag below its limit is worth mentioning from this age on. */
+const NOTABLE_LAG_MS = 10_000;
+
+/** Describes the lag, what takes the time, and whether the workflow is catching up. */
+function describeLag({ status, nameOf }: HealthInput): string | undefined {
+  const lag = status?.source?.lag;
+  if (!lag || (!lag.behind && lag.age_ms < NOTABLE_LAG_MS)) return undefined;
+
+  const { kind, id } = lag.bottleneck;
+  const name = kind === "step" ? id : (nameOf?.(kind, id) ?? id);
+  const cause = text.lag(formatDuration(lag.age_ms), kind, text.quoted(name));
+  if (kind === "source") return cause;
+  return `${cause}; ${lag.catch_up_ms == null ? text.notCatchingUp : text.catchingUp(formatDuration(lag.catch_up_ms))}`;
+}
+
 /** Describes the paused sinks. */
 function describePaused({ status, nameOf }: HealthInput): string {
   const paused = status?.sinks.filter((sink) => sink.paused) ?? [];
@@ -81,6 +96,7 @@ function detail(kind: Health, input: HealthInput): string {
       return sentence((status && describeFailure(status, input)) ?? text.reconnecting);
     case "diverged":
       return sentence();
+    case "behind":
     case "degraded":
       return detail(deliveryHealth(input), input);
     case "idle": {
@@ -93,6 +109,8 @@ function detail(kind: Health, input: HealthInput): string {
     case "running": {
       const waiting = status ? waitingMessages(status) : undefined;
       if (waiting === undefined) return "";
+      const lag = describeLag(input);
+      if (lag !== undefined) return withDeadLetters(sentence(lag), status);
       return withDeadLetters(waiting > 0 ? text.inFlight(waiting) : text.backlog(0), status);
     }
     case "unknown":

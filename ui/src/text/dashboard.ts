@@ -15,6 +15,7 @@ export const dashboardText = {
       running: "is running",
       idle: "is idle",
       degraded: "is degraded",
+      behind: "is behind",
       waiting: "is waiting",
       retrying: "is retrying",
       diverged: "needs repair",
@@ -52,7 +53,7 @@ export const dashboardText = {
       ? `${all === 1 ? "1 workflow is" : `All ${plural(all, "workflow")} are`} healthy.`
       : `${problems} of ${plural(all, "workflow")} ${problems === 1 ? "needs" : "need"} attention.`,
   more: (hidden: string) => `View ${hidden} more in Workflows`,
-  lagging: (sinks: string) => `${sinks}: catching up from the log`,
+
   deadLetters: (amount: string) => `${amount} open`,
   empty: {
     noun: "workflow",

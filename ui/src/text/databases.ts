@@ -99,8 +99,7 @@ export const databaseText = {
   snapshot: {
     resnapshot: "Re-snapshot tables",
     confirmTitle: (id: string) => `Re-snapshot the tables in ${id}?`,
-    effect:
-      "Every row is read again while changes keep streaming. Existing rows are overwritten, so targets with keys get no duplicates. The load on the database is the same as for the initial snapshot.",
+
     tablesLabel: "Tables to snapshot",
     allTables: "All tables",
     submit: "Re-snapshot",

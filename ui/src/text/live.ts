@@ -21,6 +21,14 @@ export const liveText = {
     deadLettersSince: "first seen",
     noReason: "no reason given",
   },
+  oldSteps: {
+    count: (messages: number) =>
+      `${plural(messages, "message")} will still pass the steps of an earlier version.`,
+    apply: "Apply the current steps",
+    title: "Apply the current steps to the backlog?",
+    done: "Applying the current steps to the backlog",
+  },
+  notCopied: "Not copied: parts of the schema",
   graph: {
     notes: "Notes",
     title: "Graph",
@@ -33,6 +41,7 @@ export const liveText = {
     stopped: (saved: number) => `The workflow is not running. Showing the saved version, v${saved}.`,
     errors: (errors: string) => `${errors} failed`,
     waiting: (waiting: string) => `${waiting} pending`,
+    bottleneck: "Bottleneck",
     rate: "Messages",
     metrics: "Metrics",
     state: "State",

@@ -24,7 +24,7 @@ export const messagesText = {
         ? `${plural(messages, "message")} will be processed by the current workflow version.`
         : `Of ${plural(messages, "message")}, those containing “${contains}” will be processed by the current workflow version.`,
     sinks: "Target sinks",
-    duplicatesHint: "Sinks that already received these messages get them again as new messages.",
+
     send: "Resend",
     retryHint: "It is safe to try again: this request starts at most one job.",
     backgroundHint:

@@ -13,8 +13,7 @@ export const sinkControlsText = {
     try: (sink: string) => `Retrying ${sink}.`,
   },
   skipTitle: (sink: string, messages: number) => `Skip ${plural(messages, "message")} for ${sink}?`,
-  skipText: (sink: string) =>
-    `${sink} will never receive its current backlog. Skipped messages do not become dead letters, and can be resent only if the workflow retains them. Other sinks are not affected.`,
+
   skipDone: (sink: string) => `${sink} skipped to the latest message.`,
   submit: "Skip messages",
   deadLetter: "Dead-letter the blocking message…",

@@ -8,6 +8,7 @@ export const summaryText = {
     running: "Running",
     idle: "Idle",
     degraded: "Degraded",
+    behind: "Behind",
     waiting: "Waiting",
     retrying: "Retrying",
     diverged: "Diverged",
@@ -25,6 +26,9 @@ export const summaryText = {
     const tables = `${names.map((name) => `\`${name}\``).join(", ")}${more}`;
     return count === 1 ? `table ${tables} has diverged` : `tables ${tables} have diverged`;
   },
+  lag: (age: string, kind: string, name: string) => `lag of ${age}; ${kind} ${name} is the bottleneck`,
+  catchingUp: (left: string) => `catching up, about ${left} left`,
+  notCatchingUp: "not catching up",
   inFlight: (count: number) => `${messages(count)} in flight`,
   /** The failing source or sink, how many others are failing, for how long, and the error. */
   failure: (kind: string, name: string, others: number, duration: string | undefined, reason: string) =>

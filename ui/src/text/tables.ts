@@ -62,15 +62,13 @@ export const tablesText = {
     repair: {
       label: "Repair",
       title: (table: string | undefined) => `Repair ${subject(table)}?`,
-      effect:
-        "The copies are verified, and the rows that differ are read again from the source. Rows that exist only in a copy are deleted from it.",
+
       done: "Repair started",
     },
     snapshot: {
       label: "Re-snapshot",
       title: (table: string | undefined) => `Re-snapshot ${subject(table)}?`,
-      effect:
-        "The copies are emptied, and every row is read again while changes keep streaming. Until then, readers of a copy see an incomplete table.",
+
       done: "Re-snapshot started",
     },
     markRepaired: {

@@ -47,7 +47,7 @@ export const versionText = {
       ? `Enter it again: ${reason}.`
       : `${capitalized(reason)}. Leave this empty to keep the current one.`,
   cannotRestore: "Will not be restored",
-  running: "The workflow is enabled, so the new version goes live next. The backlog is kept.",
+  running: "The workflow is enabled, so the new version goes live next.",
   stale:
     "Nothing was rolled back because someone saved, started or stopped the workflow in the meantime. Close this dialog, review the current state and try again.",
   done: (version: number) => `Rolled back to v${version}`,

@@ -8,6 +8,15 @@ export const workflowText = {
   create: "Create workflow",
   import: "Import",
   gallery: "Templates",
+  gallerySearch: "Search templates",
+  galleryEmpty: "No template matches. Start from scratch to use any connector.",
+  galleryGroups: {
+    start: "Try it out",
+    databases: "From databases",
+    webhooks: "From webhooks",
+    brokers: "From brokers",
+    others: "From files and APIs",
+  },
   galleryOpen: "Browse all templates",
   scratch: "From scratch",
   scratchHint: "Select a source, then add steps and sinks.",
@@ -43,31 +52,31 @@ export const workflowText = {
     open: "Open workflow",
     wizards: {
       databaseDatabase: {
-        title: "Database → database",
+        title: "PostgreSQL or MySQL → SQL database",
         hint: "Replicate tables to another database: an initial snapshot, then change data capture (CDC).",
       },
       databaseClickhouse: {
-        title: "Database → ClickHouse",
+        title: "PostgreSQL or MySQL → ClickHouse",
         hint: "Keep PostgreSQL or MySQL tables current in ClickHouse, including updates and deletes.",
       },
       databaseFile: {
-        title: "Database → file",
+        title: "PostgreSQL or MySQL → file",
         hint: "Write a snapshot of your tables, then every change, as JSON lines.",
       },
       databaseSearch: {
-        title: "Database → search index",
+        title: "PostgreSQL or MySQL → Elasticsearch",
         hint: "Sync tables to Elasticsearch or OpenSearch, with one index per table.",
       },
       databaseWebhook: {
-        title: "Database → HTTP API",
+        title: "PostgreSQL or MySQL → HTTP API",
         hint: "Send each existing row, then every change, as a POST request.",
       },
       databaseCache: {
-        title: "Database → Redis cache",
+        title: "PostgreSQL or MySQL → Redis cache",
         hint: "Keep one Redis key per row current, and remove it when the row is deleted.",
       },
       databaseRestIndex: {
-        title: "Database → REST index",
+        title: "PostgreSQL or MySQL → REST index",
         hint: "Keep a service's documents current with a PUT for each row and a DELETE for each delete.",
       },
       orderPaidSlack: {
@@ -83,7 +92,7 @@ export const workflowText = {
         hint: "Post each message's email and total to a service, and add its answer to the message as risk.",
       },
       databaseBroker: {
-        title: "Database → broker",
+        title: "PostgreSQL or MySQL → Kafka or another broker",
         hint: "Stream existing rows, then every change, to Kafka, NATS, Redis, RabbitMQ or MQTT.",
       },
       outboxNats: {
@@ -91,43 +100,43 @@ export const workflowText = {
         hint: "Publish the events that an application writes to an outbox table, one subject per aggregate type.",
       },
       databaseMongodb: {
-        title: "Database → MongoDB",
+        title: "PostgreSQL or MySQL → MongoDB",
         hint: "Sync each table to a collection: an initial snapshot, then every change.",
       },
       webhookDatabase: {
-        title: "Webhook → database",
-        hint: "Write each JSON POST request as a row, keyed by its id. A new table gets typed columns.",
+        title: "Webhook → PostgreSQL, MySQL or SQLite",
+        hint: "Write each JSON POST request as a row, under the key that you name. A new table gets typed columns.",
       },
       webhookClickhouse: {
         title: "Webhook → ClickHouse",
         hint: "Append each JSON POST request to a ClickHouse table, exactly once.",
       },
       webhookBroker: {
-        title: "Webhook → broker",
+        title: "Webhook → Kafka or another broker",
         hint: "Publish each POST request to Kafka, NATS, Redis, RabbitMQ or MQTT.",
       },
       webhookBucket: {
-        title: "Webhook → bucket",
+        title: "Webhook → S3, GCS or Azure",
         hint: "Batch POST requests into objects in S3, Google Cloud Storage or Azure, partitioned by day.",
       },
       brokerDatabase: {
-        title: "Broker → database",
+        title: "Kafka or another broker → SQL database",
         hint: "Insert each message from Kafka, NATS, Redis, RabbitMQ or MQTT as a row.",
       },
       brokerClickhouse: {
-        title: "Broker → ClickHouse",
+        title: "Kafka or another broker → ClickHouse",
         hint: "Append each message from Kafka, NATS, Redis, RabbitMQ or MQTT to a ClickHouse table.",
       },
       brokerFile: {
-        title: "Broker → file",
+        title: "Kafka or another broker → file",
         hint: "Append each message from Kafka, NATS, Redis, RabbitMQ or MQTT as a line.",
       },
       serviceDatabase: {
-        title: "HTTP API → database",
+        title: "HTTP API → PostgreSQL, MySQL or SQLite",
         hint: "Poll an HTTP API and sync its records to a table.",
       },
       csvDatabase: {
-        title: "CSV or Excel file → database",
+        title: "CSV or Excel file → SQL database",
         hint: "Upload a file, check its column types in a preview, and load it into a table.",
       },
     },
@@ -147,8 +156,9 @@ export const workflowText = {
       dbname: "Database",
       tables: "Tables",
       table: "Table",
-      path: "Database file",
-      "webhook.path": "Path",
+      path: "Path",
+      "sqlite.path": "Database file",
+      primary_key: "Key fields",
       local_path: "File or directory",
       addr: "Server address",
       brokers: "Brokers",
@@ -230,8 +240,7 @@ export const workflowText = {
   },
   delete: {
     title: (id: string) => `Delete ${id}?`,
-    text: "This permanently deletes the workflow and its versions. Its sources and sinks are kept.",
-    running: "The workflow is still enabled. Stop it first.",
+
     discard: "Discard undelivered messages",
     undelivered: (messages: number, dead: number) =>
       `The workflow has ${plural(messages, "message")} and ${plural(dead, "dead letter")}. They will be permanently lost.`,
@@ -254,9 +263,9 @@ export const workflowText = {
   export: "Export",
   importing: {
     title: "Import workflow",
-    hint: "A bundle is a JSON document that contains a workflow with its sources and sinks. The imported workflow does not run until you start it.",
+    hint: "Import a workflow file in YAML or JSON, with its sources and sinks. The imported workflow does not run until you start it.",
     file: "Choose file",
-    text: "Bundle (JSON)",
+    text: "Workflow (YAML or JSON)",
     replace: "Overwrite existing resources with the same IDs",
     check: "Validate",
     submit: "Import",
@@ -310,7 +319,7 @@ export const workflowText = {
     delivered: "Delivered",
     deliveredSince: (time: string) => `Delivered since ${time}`,
     state: "State",
-    lagging: "Catching up from the buffer",
+    catchingUp: (left: string) => `Catching up, about ${left} left`,
   },
   graph: {
     nodes: "Steps",

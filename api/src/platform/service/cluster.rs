@@ -33,6 +33,10 @@ pub trait ClusterService: Send + Sync + 'static {
     /// Returns the buffer of this node's recent log lines.
     fn logs(&self) -> LogRing;
 
+    /// Adds the other nodes' latest log lines to that buffer.
+    #[doc(hidden)]
+    async fn collect_logs(&self) {}
+
     /// Describes the metadata store.
     fn database(&self) -> StoreConnectionSettings;
 

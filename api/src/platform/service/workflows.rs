@@ -32,6 +32,25 @@ pub trait WorkflowService: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns the plan of a valid bundle, without opening anything.
+    #[doc(hidden)]
+    fn plan(&self, _bundle: &Value) -> Option<hermod_engine::WorkflowPlan> {
+        None
+    }
+
+    /// Returns whether every node that may run a workflow can apply new steps to its backlog.
+    #[doc(hidden)]
+    fn supports_backlog_updates(&self) -> bool {
+        false
+    }
+
+    /// Parses the text of a workflow file.
+    #[doc(hidden)]
+    fn parse_document(&self, text: &str) -> Result<Value, PlatformError> {
+        serde_json::from_str(text)
+            .map_err(|error| PlatformError::new(PlatformErrorKind::Invalid, error.to_string()))
+    }
+
     /// Checks that a bundle uses no push path or stream name that belongs to another workflow. The
     /// bundle may omit its workflow.
     ///

@@ -83,6 +83,8 @@ pub(crate) struct DependentWorkflows {
     reason = "used only for its schema; stored documents keep unknown fields"
 )]
 pub(crate) struct WorkflowView {
+    /// After a save, what becomes of the undelivered messages that have other steps.
+    backlog: Option<super::BacklogEffect>,
     /// Workflow ID.
     id: String,
     /// Whether the workflow should be running.
@@ -127,6 +129,12 @@ pub(crate) struct WorkflowStatusView {
     /// The buffer that holds the workflow's data. Absent on a node that runs an older version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) buffer: Option<WorkflowBufferView>,
+    /// The value of the list's `health` filter that selects the workflow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) health: Option<&'static str>,
+    /// Whether the workflow's lag, in `source.lag`, exceeds its limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) behind: Option<bool>,
 }
 
 /// The buffer that holds a workflow's data. It differs from the document's `buffer` if that is

@@ -55,6 +55,8 @@ pub(crate) struct SecretMarkView {
 pub(crate) struct RollbackRequest {
     /// Whether to also restore the sources, sinks and connections that other workflows use.
     pub(crate) shared: bool,
+    /// Whether the version's steps also apply to the undelivered messages.
+    pub(crate) apply_to_backlog: bool,
     /// The sources, sinks and connections to leave as they are, by a name such as `sink/orders`.
     pub(crate) keep: Vec<String>,
     /// The secrets to enter again, by a name such as `sink/orders/password`.
@@ -76,6 +78,9 @@ pub(crate) struct RolledBackWorkflow {
 pub(crate) struct RollbackReport {
     /// The version that was restored.
     pub(crate) to: u64,
+    /// What becomes of the undelivered messages that have other steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) backlog: Option<BacklogEffect>,
     /// The sources, sinks and connections that were restored, by a name such as `sink/orders`.
     pub(crate) restored: Vec<String>,
     /// Everything that differs, or may differ, from that version.
@@ -116,6 +121,9 @@ pub(crate) struct RollbackPreview {
     /// The sources, sinks and connections that differ from the version, and that the caller may
     /// restore.
     pub(crate) changes: Vec<RollbackChange>,
+    /// What becomes of the undelivered messages that have other steps. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) backlog: Option<BacklogEffect>,
     /// What cannot be restored, whatever the options.
     pub(crate) not_restored: Vec<NotRestored>,
 }
@@ -153,4 +161,25 @@ pub(crate) struct RollbackSecret {
     pub(crate) required: bool,
     /// Why it is asked for.
     pub(crate) reason: String,
+}
+
+/// What a new version does to the undelivered messages that have other steps.
+#[derive(Clone, Serialize, JsonSchema)]
+pub(crate) struct BacklogEffect {
+    /// How many there are for the slowest sink.
+    pub(crate) messages: u64,
+    /// Whether they get the new steps.
+    pub(crate) applied: bool,
+    /// Whether `apply_to_backlog` can give them the new steps.
+    pub(crate) can_apply: bool,
+    /// The same in words.
+    pub(crate) message: String,
+}
+
+/// What publishing a draft would do.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct PublishPreview {
+    /// Absent if no undelivered message has other steps.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) backlog: Option<BacklogEffect>,
 }

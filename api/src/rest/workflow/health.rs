@@ -107,7 +107,9 @@ impl WorkflowHealth {
     /// even while it is stopped.
     pub(super) fn needs_attention(self, status: Option<&ExtendedWorkflowStatus>) -> bool {
         self <= Self::Degraded
-            || status.is_some_and(|status| has_dead_letters(status) || has_diverged_tables(status))
+            || status.is_some_and(|status| {
+                has_dead_letters(status) || has_diverged_tables(status) || status.is_behind()
+            })
     }
 
     pub(super) fn as_str(self) -> &'static str {

@@ -18,6 +18,7 @@ use serde_json::{Map, Value, json};
 
 use self::part::RollbackPart;
 use super::{
+    backlog::{BacklogDecision, BacklogOptions},
     buffer::ensure_order_is_kept,
     checks::{bundle_findings, reject_errors},
     load_view,
@@ -48,7 +49,11 @@ pub(crate) async fn preview(
     };
     let plan = RollbackPlan::load(&context, &request, &options).await?;
     let version = plan.record.version;
+    let backlog = plan
+        .decide_backlog(&context, request.id(), &options)
+        .await?;
     let mut preview = RollbackPreview {
+        backlog: backlog.effect,
         changes: Vec::new(),
         not_restored: plan.unrecorded,
     };
@@ -77,7 +82,7 @@ pub(crate) async fn roll_back(
     let plan = RollbackPlan::load(&context, &request, &options).await?;
     ensure_unchanged(&context, &request).await?;
 
-    let (parts, report) = plan.select(&options);
+    let (parts, mut report) = plan.select(&options);
     let mut errors = plan.unknown_names(&options);
     errors.extend(missing_secrets(&parts, &options, report.to));
     reject_errors(errors)?;
@@ -85,6 +90,9 @@ pub(crate) async fn roll_back(
     let connectors = prepare_writes(&context, &request, &parts, &options).await?;
     let document = plan.record.document.clone();
     let _claim = validate_and_claim(&context, &request, &document, &connectors).await?;
+
+    let backlog = plan.decide_backlog(&context, id, &options).await?;
+    report.backlog.clone_from(&backlog.effect);
 
     let mut audit = request.audit("workflow.rollback").with("to", report.to);
     if !report.not_restored.is_empty() {
@@ -98,9 +106,8 @@ pub(crate) async fn roll_back(
         ends_draft: false,
         audit,
     };
-    context
-        .registry
-        .save_bundle(id, write, connectors)
+    backlog
+        .save(&context, id, write, connectors)
         .await
         .map_err(precondition_failed)?;
 
@@ -169,6 +176,7 @@ impl RollbackPlan {
         let mut selected = Vec::new();
         let mut report = RollbackReport {
             to: version,
+            backlog: None,
             restored: Vec::new(),
             not_restored: self.unrecorded.clone(),
         };
@@ -187,6 +195,27 @@ impl RollbackPlan {
                 .extend(part.kept_secrets(options, version));
         }
         (selected, report)
+    }
+
+    async fn decide_backlog(
+        &self,
+        context: &ApiContext,
+        id: &str,
+        options: &RollbackRequest,
+    ) -> Result<BacklogDecision, HttpProblem> {
+        let (parts, _) = self.select(options);
+        let keys: Vec<ObjectKey> = parts.iter().map(|part| part.target.key()).collect();
+        let changes: Vec<_> = keys
+            .iter()
+            .zip(parts.iter().map(|part| &part.target.document))
+            .collect();
+        let bundle = dependents::bundle_with(context, &self.record.document, &changes).await?;
+
+        let options = BacklogOptions {
+            is_requested: options.apply_to_backlog,
+            is_rollback: true,
+        };
+        Ok(BacklogDecision::new(context, id, &bundle, options).await?)
     }
 
     /// Finds misspelled names, which would otherwise restore what was meant to be kept.

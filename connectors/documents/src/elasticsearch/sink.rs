@@ -1,6 +1,7 @@
 //! The `elasticsearch` sink: writes messages as documents.
 
 use async_trait::async_trait;
+use hermod_connectors_kit::shared_targets::SharedTargets;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, ErrorKind, Message, OutputFormat, PreflightFinding, RecordOutcome,
@@ -20,7 +21,7 @@ use super::{
     unchanged,
     version::DocumentVersioner,
 };
-use crate::{shared_targets::SharedTargets, truncates::TargetTruncates};
+use crate::truncates::TargetTruncates;
 
 /// Writes messages as documents to Elasticsearch or OpenSearch.
 ///

@@ -15,6 +15,7 @@ mod tables;
 mod unchanged;
 
 use async_trait::async_trait;
+use hermod_connectors_kit::shared_targets::SharedTargets;
 use hermod_sdk::{
     Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
     Dataset, DeliveryGuarantee, ErrorKind, Message, PreflightFinding, ReadBack, RecordOutcome,
@@ -29,7 +30,7 @@ use super::{
     config::MongodbConnectOptions,
     feedback::{WrittenCollections, in_database},
 };
-use crate::{shared_targets::SharedTargets, truncates::TargetTruncates};
+use crate::truncates::TargetTruncates;
 use change::MongodbDocumentMapper;
 use fold::FoldedMongodbBatch;
 use legacy_ids::LegacyIds;

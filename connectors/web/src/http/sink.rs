@@ -21,6 +21,7 @@ pub(crate) mod connector;
 mod history;
 pub(crate) mod route_config;
 mod shape;
+mod shared_urls;
 mod signature;
 
 use std::{

@@ -1,4 +1,4 @@
-//! Stores how far users have skipped each sink's backlog.
+//! Stores how far users have skipped each sink's backlog, so that the next run continues a skip.
 //!
 //! The ledger is stored only with the next checkpoint. If the node crashes before that, a sink that
 //! has committed later messages confirms the skipped ones as repeats. The next run must therefore

@@ -12,6 +12,7 @@ use crate::{
 pub(super) struct ParkedQueue {
     pub(super) stream: ParkedStream,
     pub(super) definition: u64,
+    pub(super) backlog_update: u64,
     /// The records that are being delivered.
     pub(super) loaded: BTreeMap<RecordId, LoadedRecord>,
     /// The positions of those that follow.
@@ -33,6 +34,7 @@ impl ParkedQueue {
         Self {
             stream,
             definition: first.definition,
+            backlog_update: first.backlog_update,
             loaded: BTreeMap::new(),
             unread,
             last: first.id,

@@ -12,7 +12,7 @@ use crate::{
     primitives::clock,
     storage::{
         epoch, keys,
-        parked::{self, ParkedRecord},
+        parked::{self, ParkedInput, ParkedRecord},
         settled::{RecordId, SettledRanges},
     },
 };
@@ -35,6 +35,7 @@ impl RecoveredProgress {
         scope: &str,
         cursors: &[u64],
         only_replays: bool,
+        backlog_update: u64,
     ) -> Result<Self, ParkedReadError> {
         let log = buffer.log();
         let mut recovered = Self::default();
@@ -68,7 +69,7 @@ impl RecoveredProgress {
                 only_replays,
                 unpublished: ParkedUpdate::default(),
                 is_changed: false,
-                oldest_ms: None,
+                backlog_update,
             };
             for info in streams.extract_if(.., |info| *parked::sink_of(info) == *sink.id) {
                 let is_committed = |seq: u64| seq < cursor || settled.contains(seq);
@@ -120,6 +121,17 @@ impl RecoveredProgress {
         let first = read(committed.start)?.unwrap_or_else(|| stand_in(info, oldest_seq));
         let last = read(committed.end - 1)?.map_or(first.id, |record| record.id);
 
+        // I3: a key has two streams while it gets new steps, and only the older one is complete.
+        if let Some(other) = lot.queues.get(&first.key) {
+            if other.backlog_update < first.backlog_update {
+                self.removals.push(info.id);
+                return Ok(());
+            }
+            if other.backlog_update > first.backlog_update {
+                self.removals.push(other.stream.id);
+            }
+        }
+
         lot.is_changed = true;
         lot.unpublished.unlisted_until = lot.unpublished.unlisted_until.max(last.seq + 1);
         lot.queues.insert(
@@ -142,6 +154,8 @@ fn stand_in(info: &LogStreamInfo, seq: u64) -> ParkedRecord {
         key: fingerprint(info.name.as_bytes()),
         definition: 0,
         replay_of: None,
+        backlog_update: 0,
+        input: ParkedInput::Unavailable,
         message,
     }
 }

@@ -1,11 +1,13 @@
 //! Appends records to the streams of their keys.
 
+use std::ops::Range;
+
 use hermod_wal::{AppendError, Batch};
 
-use super::{ParkedQueue, ParkedStream, ParkingLot};
+use super::{ParkedQueue, ParkedStream, ParkingLot, input::InputReader};
 use crate::storage::{
     log::{DataLog, LogError},
-    parked::ParkedRecord,
+    parked::{ParkedInput, ParkedRecord},
 };
 
 /// The size at which a write ends.
@@ -46,6 +48,8 @@ impl ParkingLot {
 
     /// Parks as many leading records as fit into one write, and returns their number. They must be
     /// in log order. Those that are in a request count as loaded, and must be their keys' first.
+    ///
+    /// A record's input is read from the buffer, unless it is marked as unavailable.
     ///
     /// `frees_buffer` says that the buffer is trimmed once the first record is parked.
     ///
@@ -89,13 +93,18 @@ impl ParkingLot {
 
         let mut bytes = Vec::new();
         let mut spans = Vec::new();
+        let mut inputs = InputReader::new(self.buffer.clone());
         for record in records {
-            let start = bytes.len();
-            record.encode(&mut bytes);
-            if start > 0 && bytes.len() > bytes_max {
+            let mut stored = record.clone();
+            if stored.input != ParkedInput::Unavailable {
+                stored.input = inputs.read(record).await;
+            }
+
+            let span = encode_within(stored, log.log().batch_bytes_max() / 2, &mut bytes);
+            if span.start > 0 && span.end > bytes_max {
                 break;
             }
-            spans.push((self.queue_for(record)?.stream.id, start..bytes.len()));
+            spans.push((self.queue_for(record)?.stream.id, span));
         }
 
         let build_batch = |is_reserved: bool| {
@@ -141,7 +150,7 @@ impl ParkingLot {
         Ok(&self.queues[&record.key])
     }
 
-    fn create_stream(&self) -> Result<ParkedStream, AppendError> {
+    pub(super) fn create_stream(&self) -> Result<ParkedStream, AppendError> {
         let log = self.buffer.log();
         let name = (self.keys()..usize::MAX)
             .map(|slot| format!("{}{slot}", self.prefix))
@@ -156,4 +165,20 @@ impl ParkingLot {
             name: name.into(),
         })
     }
+}
+
+/// Appends a record to `out`, without its input if both together exceed `bytes_max`.
+pub(super) fn encode_within(
+    mut record: ParkedRecord,
+    bytes_max: usize,
+    out: &mut Vec<u8>,
+) -> Range<usize> {
+    if matches!(&record.input, ParkedInput::Envelope(input) if input.len() + record.message.size() > bytes_max)
+    {
+        record.input = ParkedInput::Unavailable;
+    }
+
+    let start = out.len();
+    record.encode(out);
+    start..out.len()
 }

@@ -22,6 +22,7 @@ const LISTED_MAX: usize = 65_536;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ParkedUpdate {
     pub(crate) oldest: Option<u64>,
+    pub(crate) oldest_ms: Option<i64>,
     pub(crate) records: u64,
     /// The sequence number of each record that was added.
     pub(crate) parked: Vec<u64>,
@@ -45,6 +46,7 @@ pub(super) struct SinkProgress {
     pub(super) settled: SettledRanges,
     pub(super) failure_clocks: FailureClocks,
     pub(super) oldest_parked: Option<u64>,
+    pub(super) oldest_parked_ms: Option<i64>,
     pub(super) parked_records: u64,
     pub(super) trims: HashMap<StreamId, u64>,
     withheld: VecDeque<ProgressMark>,
@@ -78,6 +80,7 @@ impl SinkProgress {
 
     pub(super) fn update_parked(&mut self, update: ParkedUpdate) {
         self.oldest_parked = update.oldest;
+        self.oldest_parked_ms = update.oldest_ms;
         self.parked_records = update.records;
         self.trims.extend(update.trims);
         self.unlisted_until = self.unlisted_until.max(update.unlisted_until);

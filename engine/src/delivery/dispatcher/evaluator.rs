@@ -1,10 +1,12 @@
 //! Evaluates chunks of the buffer: runs the graph, routes replayed dead letters, and dead-letters
 //! failed messages.
 
+mod context;
 mod deferred;
 mod fetches;
 mod gaps;
 mod guarded;
+mod intervention;
 mod lookups;
 mod parallel;
 
@@ -15,14 +17,16 @@ use prometheus::IntCounter;
 
 use super::{
     GraphVersion, GraphVersions, SinkWork, TURN, TransactionBoundaries, TransactionalSources,
-    failures::{FailedMessage, FailureRecorder, UnreadableMarks},
+    failures::{FailedMessage, FailureRecorder},
     preparation::{OutageReporter, prepare, prepare_encoders},
 };
 use crate::{
     buffer::{BufferEntry, progress::DeliveryProgress},
-    dead_letter::{DeadLetterQueue, crash_guard::CrashWatch},
+    dead_letter::crash_guard::CrashWatch,
+    delivery::FlowControl,
     graph::{EvaluationOutput, GraphInput, SinkSet},
     observe::{
+        activity::StepActivity,
         counters::EvaluatorCounters,
         metrics::EngineMetrics,
         status::WorkflowStatusReporter,
@@ -31,10 +35,12 @@ use crate::{
     primitives::{compute::ComputePool, panics, stop::StopReason},
     storage::{
         envelope::{ReplayInfo, ReplayOf, ReplayTarget},
+        resend_mark::ResendMark,
         settled::SettledRanges,
         source_position,
     },
 };
+pub(crate) use context::EvaluatorContext;
 use deferred::DeferredObserver;
 use fetches::LookupFetches;
 use gaps::RouteGaps;
@@ -101,6 +107,8 @@ struct GraphEvaluator {
     workflow: Text,
     filtered: IntCounter,
     taps: Arc<TapRegistry>,
+    activity: StepActivity,
+    flows: Arc<[Arc<FlowControl>]>,
     out: EvaluationOutput,
     fetches: LookupFetches,
     /// What earlier runs have settled ahead of each sink's cursor.
@@ -153,27 +161,6 @@ impl OutputMeter {
     }
 }
 
-/// State shared by the evaluators of a workflow.
-#[derive(Clone)]
-pub(crate) struct EvaluatorContext {
-    pub(crate) versions: GraphVersions,
-    /// Whether to skip everything except replayed dead letters, because the source still has the
-    /// other messages.
-    pub(crate) only_replays: bool,
-    pub(crate) transactions: TransactionalSources,
-    pub(crate) sinks: Arc<[Text]>,
-    pub(crate) dead_letters: Option<DeadLetterQueue>,
-    pub(crate) status: WorkflowStatusReporter,
-    pub(crate) metrics: EngineMetrics,
-    pub(crate) workflow: Text,
-    pub(crate) source: Text,
-    pub(crate) taps: Arc<TapRegistry>,
-    pub(crate) progress: Arc<DeliveryProgress>,
-    pub(crate) compute: Arc<ComputePool>,
-    pub(crate) crash_watch: Option<CrashWatch>,
-    pub(crate) unreadable_marks: Arc<tokio::sync::Mutex<UnreadableMarks>>,
-}
-
 impl ChunkEvaluator {
     pub(crate) fn new(cx: EvaluatorContext) -> Self {
         Self {
@@ -200,31 +187,55 @@ impl ChunkEvaluator {
         entries: Vec<BufferEntry>,
         enabled_sinks: SinkSet,
     ) -> Result<EvaluatedChunk, StopReason> {
-        let interrupted =
-            || StopReason::failed("an earlier evaluation of the steps was interrupted");
-        let mut graph = self.graph.take().ok_or_else(interrupted)?;
         let first = entries.first().map_or(0, BufferEntry::first_seq);
+        let (chunk, failures) = self.run_steps(entries, enabled_sinks).await?;
+        self.failures.record(failures).await?;
+
+        // After the dead letters, so that a failed message never appears as filtered.
+        if let Some(graph) = &mut self.graph {
+            graph.gaps.record(
+                &(first..chunk.next),
+                &chunk.records,
+                enabled_sinks,
+                self.progress.outcomes(),
+            );
+        }
+        Ok(chunk)
+    }
+
+    /// Like [`Self::evaluate`], but records nothing. A message that fails just has no output.
+    pub(crate) async fn rehearse(
+        &mut self,
+        entries: Vec<BufferEntry>,
+        enabled_sinks: SinkSet,
+    ) -> Result<EvaluatedChunk, StopReason> {
+        let (chunk, _) = self.run_steps(entries, enabled_sinks).await?;
+        if let Some(graph) = &mut self.graph {
+            graph.gaps = RouteGaps::new(chunk.records.len());
+        }
+        Ok(chunk)
+    }
+
+    async fn run_steps(
+        &mut self,
+        entries: Vec<BufferEntry>,
+        enabled_sinks: SinkSet,
+    ) -> Result<(EvaluatedChunk, Vec<FailedMessage>), StopReason> {
+        let mut graph = self.graph.take().ok_or_else(|| {
+            StopReason::failed("an earlier evaluation of the steps was interrupted")
+        })?;
         let evaluation = async move {
             let evaluated = graph.evaluate(entries, enabled_sinks).await;
             (graph, evaluated)
         };
         let (graph, evaluated) = match &self.compute {
-            // I13: the cost of a message is unpredictable, so steps never run on the runtime's
-            // threads.
+            // I13: the cost of a message is unpredictable, so steps never run on the runtime's threads.
             Some(pool) => pool.run(Box::pin(evaluation), &mut self.is_busy).await?,
             None => evaluation.await,
         };
-        let graph = self.graph.insert(graph);
-        let (chunk, failures) = evaluated?;
-        self.failures.record(failures).await?;
-        // After the dead letters, so that a failed message never appears as filtered.
-        graph.gaps.record(
-            &(first..chunk.next),
-            &chunk.records,
-            enabled_sinks,
-            self.progress.outcomes(),
-        );
-        Ok(chunk)
+
+        self.graph = Some(graph);
+        evaluated
     }
 
     /// Stores the dead letters of a part that was evaluated in parallel, and returns its records.
@@ -264,6 +275,8 @@ impl GraphEvaluator {
             metrics: cx.metrics,
             workflow: cx.workflow,
             taps: cx.taps,
+            activity: cx.activity,
+            flows: cx.flows,
             out,
             counters: EvaluatorCounters::default(),
             tap_sessions: Vec::new(),
@@ -295,6 +308,8 @@ impl GraphEvaluator {
         let mut records = self.allocate_records(enabled_sinks, entries.len());
         let end = entries.last().map_or(0, |entry| entry.seq + 1);
         let has_steps = self.versions.computes();
+        let sampled = self.out.position.clone();
+        let _activity = has_steps.then(|| self.activity.begin(enabled_sinks, sampled));
         // Without steps the chunk cannot end early, so its position is known up front.
         let positions = entries
             .iter()
@@ -311,6 +326,7 @@ impl GraphEvaluator {
         while !(has_steps && meter.is_full(&records))
             && let Some(entry) = entries.next()
         {
+            self.out.position.set_seq(entry.seq);
             next = entry.seq + 1;
             self.track_transaction(&entry, &mut boundaries);
             if has_steps && let Some(entry_position) = &entry.message.position {
@@ -326,11 +342,7 @@ impl GraphEvaluator {
                         .await?
                 }
             };
-            if let Some(decoder) = version.graph.decoder_of(&entry.message)
-                && self.needs_decoding(&entry)
-            {
-                prepare(decoder, &entry.message, self.outage_reporter()).await?;
-            }
+            self.prepare_decoder(&entry, &version).await?;
             let mut output = ChunkOutput {
                 records: &mut records,
                 failures: &mut failures,
@@ -364,6 +376,19 @@ impl GraphEvaluator {
             rest: entries.collect(),
         };
         Ok((chunk, failures))
+    }
+
+    async fn prepare_decoder(
+        &mut self,
+        entry: &BufferEntry,
+        version: &GraphVersion,
+    ) -> Result<(), StopReason> {
+        if let Some(decoder) = version.graph.decoder_of(&entry.message)
+            && self.needs_decoding(entry)
+        {
+            prepare(decoder, &entry.message, self.outage_reporter()).await?;
+        }
+        Ok(())
     }
 
     /// Ends a chunk whose last message used `version`. `skipped` holds the sequence numbers that
@@ -458,9 +483,10 @@ impl GraphEvaluator {
         let route = self.route(&entry, enabled_sinks);
         let BufferEntry {
             seq,
-            message,
+            mut message,
             replay,
         } = entry;
+        let may_be_resent = replay.is_some();
         let replay_of = replay.as_ref().and_then(|replay| {
             self.gaps.has_replays = true;
             replay.origin
@@ -475,12 +501,19 @@ impl GraphEvaluator {
         let Some((is_raw, enabled_sinks)) = route else {
             return true;
         };
+        // Steps and encoders must neither see the mark nor lose it.
+        let resend_mark = may_be_resent
+            .then(|| ResendMark::take(&mut message))
+            .flatten();
+
         let (graph, out, counters) = (&version.graph, &mut self.out, &mut self.counters);
         counters.seq = seq;
         let filtered = out.filtered;
         // A tap that was opened after a block was read starts with the next one.
         if (self.tap_sessions.is_empty() || message.block().is_some()) && !version.has_lookups {
-            if let Some(sink) = graph.passthrough_sink(&message, enabled_sinks, counters) {
+            if resend_mark.is_none()
+                && let Some(sink) = graph.passthrough_sink(&message, enabled_sinks, counters)
+            {
                 self.gaps.insert_for_others(sink, seq);
                 if enabled_sinks.contains(sink)
                     && let Some(output) = output.records.get_mut(sink)
@@ -497,10 +530,11 @@ impl GraphEvaluator {
                 sessions: &mut self.tap_sessions,
                 original,
             };
+            let input = GraphInput { message, is_raw };
             if version.has_lookups {
                 let events = &mut self.deferred_events;
                 events.keeps_messages = !tap_observer.sessions.is_empty();
-                graph.enter(GraphInput { message, is_raw }, enabled_sinks, out, events);
+                graph.enter(input, enabled_sinks, out, events);
                 if out.lookups.has_missing() {
                     events.clear();
                     out.undo(filtered);
@@ -508,23 +542,29 @@ impl GraphEvaluator {
                 }
                 events.replay(original, tap_observer);
             } else {
-                graph.enter(
-                    GraphInput { message, is_raw },
-                    enabled_sinks,
-                    out,
-                    tap_observer,
-                );
+                graph.enter(input, enabled_sinks, out, tap_observer);
             }
         }
         if out.filtered > filtered && !counters.claim_filtered(&version.counters) {
             out.filtered = filtered;
         }
-        self.take_records(seq, output);
+        self.take_records(seq, resend_mark, output);
         self.take_failures(seq, replay_of, output);
         true
     }
 
-    fn take_records(&mut self, seq: u64, output: &mut ChunkOutput<'_>) {
+    fn take_records(
+        &mut self,
+        seq: u64,
+        resend_mark: Option<ResendMark>,
+        output: &mut ChunkOutput<'_>,
+    ) {
+        if let Some(mark) = resend_mark {
+            for message in self.out.by_sink.iter_mut().flatten() {
+                mark.put(message);
+            }
+        }
+
         let by_sink = self.out.by_sink.iter_mut().zip(output.records.iter_mut());
         for (sink, (messages, records)) in by_sink.enumerate() {
             if messages.is_empty() {

@@ -158,8 +158,7 @@ impl SinkFeed {
     }
 
     async fn catch_up(&mut self) -> Result<SinkWork, StopReason> {
-        let mut this_sink = SinkSet::default();
-        this_sink.insert(self.sink);
+        let this_sink = SinkSet::of(self.sink);
         let Some((reader, next)) = &mut self.catch_up_reader else {
             return Err(StopReason::Cancelled);
         };

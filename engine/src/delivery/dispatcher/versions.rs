@@ -22,7 +22,11 @@ pub(crate) struct GraphVersion {
 
 /// All graph versions that a run may need.
 #[derive(Clone)]
-pub(crate) struct GraphVersions(Arc<[Arc<GraphVersion>]>);
+pub(crate) struct GraphVersions {
+    all: Arc<[Arc<GraphVersion>]>,
+    /// The end of the last version whose steps the current ones cannot replace.
+    pub(crate) locked_until: u64,
+}
 
 impl GraphVersions {
     /// Creates the set from versions in ascending order of their first sequence number.
@@ -37,7 +41,10 @@ impl GraphVersions {
                 counters,
             })
         };
-        Self(versions.into_iter().map(version).collect())
+        Self {
+            all: versions.into_iter().map(version).collect(),
+            locked_until: 0,
+        }
     }
 
     /// Connects lookup steps to their sources.
@@ -47,37 +54,37 @@ impl GraphVersions {
             ..plan.clone()
         });
         let lookup_sources: Vec<_> = lookup_sources.collect();
-        for version in &*self.0 {
+        for version in &*self.all {
             version.graph.connect(&lookup_sources);
         }
     }
 
     /// Returns the version under which a message was accepted.
     pub(crate) fn for_seq(&self, seq: u64) -> Option<&Arc<GraphVersion>> {
-        let count = self.0.partition_point(|version| version.from <= seq);
-        self.0.get(count.saturating_sub(1))
+        let count = self.all.partition_point(|version| version.from <= seq);
+        self.all.get(count.saturating_sub(1))
     }
 
     /// Returns whether any version does more than route messages to sinks.
     pub(super) fn may_take_long(&self) -> bool {
-        let mut versions = self.0.iter();
+        let mut versions = self.all.iter();
         versions.any(|version| version.graph.may_take_long())
     }
 
     /// Returns whether any version does work that belongs on a compute thread.
     pub(super) fn computes(&self) -> bool {
-        self.0.iter().any(|version| version.graph.computes())
+        self.all.iter().any(|version| version.graph.computes())
     }
 
     /// Returns whether every version sends messages from sources straight to sinks, unread.
     pub(crate) fn are_direct(&self) -> bool {
-        let mut steps = self.0.iter().flat_map(|version| version.graph.steps());
+        let mut steps = self.all.iter().flat_map(|version| version.graph.steps());
         !self.computes() && steps.all(|step| matches!(step.kind, "source" | "sink"))
     }
 
     /// Returns the version under which new messages are accepted.
     pub(crate) fn current(&self) -> Option<&Arc<GraphVersion>> {
-        self.0.last()
+        self.all.last()
     }
 
     /// Returns the counts for the steps and edges of the current version, including messages
@@ -101,7 +108,7 @@ impl GraphVersions {
                 })
                 .collect(),
         };
-        for version in &*self.0 {
+        for version in &*self.all {
             version.counters.add_to(&version.graph, &mut counts);
         }
         counts

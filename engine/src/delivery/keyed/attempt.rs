@@ -93,6 +93,7 @@ impl SinkDelivery {
             is_outage,
         } = abandoned;
         let (mut batch, settled) = into_batch(records);
+        self.drop_skipped(&mut batch).await?;
         self.enforce_key_order(&mut batch).await?;
         self.dead_letter_all(&mut batch, error.kind, &error.fault.text)
             .await?;
@@ -118,6 +119,7 @@ impl SinkDelivery {
     }
 
     async fn send(&self, writer: &mut dyn Sink, batch: &mut PendingBatch) -> AttemptResult {
+        self.drop_skipped(batch).await?;
         self.quarantine(batch).await?;
         self.enforce_key_order(batch).await?;
         if batch.is_empty() {

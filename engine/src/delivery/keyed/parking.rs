@@ -21,6 +21,7 @@ use tokio::{
 use super::{
     KeyedDelivery,
     queues::{KEYLESS, KeyEra, QueuedRecord},
+    window::DeliveryWindow,
 };
 use crate::{
     buffer::{
@@ -29,7 +30,11 @@ use crate::{
     },
     dead_letter::pending_replays,
     primitives::{limits::EngineLimits, stop::StopReason},
-    storage::{log::LogError, parked::ParkedRecord, settled::RecordId},
+    storage::{
+        log::LogError,
+        parked::{ParkedInput, ParkedRecord},
+        settled::RecordId,
+    },
 };
 
 /// How many records of a key are loaded at once, unless a request takes more or many keys are parked.
@@ -258,7 +263,13 @@ impl KeyedDelivery {
             unparked.extend(queues.take_unparked(key, |ticket| lot.holds(key, ticket.id)));
         }
         unparked.sort_unstable_by_key(|record| record.ticket.id);
-        let records = to_parked(&unparked, &self.delivery.buffer, &self.parking.scope);
+        let records = to_parked(
+            &unparked,
+            &self.delivery.buffer,
+            &self.parking.scope,
+            &self.window,
+            lot.backlog_update(),
+        );
 
         let progress = &self.delivery.progress;
         let mut done = 0;
@@ -323,7 +334,13 @@ impl KeyedDelivery {
     }
 }
 
-fn to_parked(records: &[QueuedRecord], buffer: &WorkflowBuffer, scope: &str) -> Vec<ParkedRecord> {
+fn to_parked(
+    records: &[QueuedRecord],
+    buffer: &WorkflowBuffer,
+    scope: &str,
+    window: &DeliveryWindow,
+    backlog_update: u64,
+) -> Vec<ParkedRecord> {
     // Only the log says whether a message is a replay, so most are ruled out first.
     let replays = match buffer {
         WorkflowBuffer::File(file) => pending_replays::range(file.log(), scope).unwrap_or_default(),
@@ -340,6 +357,12 @@ fn to_parked(records: &[QueuedRecord], buffer: &WorkflowBuffer, scope: &str) -> 
                 .then(|| buffer.replay_of(record.seq))
                 .flatten(),
             message: record.message.clone(),
+            backlog_update,
+            input: if window.has_one_record(record.seq) {
+                ParkedInput::Unchanged
+            } else {
+                ParkedInput::Unavailable
+            },
         })
         .collect()
 }

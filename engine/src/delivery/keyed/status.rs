@@ -9,10 +9,7 @@ use super::{
     queues::{KEYLESS, QueueBlockage},
     request::{AttemptVerdict, KeyedRequest},
 };
-use crate::{
-    buffer::parking::ParkingLot, delivery::flow::KeyedFlow, observe::flow::BreakerState,
-    plan::LaneKey,
-};
+use crate::{delivery::flow::KeyedFlow, observe::flow::BreakerState, plan::LaneKey};
 
 /// While other requests are in flight, one is reported once it has failed this often before.
 const FAILURES_BEFORE_REPORT: u32 = 2;
@@ -84,7 +81,7 @@ impl KeyedDelivery {
         let delivery = &self.delivery;
         let pool = &self.scheduler.pool;
         let oldest = self.failing.values().next();
-        let parked_ms = self.parking.lot.as_ref().and_then(ParkingLot::oldest_ms);
+        let parked_ms = delivery.progress.oldest_parked_ms(delivery.index);
         delivery.reporter.status.set_oldest_in_flight(
             delivery.index,
             self.window.oldest_ms().into_iter().chain(parked_ms).min(),

@@ -45,6 +45,13 @@ impl DeliveryWindow {
             .map_or(self.end, |(seq, _)| *seq)
     }
 
+    /// Returns whether the steps have made exactly one record of an unsettled message.
+    pub(super) fn has_one_record(&self, seq: u64) -> bool {
+        self.unsettled
+            .get(&seq)
+            .is_some_and(|message| message.digest == 0)
+    }
+
     pub(super) fn oldest_ms(&self) -> Option<i64> {
         self.unsettled
             .first_key_value()

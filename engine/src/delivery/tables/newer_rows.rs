@@ -22,7 +22,10 @@ use super::{
     SinkTables,
     watched_rows::{WatchedDeadLetter, WatchedRows, is_keyed_by_target},
 };
-use crate::dead_letter::{DeadLetterQueue, NewerRowPolicy};
+use crate::{
+    dead_letter::{DeadLetterQueue, NewerRowPolicy},
+    storage::resend_mark::ResendMark,
+};
 
 const REFUSAL_REASON: &str = "not replayed, because a newer message has the same key; discard \
                               it, or replay it with the option to overwrite newer rows (`--overwrite`)";
@@ -63,11 +66,17 @@ impl SinkTables {
         sink: &mut dyn Sink,
         batch: &Batch,
     ) -> Result<SinkWriteResult, ConnectorError> {
+        let outdated = Box::pin(self.find_outdated_resends(sink, batch)).await?;
+        if !outdated.is_empty() {
+            return Ok(self.refuse(batch, &outdated));
+        }
+
+        let batch = &*without_resend_marks(batch);
         let result = self.write_unless_overtaken(sink, batch).await?;
         if let SinkWriteResult::Each(outcomes) = &result
             && has_write_after_rejection(outcomes)
         {
-            let rows = identify(sink, batch).await?;
+            let rows = identify(sink, &batch.records).await?;
             let mut written = HashSet::new();
             for ((record, outcome), row) in batch.records.iter().zip(outcomes).zip(rows).rev() {
                 let Some(row) = row else { continue };
@@ -114,7 +123,7 @@ impl SinkTables {
         if self.newer_rows.watched.lock().await.is_idle(queue) {
             return sink.write(&unmarked).await;
         }
-        let rows = identify(sink, &unmarked).await?;
+        let rows = identify(sink, &unmarked.records).await?;
         if rows.iter().all(Option::is_none) {
             return sink.write(&unmarked).await;
         }
@@ -234,20 +243,29 @@ fn without_marks(batch: &Batch) -> Cow<'_, Batch> {
     unmarked
 }
 
+fn without_resend_marks(batch: &Batch) -> Cow<'_, Batch> {
+    let mut unmarked = Cow::Borrowed(batch);
+    for (index, record) in batch.records.iter().enumerate() {
+        if ResendMark::of(&record.message).is_some() {
+            ResendMark::take(&mut unmarked.to_mut().records[index].message);
+        }
+    }
+    unmarked
+}
+
 /// Returns the row of each record whose key only the target knows.
-async fn identify(
+pub(super) async fn identify(
     sink: &mut dyn Sink,
-    batch: &Batch,
+    records: &[SinkRecord],
 ) -> Result<Vec<Option<TargetRowId>>, ConnectorError> {
-    let (indexes, messages): (Vec<_>, Vec<_>) = batch
-        .records
+    let (indexes, messages): (Vec<_>, Vec<_>) = records
         .iter()
         .map(|record| &record.message)
         .enumerate()
         .filter(|(_, message)| is_keyed_by_target(message))
         .unzip();
 
-    let mut rows = vec![None; batch.records.len()];
+    let mut rows = vec![None; records.len()];
     if !messages.is_empty() {
         let identified = sink.identify_rows(&messages).await?;
         for (index, row) in indexes.into_iter().zip(identified) {

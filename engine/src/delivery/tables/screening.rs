@@ -22,6 +22,7 @@ impl SinkTables {
             return Ok(());
         }
 
+        Box::pin(self.drop_outdated_changes(records)).await?;
         records.retain(|record| {
             let is_supported = self.unsupported_event(&record.message).is_none();
             if !is_supported {
@@ -91,13 +92,14 @@ impl SinkTables {
                 before_snapshot: false,
                 ..
             }) => "a truncate was skipped because of `on_table_event: ignore`".to_owned(),
-            _ if !self.stores_rows => return,
-            Some(TableEvent::Truncate { .. }) => {
+            Some(TableEvent::Truncate { .. })
+                if self.stores_rows || follows_row_exits(&self.terms) =>
+            {
                 "the table is snapshotted again, but the sink cannot truncate its copy first, so \
                  rows that no longer exist may remain"
                     .to_owned()
             }
-            Some(TableEvent::SchemaChange { changes, .. }) => {
+            Some(TableEvent::SchemaChange { changes, .. }) if self.stores_rows => {
                 let Some(change) = changes.iter().find_map(describe_rewrite) else {
                     return;
                 };

@@ -39,6 +39,7 @@ pub(super) struct GraphWalk<'a, W> {
 
 impl<W: GraphObserver> GraphWalk<'_, W> {
     pub(super) fn visit(&mut self, step: usize, message: Message, outputs: &mut TransformOutputs) {
+        self.out.position.set_step(step);
         self.observer.on_input(step, &message);
         match &self.graph.steps[step].action {
             StepAction::Source(_) => self.follow(step, TransformOutputs::DEFAULT, message),
@@ -178,6 +179,7 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
         if let Some(encoder) =
             encoder.filter(|encoder| has_payload(&message) || encoder.takes_changes())
         {
+            self.out.position.set_step(step);
             message = match catch_panic("encoder", || encoder.encode(message)) {
                 Ok(message) => message,
                 Err(error) => return self.fail(step, error.reason),

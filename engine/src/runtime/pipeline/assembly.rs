@@ -5,7 +5,9 @@ use std::{mem, sync::Arc};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::{EngineResources, Pipeline, PipelineShared, inputs::open_inputs, tables};
+use super::{
+    EngineResources, Pipeline, PipelineShared, inputs::open_inputs, lag::SinkLags, tables,
+};
 use crate::{
     buffer::{
         WorkflowBuffer,
@@ -23,7 +25,10 @@ use crate::{
         dispatcher::{EvaluatorContext, GraphVersions, TransactionalSources},
     },
     ingest::{position_tracker::IngestPositionTracker, source_mailbox::SourceMailbox},
-    observe::{metrics::EngineMetrics, run_series::RunSeries, status::WorkflowStatusReporter},
+    observe::{
+        activity::StepActivity, metrics::EngineMetrics, run_series::RunSeries,
+        status::WorkflowStatusReporter,
+    },
     plan::ExecutionPlan,
     primitives::{clock, compute::ComputePool, limits::EngineLimits},
     runtime::{
@@ -71,9 +76,11 @@ impl Pipeline {
             start_seqs: next_seqs(&buffer, dead_letters.as_ref()),
             started_ms: clock::now_ms(),
             replay_coordinator,
-            flows: flows(&plan),
+            flows: flows(&plan, &takeover.scope, &buffer),
             versions: takeover.versions,
             taps: Arc::default(),
+            activity: StepActivity::default(),
+            lags: SinkLags::default(),
             scope: takeover.scope,
             epoch: takeover.epoch,
             replica: takeover.replica,
@@ -219,10 +226,19 @@ fn replay_coordinator(auto_replays: bool, is_draining_orphan: bool) -> Arc<Repla
     })
 }
 
-fn flows(plan: &ExecutionPlan) -> Vec<Arc<FlowControl>> {
-    let sinks = plan.sinks.iter();
-    let flows = sinks.map(|sink| Arc::new(FlowControl::new(&sink.delivery)));
-    flows.collect()
+/// Creates the flow control of each sink, which continues a skip that an earlier run has accepted.
+fn flows(plan: &ExecutionPlan, scope: &str, buffer: &WorkflowBuffer) -> Vec<Arc<FlowControl>> {
+    let skips = OutcomeLedger::stored_skips(scope, buffer);
+    plan.sinks
+        .iter()
+        .map(|sink| {
+            let flow = FlowControl::new(&sink.delivery);
+            if let Some(until) = skips.get(&sink.id) {
+                flow.skip(buffer.bounds().1.min(*until));
+            }
+            Arc::new(flow)
+        })
+        .collect()
 }
 
 /// Creates a runner for each stateful operator of the current graph.
@@ -285,6 +301,8 @@ fn evaluator(
         workflow: plan.id.clone(),
         source: plan.source.id.clone(),
         taps: shared.taps.clone(),
+        activity: shared.activity.clone(),
+        flows: shared.flows.as_slice().into(),
         progress: shared.progress.clone(),
         compute,
         crash_watch: registration.and_then(|own| own.watch(&plan.id, &shared.buffer)),

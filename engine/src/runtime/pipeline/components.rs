@@ -2,7 +2,7 @@
 
 use tokio::sync::{mpsc, watch};
 
-use super::{Pipeline, PipelineComponents, Workflow, auto_replay::AutoReplayer, tables};
+use super::{Pipeline, PipelineComponents, Workflow, auto_replay::AutoReplayer, lag, tables};
 use crate::{
     delivery::probes::StartupProbes,
     plan::AcknowledgmentLevel,
@@ -48,6 +48,12 @@ impl Pipeline {
         if !self.is_draining_orphan() {
             let maintenance = tables::maintain(self.shared.clone());
             self.spawn_component(&tasks, "table status", &failure_tx, maintenance);
+            self.spawn_component(
+                &tasks,
+                "lag",
+                &failure_tx,
+                lag::monitor(self.shared.clone()),
+            );
         }
         if let Some(store) = self.shared.idempotency().cloned() {
             self.spawn_component(&tasks, "idempotency", &failure_tx, store.run());

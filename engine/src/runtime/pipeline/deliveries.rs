@@ -217,6 +217,8 @@ impl Pipeline {
             flow: self.shared.flows[index].clone(),
             crash_watch: self.evaluator.crash_watch.clone(),
             tables: self.shared.tables.clone(),
+            limits: self.limits,
+            steps: Arc::new(self.evaluator.clone()),
         })
     }
 }

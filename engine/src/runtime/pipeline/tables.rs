@@ -14,7 +14,7 @@ use crate::{
     buffer::table_store::{TableStorage, TableStore},
     dead_letter::DeadLetterQueue,
     plan::{AcknowledgmentLevel, ExecutionPlan},
-    primitives::stop::StopReason,
+    primitives::{clock, stop::StopReason},
     runtime::takeover::WorkflowTakeover,
     storage::log::{DataLog, LogError},
     tables::{
@@ -140,7 +140,7 @@ async fn count_dead_letters(
 }
 
 /// All workflows update at the same moments, so that a thousand idle ones share one wake-up.
-fn time_to_next_update() -> Duration {
+pub(super) fn time_to_next_update() -> Duration {
     static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
     let into_interval = ORIGIN.elapsed().as_nanos() % UPDATE_INTERVAL.as_nanos();
     UPDATE_INTERVAL.saturating_sub(Duration::from_nanos(into_interval as u64))
@@ -208,14 +208,22 @@ impl Workflow {
             .tracker
             .advance(|| (self.progress().low().next, self.next_seq()));
 
-        let status = self.status();
-        // A sink that cannot be opened has a backlog but nothing in flight.
-        let waiting = status.sinks.iter().filter(|sink| sink.backlog > 0);
-        let oldest_ms = waiting.filter_map(|sink| {
-            let outage = sink.trouble.as_ref();
-            sink.oldest_ms.or(outage.map(|outage| outage.since_ms))
-        });
-        self.table_store().tracker.statuses(oldest_ms.min())
+        let now_ms = clock::now_ms();
+        let oldest_ms = self
+            .status()
+            .sinks
+            .iter()
+            .zip(self.flows())
+            .filter(|(sink, _)| sink.backlog > 0)
+            .flat_map(|(sink, flow)| {
+                [
+                    sink.oldest_ms,
+                    (flow.lag_ms > 0).then(|| now_ms - flow.lag_ms as i64),
+                ]
+            })
+            .flatten()
+            .min();
+        self.table_store().tracker.statuses(oldest_ms)
     }
 
     /// Returns how many tables there are, and how many of them have diverged.

@@ -1,8 +1,9 @@
 //! A handle to a running workflow.
 
 mod delivered;
+mod sinks;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use hermod_sdk::{ConnectorError, SourceCommand, SourceReport, Text};
@@ -13,20 +14,19 @@ use super::{
     outcome::{DrainOutcome, WorkflowOutcome},
 };
 use crate::{
-    buffer::progress::DeliveryProgress,
-    buffer::remote::record::RemoteBufferRecord,
-    buffer::{RingBuffer, WorkflowBuffer, migration::MigrationError, table_store::TableStore},
+    buffer::{
+        RingBuffer, WorkflowBuffer, migration::MigrationError, progress::DeliveryProgress,
+        remote::record::RemoteBufferRecord, table_store::TableStore,
+    },
     dead_letter::{
         DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState, NewerRowPolicy,
         coordinator::ReplayCoordinator, ensure_sinks_exist,
     },
-    delivery::FlowControl,
     graph::stateful_kind,
     ingest::{idempotency::IdempotencyStatus, ingress::Ingress},
-    observe::fault::WorkflowFaults,
     observe::{
         counters::GraphCounts,
-        flow::SinkFlow,
+        fault::WorkflowFaults,
         operators::OperatorStatus,
         run_series::RunSeries,
         status::{SinkStatus, SourceStatus, WorkflowRunState, WorkflowRunStatus},
@@ -237,52 +237,6 @@ impl Workflow {
     pub fn sink_error_kinds(&self) -> Vec<Option<&'static str>> {
         let faults = self.faults().sinks.into_iter();
         faults.map(|fault| fault?.latest.kind_name()).collect()
-    }
-
-    /// Returns each sink's current flow control state, in status order.
-    pub fn flows(&self) -> Vec<SinkFlow> {
-        let flows = self.shared.flows.iter().enumerate();
-        flows
-            .map(|(index, flow)| flow.snapshot(self.progress().parked_records(index)))
-            .collect()
-    }
-
-    /// Pauses the given sinks and resumes all others. Messages for a paused sink stay in the
-    /// buffer.
-    pub fn pause_sinks(&self, paused: &BTreeSet<String>) {
-        for (sink, flow) in self.shared.plan.sinks.iter().zip(&self.shared.flows) {
-            flow.set_paused(paused.contains(&*sink.id));
-        }
-    }
-
-    fn find_flow(&self, sink: &str) -> Option<&FlowControl> {
-        let mut sinks = self.shared.plan.sinks.iter().zip(&self.shared.flows);
-        let (_, flow) = sinks.find(|(plan, _)| *plan.id == *sink)?;
-        Some(flow)
-    }
-
-    /// Retries an unreachable sink immediately. Returns whether the sink exists.
-    pub fn retry_sink(&self, sink: &str) -> bool {
-        let flow = self.find_flow(sink);
-        flow.inspect(|flow| flow.retry_now()).is_some()
-    }
-
-    /// Skips a sink's messages below `until` without delivering them. Returns whether the sink
-    /// exists.
-    pub fn skip_sink(&self, sink: &str, until: u64) -> bool {
-        let (_, end) = self.shared.buffer.bounds();
-        let flow = self.find_flow(sink);
-        flow.inspect(|flow| flow.skip(until.min(end))).is_some()
-    }
-
-    /// Sends the message that blocks a sink to the dead-letter queue, unless it succeeds first. A
-    /// failing batch is bisected to find it.
-    ///
-    /// Returns `false` if no message blocks the sink, or if `seq` is given and is not the sink's
-    /// [`blocking_seq`](SinkFlow::blocking_seq).
-    pub fn dead_letter_blocking(&self, sink: &str, seq: Option<u64>) -> bool {
-        self.shared.dead_letters.is_some()
-            && self.find_flow(sink).is_some_and(|flow| flow.evict(seq))
     }
 
     /// Returns the epoch of this run. Each run has its own.

@@ -104,6 +104,8 @@ pub(super) struct ApplyOutcome {
     pub(super) id: String,
     pub(super) effect: ApplyEffect,
     pub(super) started: bool,
+    /// What the save has done to a workflow's backlog, or null.
+    pub(super) backlog: Value,
     /// The error, if the object was saved but could not be started.
     pub(super) start_error: Option<CommandError>,
     pub(super) changes: Vec<RedactedChange>,
@@ -161,8 +163,10 @@ impl ApplyObject<'_> {
             .is_some_and(|existing| existing.body["active"] == true);
         let should_start = arguments.start && self.kind == ApplyObjectKind::Workflow && !is_active;
         let mut start_error = None;
+        let mut backlog = Value::Null;
         if !arguments.dry_run {
-            self.save(client, arguments, effect, existing, desired, versions)?;
+            backlog = self.save(client, arguments, effect, existing, desired, versions)?["backlog"]
+                .clone();
             if should_start {
                 start_error = client.post(&["workflows", self.id, "start"]).err();
             }
@@ -174,6 +178,7 @@ impl ApplyObject<'_> {
             started: should_start && start_error.is_none(),
             start_error,
             changes,
+            backlog,
             file: self.document.file.display().to_string(),
         })
     }
@@ -186,7 +191,7 @@ impl ApplyObject<'_> {
         existing: Option<ClientResponse>,
         desired: Map<String, Value>,
         versions: &mut DeferredVersions<'_>,
-    ) -> Result<(), CommandError> {
+    ) -> Result<Value, CommandError> {
         let mut default_message = None;
         let request = match existing {
             None => client.request(Method::POST, &[self.kind.collection()]),
@@ -194,12 +199,17 @@ impl ApplyObject<'_> {
                 if effect == ApplyEffect::Unchanged {
                     default_message = versions.missing_version(client, self, &existing.body);
                     if default_message.is_none() {
-                        return Ok(());
+                        return Ok(Value::Null);
                     }
                 }
                 // Do not overwrite changes saved since the comparison.
                 client
                     .request(Method::PUT, &self.path())
+                    .query_if(
+                        "apply_to_backlog",
+                        (arguments.apply_to_backlog && self.kind == ApplyObjectKind::Workflow)
+                            .then_some("true"),
+                    )
                     .if_match(existing.etag)
                     .header_if(DEFER_HEADER, versions.defer(client, self))
             }
@@ -215,7 +225,8 @@ impl ApplyObject<'_> {
             .body(&Value::Object(desired))
             .with_origin(RequestBodyOrigin::at(self.document, self.pointer.clone()))
             .send();
-        result.map(drop).map_err(|failure| match failure.code {
+        result.map(|response| response.body).map_err(|failure| match failure.code {
+            ErrorCode::Conflict if arguments.apply_to_backlog => failure,
             ErrorCode::Stale | ErrorCode::Conflict => failure
                 .with_hint("the object was changed concurrently; review the difference with `--dry-run` and apply again"),
             _ => failure,

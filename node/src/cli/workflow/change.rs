@@ -35,6 +35,9 @@ pub(super) struct WorkflowUpdateArgs {
     /// The `etag` of the version to update [default: the one in the document, then the current one]
     #[arg(long, value_name = "ETAG")]
     if_match: Option<String>,
+    /// Also apply the new steps to the messages that are still waiting
+    #[arg(long)]
+    apply_to_backlog: bool,
 }
 
 #[derive(Args)]
@@ -139,6 +142,7 @@ impl WorkflowUpdateArgs {
         let response = client
             .request(Method::PUT, &["workflows", id])
             .query_if("message", self.message.as_deref())
+            .query_if("apply_to_backlog", self.apply_to_backlog.then_some("true"))
             .if_match(etag)
             .body(&Value::Object(workflow.clone()))
             .with_origin(RequestBodyOrigin::at(&document, pointer))
@@ -167,6 +171,7 @@ pub(in crate::cli) fn base_etag(
 fn print_saved(workflow: &Value) {
     let (id, version) = (cell(&workflow["id"]), cell(&workflow["version"]));
     output::line(format!("saved workflow `{id}` as version {version}"));
+    super::preview::print_backlog(&id, &workflow["backlog"]);
 }
 
 impl WorkflowValidateArgs {

@@ -27,6 +27,9 @@ pub(super) struct WorkflowRollbackArgs {
     /// Also restore the sources, sinks and connections that other workflows use
     #[arg(long)]
     shared: bool,
+    /// Also apply the new steps to the messages that are still waiting
+    #[arg(long)]
+    apply_to_backlog: bool,
     /// Leave a source, sink or connection as it is, such as `sink/orders`
     #[arg(long, value_name = "NAME")]
     keep: Vec<String>,
@@ -70,7 +73,10 @@ impl WorkflowRollbackArgs {
             self.ask_for_secrets(&preview.body, &mut secrets)?;
         }
 
-        let options = json!({"shared": self.shared, "keep": self.keep, "secrets": secrets});
+        let mut options = json!({"shared": self.shared, "keep": self.keep, "secrets": secrets});
+        if self.apply_to_backlog {
+            options["apply_to_backlog"] = true.into();
+        }
         let response = client
             .request(Method::POST, &path)
             .if_match(etag)
@@ -169,6 +175,9 @@ impl WorkflowRollbackArgs {
             }
         }
 
+        if let Some(message) = preview["backlog"]["message"].as_str() {
+            output::line(message);
+        }
         for item in items(&preview["not_restored"]) {
             output::line(format!("would not be restored: {}", text(&item["message"])));
         }
@@ -210,6 +219,7 @@ fn print_report(workflow: &Value) {
             "not restored: its sources and sinks, because the server's release is too old",
         );
     }
+    super::preview::print_backlog(id, &report["backlog"]);
     for name in items(&report["restored"]) {
         output::line(format!("restored {}", label(name)));
     }

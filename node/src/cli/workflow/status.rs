@@ -11,9 +11,9 @@ use hermod_host::{
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{ClientArgs, tables};
+use super::{ClientArgs, lag, tables};
 
-const HEADERS: [&str; 8] = [
+const HEADERS: [&str; 10] = [
     "WORKFLOW",
     "STATE",
     "NODE",
@@ -21,6 +21,8 @@ const HEADERS: [&str; 8] = [
     "BUFFER",
     "BUFFERED",
     "DEAD LETTERS",
+    "HEALTH",
+    "LAG",
     "REASON",
 ];
 
@@ -55,6 +57,7 @@ pub(super) fn show(
         print_source(&status["source"]);
         print_sinks(&status["sinks"]);
         print_bottlenecks(id, &status["sinks"]);
+        lag::print_notes(id, status);
         if let Some(page) = &first_tables {
             output::line("");
             tables::print(id, page);
@@ -150,6 +153,14 @@ fn format_status_line(status: &Value) -> String {
     if let Some(count) = parsed.dead_letters.filter(|count| *count > 0) {
         line += &format!("  dead letters {count}");
     }
+    if let Some(lag) = status["source"].get("lag") {
+        let label = if lag["behind"] == true {
+            "behind"
+        } else {
+            "lag"
+        };
+        line += &format!("  {label} {}", lag::duration_cell(&lag["age_ms"]));
+    }
     let diverged = status["source"]["tables"]["diverged"].as_u64();
     if let Some(count) = diverged.filter(|count| *count > 0) {
         line += &format!("  diverged tables {count}");
@@ -184,6 +195,8 @@ fn print_all(statuses: &Value, format_reason: fn(&Value) -> String) {
                 buffer_label(&status["buffer"]),
                 cell(&status["buffered"]),
                 cell(&status["dead_letters"]),
+                lag::health_cell(status),
+                lag::duration_cell(&status["source"]["lag"]["age_ms"]),
                 format_reason(status),
             ]
         })
@@ -240,6 +253,9 @@ fn blocking_error(status: &Value) -> Option<(String, &str)> {
 fn summary(status: &Value) -> Value {
     match blocking_error(status) {
         Some((label, error)) => format!("{label}: {error}").into(),
+        None if status["reason"].is_null() && status["behind"] == true => {
+            lag::describe(status).into()
+        }
         None if status["reason"].is_null() => warning(status).into(),
         None => status["reason"].clone(),
     }

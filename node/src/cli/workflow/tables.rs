@@ -12,7 +12,10 @@ use hermod_host::{
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{ClientArgs, WorkflowIdArg};
+use super::{
+    ClientArgs, WorkflowIdArg,
+    preview::{PreviewArgs, WorkflowAction},
+};
 
 /// Number of tables per request.
 const PAGE_SIZE: usize = 250;
@@ -90,6 +93,8 @@ pub(super) struct WorkflowSnapshotArgs {
     /// Tables, as `schema.table` [default: all tables]
     #[arg(value_name = "TABLE")]
     tables: Vec<String>,
+    #[command(flatten)]
+    preview: PreviewArgs,
 }
 
 impl WorkflowSnapshotArgs {
@@ -99,6 +104,18 @@ impl WorkflowSnapshotArgs {
         client: &ApiClient,
     ) -> Result<(), CommandError> {
         let id = self.named.id.as_str();
+        if !self.preview.show(
+            client_args,
+            client,
+            &WorkflowAction {
+                workflow: id,
+                name: "snapshot",
+                sinks: &[],
+            },
+        )? {
+            return Ok(());
+        }
+
         client
             .request(Method::POST, &["workflows", id, "snapshot"])
             .body(&json!({"tables": self.tables}))

@@ -78,6 +78,11 @@ fn local_worker_needs_only_platform_url() {
         (&json!(true), &json!(1))
     );
 
+    wait_for("the API node has the worker's log lines", || {
+        let logs = platform.call("GET", "/api/logs?workflow=orders", &Value::Null);
+        text(&logs.body).contains("[w1] ")
+    });
+
     // The worker has its own log and holds a lease, so it can run without the platform for a while.
     platform.node.kill();
     post_until_accepted(node.address, "without the platform");

@@ -45,6 +45,10 @@ impl ClusterCompatibility {
     ) -> Vec<DocumentDiagnostic> {
         let mut problems = self.check_key(SIZE_SETTINGS, document, "/config/max_files");
         problems.extend(self.check_key(SIZE_SETTINGS, document, "/config/jobs"));
+        if document["type"] == "http" {
+            problems.extend(self.check_key(SIZE_SETTINGS, document, "/config/merge_tables"));
+        }
+
         let member = self.member_below(STEPS);
         if let Some(member) = member.filter(|_| direction == ConnectorDirection::Sink) {
             let used = NEW_SINK_KEYS.iter();

@@ -8,7 +8,7 @@ use std::{
 use hermod_engine::DeadLetterQueue;
 use hermod_storage::{
     Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Revision, StoreObject,
-    internal::{connection_of, leases_of, list_connections},
+    internal::{backlog_update, connection_of, leases_of, list_connections},
     registry::{self, ConnectorReferences, RegistryEntity, WorkerRecord},
 };
 use serde_json::{Map, Value};
@@ -50,6 +50,8 @@ pub(super) struct DesiredWorkflow {
     /// The document, without fields that do not affect the engine.
     document: Arc<Map<String, Value>>,
     lease: Option<Lease>,
+    /// The ID of the latest request to apply its steps to the backlog.
+    pub(super) backlog_update: Option<u64>,
     /// Whether it should stop ingesting, and end once everything is delivered.
     pub(super) should_drain: bool,
     /// The reason it cannot run, if any.
@@ -70,6 +72,7 @@ impl DesiredWorkflow {
             && (self.revision == other.revision || self.document == other.document)
             && self.revision.kind == other.revision.kind
             && self.problem == other.problem
+            && self.backlog_update == other.backlog_update
             && session(self) == session(other)
     }
 
@@ -98,6 +101,7 @@ struct CachedWorkflowObject {
     revision: WorkflowRevision,
     document: Arc<Map<String, Value>>,
     references: ConnectorReferences,
+    backlog_update: Option<u64>,
     active: bool,
     should_drain: bool,
     /// Whether its stateful operators keep state on the owner's disk.
@@ -428,6 +432,7 @@ impl DesiredStateReader {
             dependencies,
             document: cached.document.clone(),
             lease: None,
+            backlog_update: cached.backlog_update,
             should_drain: cached.should_drain,
             problem,
             group: group.flatten(),
@@ -463,6 +468,12 @@ impl DesiredStateReader {
                     kind: RunKind::Regular,
                 },
                 references: ConnectorReferences::of(&document),
+                backlog_update: backlog_update(
+                    self.context.registry(),
+                    &object.key.id,
+                    version.unwrap_or_default(),
+                )
+                .await?,
                 has_local_state: hermod_engine::has_local_state(&document),
                 document: Arc::new(strip_presentation(document)),
                 active,

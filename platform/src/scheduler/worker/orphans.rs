@@ -8,13 +8,15 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use hermod_engine::{BufferBacklog, Workflow, WorkflowOutcome};
+use hermod_engine::{BufferBacklog, Workflow, WorkflowOutcome, internal::request_backlog_update};
 use hermod_storage::{
     ObjectKind, ReadConsistency,
-    registry::{RegistryEntity, workflow_id_from_lease, workflow_lease_name},
+    internal::backlog_update,
+    registry::{RegistryEntity, RegistryError, workflow_id_from_lease, workflow_lease_name},
 };
 use serde_json::Value;
 use tokio::{task::JoinSet, time::Instant};
+use tokio_util::sync::CancellationToken;
 
 use crate::{
     cluster::tombstones,
@@ -217,13 +219,12 @@ impl OrphanDrainer {
                 "it was declared lost, and is kept until it is discarded or released".to_owned(),
             );
         }
-        let lookup = context
+        let entity = context
             .registry()
             .find(ObjectKind::Workflow, &backlog.workflow)
-            .await;
-        let Some(entity) = lookup.map_err(|error| error.to_string())? else {
-            return Err("its workflow no longer exists".to_owned());
-        };
+            .await
+            .map_err(|error| error.to_string())?
+            .ok_or("its workflow no longer exists")?;
         if !RegistryEntity::is(&entity, "active") {
             return Err("its workflow is stopped".to_owned());
         }
@@ -235,6 +236,10 @@ impl OrphanDrainer {
         let bundle = bundle.map_err(|error| error.to_string())?;
         let validated = catalog::check(&context.decrypt_bundle(bundle.clone())?)
             .map_err(|_| "its workflow is invalid".to_owned())?;
+        pass_on_backlog_update(context, &entity, backlog)
+            .await
+            .map_err(|error| error.to_string())?;
+
         let lease = drain_lease(&backlog.stream);
         let acquired = context
             .leases
@@ -266,17 +271,8 @@ impl OrphanDrainer {
         };
         self.drains.insert(backlog.scope.clone(), drain);
         let scope = backlog.scope.clone();
-        self.tasks.spawn(async move {
-            let outcome = tokio::select! {
-                outcome = workflow.ended() => outcome,
-                () = acquired.lost.cancelled() => {
-                    // I5: the lease was lost.
-                    workflow.abort();
-                    workflow.ended().await
-                }
-            };
-            (scope, outcome)
-        });
+        self.tasks
+            .spawn(async move { (scope, run_while_leased(&workflow, &acquired.lost).await) });
         Ok(())
     }
 
@@ -362,4 +358,29 @@ fn describe_end(outcome: &WorkflowOutcome) -> String {
         WorkflowOutcome::Stopped => "stopped".to_owned(),
         WorkflowOutcome::Failed { error } => error.clone(),
     }
+}
+
+async fn run_while_leased(workflow: &Workflow, lost: &CancellationToken) -> WorkflowOutcome {
+    if lost.run_until_cancelled(workflow.ended()).await.is_none() {
+        // I5: the lease was lost.
+        workflow.abort();
+    }
+    workflow.ended().await
+}
+
+async fn pass_on_backlog_update(
+    context: &PlatformContext,
+    workflow: &RegistryEntity,
+    backlog: &BufferBacklog,
+) -> Result<(), RegistryError> {
+    let version = workflow
+        .document
+        .get("version")
+        .and_then(serde_json::Value::as_u64)
+        .unwrap_or_default();
+
+    if let Some(update) = backlog_update(context.registry(), &backlog.workflow, version).await? {
+        request_backlog_update(&context.engine, &backlog.scope, update);
+    }
+    Ok(())
 }

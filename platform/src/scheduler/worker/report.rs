@@ -11,6 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use hermod_alerts::AlertKind;
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
 use hermod_engine::{SourcePlan, Workflow};
 use hermod_history::{HistoryEvent, HistoryEventKind};
@@ -33,6 +34,7 @@ use crate::{
         heartbeat,
     },
     context::{PlatformContext, workflow_lease_name},
+    documents::alert_rules,
     scheduler::{checkpoint::checkpoint_key, status, unassigned::UnassignedReason},
 };
 
@@ -97,6 +99,10 @@ pub(super) struct WorkerReporter {
     /// Whether the worker is shutting down. Reported so that others need not wait for its heartbeat
     /// to expire.
     is_leaving: AtomicBool,
+    /// The lag beyond which a workflow is behind.
+    lag_limit: Mutex<Duration>,
+    /// What the copy of each workflow leaves out.
+    omissions: Mutex<HashMap<String, Vec<String>>>,
     urgent: Notify,
     /// Held from collecting the statuses until the store has answered.
     sending: tokio::sync::Mutex<()>,
@@ -137,6 +143,8 @@ impl WorkerReporter {
             inactive: Mutex::default(),
             running: Mutex::default(),
             warnings: Mutex::default(),
+            lag_limit: Mutex::new(Duration::MAX),
+            omissions: Mutex::default(),
             is_leaving: AtomicBool::new(false),
             urgent: Notify::new(),
             sending: tokio::sync::Mutex::default(),
@@ -197,6 +205,10 @@ impl WorkerReporter {
         warnings.extend(warning.map(|warning| (workflow.to_owned(), warning)));
     }
 
+    pub(super) fn set_omissions(&self, workflow: &str, omissions: Vec<String>) {
+        lock(&self.omissions).insert(workflow.to_owned(), omissions);
+    }
+
     /// Records why a workflow is not running on this node.
     pub(super) fn set_inactive(&self, workflow: &str, inactive: InactiveStatus) {
         lock(&self.running).remove(workflow);
@@ -232,6 +244,7 @@ impl WorkerReporter {
         lock(&self.running).remove(workflow);
         lock(&self.inactive).remove(workflow);
         lock(&self.warnings).remove(workflow);
+        lock(&self.omissions).remove(workflow);
     }
 
     /// Returns the current statuses of this node's workflows.
@@ -313,6 +326,11 @@ impl WorkerReporter {
             add_warning(&mut status, &warning);
         }
         if let Some(source) = &mut status.source {
+            source.more.lag = workflow.lag(*lock(&self.lag_limit));
+            source.more.not_copied = lock(&self.omissions)
+                .get(&status.workflow)
+                .cloned()
+                .unwrap_or_default();
             source.more.orphaned = self.backlogs.orphaned_messages(&status.workflow);
         }
         self.backlogs.explain_wait(&mut status);
@@ -345,7 +363,26 @@ impl WorkerReporter {
     /// Sends reports until `stop` is cancelled, then a final one.
     pub(super) async fn run(self: Arc<Self>, stop: CancellationToken) {
         let audit = super::replay_audit::run(&self.context, &stop);
-        tokio::join!(self.send_until(&stop), audit);
+        tokio::join!(
+            self.send_until(&stop),
+            audit,
+            stop.run_until_cancelled(self.follow_lag_limit())
+        );
+    }
+
+    /// The limit is that of the `lag` alert, even if the alert is disabled.
+    async fn follow_lag_limit(&self) {
+        loop {
+            if let Ok(rules) = alert_rules::load(self.context.registry()).await {
+                let limit_s = rules
+                    .rules
+                    .iter()
+                    .find(|rule| rule.kind == AlertKind::Lag)
+                    .and_then(|rule| rule.limit);
+                *lock(&self.lag_limit) = limit_s.map_or(Duration::MAX, Duration::from_secs);
+            }
+            tokio::time::sleep(HEARTBEAT_INTERVAL).await;
+        }
     }
 
     async fn send_until(&self, stop: &CancellationToken) {

@@ -245,6 +245,7 @@ impl WorkflowStarter {
         }
         self.backend.add(&workflow);
         resend_job::resume(context, &workflow);
+        super::omissions::report(context, &self.reporter, &workflow, &bundle);
         // This queries the store, so it comes after the task that aborts the workflow on lease loss
         // (I5).
         let start_record = self.start_event(id, desired, acquired).await;
@@ -296,6 +297,9 @@ impl WorkflowStarter {
         let (context, engine, epoch) = (&self.context, &self.context.engine, ownership.epoch);
         let previous = remote_buffers::previous(context, id).await;
         let previous = previous.map_err(|error| error.to_string())?;
+        if let Some(update) = desired.backlog_update {
+            hermod_engine::internal::request_backlog_update(engine, id, update);
+        }
         let after = previous.as_ref();
         let started = match &desired.group {
             Some(group) => {

@@ -48,6 +48,10 @@ impl ClusterService for ApiBackend {
         self.logs.clone()
     }
 
+    async fn collect_logs(&self) {
+        self.handler.logs.collect(&self.context).await;
+    }
+
     fn database(&self) -> StoreConnectionSettings {
         self.database.current()
     }

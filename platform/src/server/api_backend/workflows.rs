@@ -24,7 +24,7 @@ use crate::{
         tombstones,
     },
     cluster_buffer::{self, placement},
-    documents::{catalog, trace},
+    documents::{catalog, compatibility::BACKLOG_UPDATES, trace},
     scheduler::{
         cluster_status::{self, WorkflowOwner},
         deletion, grpc_sources, handover, ordering, stored_resend_job,
@@ -51,6 +51,29 @@ impl WorkflowService for ApiBackend {
 
     fn ignored_keys(&self, bundle: &Value) -> Vec<String> {
         catalog::ignored_keys(bundle)
+    }
+
+    fn plan(&self, bundle: &Value) -> Option<hermod_engine::WorkflowPlan> {
+        let mut bundle = self
+            .context
+            .decrypt_bundle(bundle.clone())
+            .unwrap_or_else(|_| bundle.clone());
+        catalog::replace_secrets(&mut bundle);
+        catalog::check(&bundle).ok().map(|validated| validated.plan)
+    }
+
+    fn supports_backlog_updates(&self) -> bool {
+        self.context.compatibility.all_support(BACKLOG_UPDATES)
+    }
+
+    fn parse_document(&self, text: &str) -> Result<Value, PlatformError> {
+        hermod_host::bundle::parse_text(text).map_err(|error| {
+            let line = error
+                .line
+                .map(|line| format!("line {line}: "))
+                .unwrap_or_default();
+            PlatformError::new(PlatformErrorKind::Invalid, line + &error.message)
+        })
     }
 
     async fn claim_endpoints(
@@ -174,7 +197,7 @@ impl WorkflowService for ApiBackend {
                 rpc::call_peer(&self.context, &peer, request).await
             }
             WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
-                sink_controls::apply_command(&self.context, workflow, sink, command)
+                sink_controls::apply_command(&self.context, workflow, sink, command).await
             }
         }
     }

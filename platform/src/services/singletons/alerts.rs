@@ -3,19 +3,18 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use hermod_alerts::{
-    ALERT_KEY_PREFIX, Alert, AlertEvaluator, AlertNotification, AlertRules, AlertUpdate,
-    NOTICE_KEY_PREFIX, NOTIFICATION_SETTING, NotificationChannel, NotificationSettings,
-    RULES_SETTING,
+    ALERT_KEY_PREFIX, Alert, AlertEvaluator, AlertNotification, AlertUpdate, NOTICE_KEY_PREFIX,
+    NOTIFICATION_SETTING, NotificationChannel, NotificationSettings,
 };
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreObject, StoreTransaction,
-    registry::{self, MetadataRegistry},
+    registry,
 };
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{SingletonLease, snapshot};
-use crate::context::PlatformContext;
+use crate::{context::PlatformContext, documents::alert_rules};
 
 /// Interval between evaluations.
 const EVALUATION_INTERVAL: Duration = Duration::from_secs(5);
@@ -41,7 +40,7 @@ async fn evaluate(
     evaluator: &mut AlertEvaluator,
 ) -> Result<(), registry::RegistryError> {
     let context = &singleton.context;
-    let rules = rules(context.registry()).await?;
+    let rules = alert_rules::load(context.registry()).await?;
     let objects = context.registry().list_by_prefix(
         ObjectKind::Setting,
         ALERT_KEY_PREFIX,
@@ -68,15 +67,6 @@ async fn evaluate(
         &channels(context).await?,
     );
     save(singleton, &update, notification, &versions).await
-}
-
-/// Loads the alert rules. An unparsable setting must have bypassed the API, and falls back to the
-/// defaults.
-async fn rules(registry: &MetadataRegistry) -> Result<AlertRules, registry::RegistryError> {
-    let setting = registry.find(ObjectKind::Setting, RULES_SETTING).await?;
-    let value = setting.and_then(|setting| setting.document.get("value").cloned());
-    let rules = value.map(|value| AlertRules::read(&value));
-    Ok(rules.and_then(Result::ok).unwrap_or_default())
 }
 
 /// Loads the notification settings, with secrets decrypted.

@@ -182,14 +182,20 @@ fn workflow_snapshot(status: ExtendedWorkflowStatus) -> WorkflowObservation {
         .into_iter()
         .chain(sinks.clone().map(|sink| ("sink", &sink.id, &sink.trouble)));
     let waiting = sinks.filter(|sink| sink.backlog > 0);
+    let system_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+    let lagging_since_ms = status
+        .lag()
+        .filter(|_| !has_ended)
+        .map(|lag| system_ms.saturating_sub(lag.age_ms));
     WorkflowObservation {
         blocked: problems.filter_map(blocked).collect(),
-        // A sink that cannot be opened has no message in flight.
+        // An older owner and a failed workflow report no lag.
         oldest_ms: waiting
             .filter_map(|sink| {
                 let blocked_since_ms = sink.trouble.as_ref().map(|outage| outage.blocked_since_ms);
                 sink.oldest_ms.or(blocked_since_ms)
             })
+            .chain(lagging_since_ms)
             .min(),
         slots: source.map(slots).unwrap_or_default(),
         id: status.workflow,

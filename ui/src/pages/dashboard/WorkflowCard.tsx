@@ -1,6 +1,6 @@
 import { Stack, Text } from "@mantine/core";
 import { memo, type ReactNode } from "react";
-import { displayName, useNameOf } from "../../app/names";
+import { displayName } from "../../app/names";
 import type { SummarizedWorkflow } from "../../app/summaries";
 import { count, rate } from "../../format/numbers";
 import { LinkAnchor } from "../../components/LinkAnchor";
@@ -15,8 +15,7 @@ import classes from "./WorkflowCard.module.css";
 export function WorkflowCard(summarized: SummarizedWorkflow) {
   const { workflow, metrics, statusSummary } = summarized;
   const status = statusOf(summarized);
-  const nameOf = useNameOf();
-  const lagging = status?.sinks.filter((sink) => sink.lagging && sink.blocked == null) ?? [];
+
   const strings = dashboardText.columns;
   return (
     <div className={classes["card"]}>
@@ -25,11 +24,6 @@ export function WorkflowCard(summarized: SummarizedWorkflow) {
         {statusSummary.detail && (
           <Text size="sm" className={classes["name"] ?? ""}>
             <ServerMessage>{statusSummary.detail}</ServerMessage>
-          </Text>
-        )}
-        {lagging.length > 0 && (
-          <Text size="sm">
-            {dashboardText.lagging(lagging.map(({ id }) => nameOf("sink", id)).join(", "))}
           </Text>
         )}
       </Stack>

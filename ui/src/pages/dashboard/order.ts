@@ -1,7 +1,7 @@
 import type { Member } from "../../api/cluster";
 import type { SummarizedWorkflow } from "../../app/summaries";
 import { isNearlyFull, usedFraction, type Disk } from "../../status/disk";
-import { HEALTH_STYLES, needsAttention, waitingMessages, type Status } from "../../status/states";
+import { HEALTH_STYLES, needsAttention, sinkLagMs, waitingMessages, type Status } from "../../status/states";
 
 /** The dashboard's workflow groups. */
 export interface Groups {
@@ -81,7 +81,7 @@ export function totals(summarized: readonly SummarizedWorkflow[]): Totals {
   for (const item of summarized) {
     const status = statusOf(item);
     const ages = (status?.sinks ?? []).flatMap((sink) =>
-      sink.backlog > 0 && sink.oldest_ms != null ? [(status?.at_ms ?? 0) - sink.oldest_ms] : [],
+      sink.backlog > 0 ? (sinkLagMs(sink, status?.at_ms ?? 0) ?? []) : [],
     );
     all = {
       inRate: add(all.inRate, item.metrics?.inRate),

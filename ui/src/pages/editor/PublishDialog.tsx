@@ -1,6 +1,6 @@
 import { Button, Code, Group, List, Modal, Stack, Text, TextInput } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
-import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useMemo, useState } from "react";
 import { deleteDraft } from "../../api/drafts";
 import { asProblem, Problem } from "../../api/problem";
@@ -12,7 +12,7 @@ import { Diff } from "../../forms/Diff";
 import { NewId } from "../../forms/NewId";
 import { Problems } from "../../forms/Problems";
 import { ThreeWayDiff } from "../../forms/ThreeWayDiff";
-import { isObject, parseExact, printExact, scalar, type JsonObject } from "../../format/exact";
+import { isObject, parseExact, printExact, scalar, without, type JsonObject } from "../../format/exact";
 import { Conflict } from "../../components/Conflict";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { editorText } from "../../text/editor";
@@ -20,6 +20,8 @@ import { text as base } from "../../text/en";
 import { newIdOf, publish, type PublishResult, type PublishOptions } from "./publish";
 import type { EditSession } from "./session";
 import type { DraftView } from "./useGraph";
+import { publishPreviewQuery } from "../../api/previews";
+import { BacklogChoice } from "../../components/BacklogChoice";
 
 const text = editorText.publish;
 
@@ -55,6 +57,11 @@ export function PublishDialog({
   const [name, setName] = useState(() => scalar(session.draft.getState().document["name"]) || session.id);
   const mine = useMemo(() => printExact(workflowOf(document)), [document]);
   const [note, setNote] = useState("");
+  const [appliesToBacklog, setAppliesToBacklog] = useState(false);
+  const preview = useQuery({
+    ...publishPreviewQuery(session.id, printExact(without(document, ["sample"]))),
+    enabled: loaded !== undefined,
+  });
   const save = useMutation({
     mutationFn: (options: PublishOptions) => {
       const errors = missingAddresses(document, connectors);
@@ -88,7 +95,7 @@ export function PublishDialog({
     save.reset();
     session.saved.setState({ base: { version: view.version, text: latestText } });
   };
-  const submit = (start: boolean) => save.mutate({ name, note, start });
+  const submit = (start: boolean) => save.mutate({ name, note, start, appliesToBacklog });
   const isActive = loaded?.view.active === true;
   const hasChanges = changes.length > 0;
   return (
@@ -130,6 +137,11 @@ export function PublishDialog({
             <Changes loaded={loaded} mine={mine} changes={changes} />
           )}
           {(hasChanges || !isActive) && <Text size="sm">{isActive ? text.running : text.stopped}</Text>}
+          <BacklogChoice
+            backlog={preview.data?.backlog}
+            checked={appliesToBacklog}
+            onChange={setAppliesToBacklog}
+          />
           {!loaded && (
             <TextInput
               label={text.name}

@@ -14,6 +14,7 @@ export interface PublishOptions {
   readonly name: string;
   readonly note: string;
   readonly start: boolean;
+  readonly appliesToBacklog?: boolean;
 }
 
 /** The result. Publishing and starting succeed or fail independently. */
@@ -47,7 +48,7 @@ function create(session: EditSession, document: JsonObject, { name, note }: Omit
 export async function publish(
   session: EditSession,
   current: LoadedWorkflow | undefined,
-  { name, note, start }: PublishOptions,
+  { name, note, start, appliesToBacklog = false }: PublishOptions,
 ): Promise<PublishResult> {
   // Save the draft first, in case publishing fails.
   await flushDraft(session);
@@ -58,7 +59,8 @@ export async function publish(
   let loaded: LoadedWorkflow;
   if (!current) loaded = await create(session, document, { name, note });
   else if (current.text !== base.text) throw new Problem(412, {});
-  else if (hasConnectors) loaded = await publishDraft(session.id, current.view.version, document, note);
+  else if (hasConnectors || appliesToBacklog)
+    loaded = await publishDraft(session.id, current.view.version, document, note, appliesToBacklog);
   else {
     const draftText = printExact(workflowOf(document));
     loaded = await saveEdit({

@@ -127,7 +127,7 @@ function Filter({ search, updateSearch }: { search: LogSearch; updateSearch: Upd
 
 function LiveTail({ search, updateSearch }: { search: LogSearch; updateSearch: UpdateSearch }) {
   const { tail, isLoaded, error, disconnectedAtMs, pause, resume, reload } = useTail(search);
-  const shown = linesContaining(tail.lines, search.text ?? "");
+  const shown = linesContaining(tail.lines, search.text ?? "").toSorted((a, b) => a.at_ms - b.at_ms);
   const newLineCount = linesContaining(tail.buffered, search.text ?? "").length;
   return (
     <>

@@ -1,4 +1,4 @@
-import { Group, Paper, Stack, Text } from "@mantine/core";
+import { Group, List, Paper, Stack, Text } from "@mantine/core";
 import type { ReactNode } from "react";
 import type { Workflow } from "../../api/workflows";
 import { useSummarized } from "../../app/summaries";
@@ -12,6 +12,8 @@ import { tablesText } from "../../text/tables";
 import { Causes } from "./Causes";
 import { DeadLetterSummary } from "./DeadLetterSummary";
 import { useWorkflowNavigation } from "./useWorkflowNavigation";
+import { OldSteps } from "./OldSteps";
+import { liveText } from "../../text/live";
 
 /** The workflow's status summary, followed by its current errors and `children`. */
 export function Headline({
@@ -45,6 +47,23 @@ export function Headline({
           </Text>
         </Group>
         {status && workflow.active && <Causes causes={causes(status)} onShow={show} />}
+        {status?.source?.old_steps != null && (
+          <OldSteps workflow={workflow.id} messages={status.source.old_steps} />
+        )}
+        {status?.source?.not_copied && (
+          <details data-testid="not-copied">
+            <Text component="summary" size="sm">
+              {liveText.notCopied}
+            </Text>
+            <List size="sm">
+              {status.source.not_copied.map((object) => (
+                <List.Item key={object}>
+                  <ServerMessage>{object}</ServerMessage>
+                </List.Item>
+              ))}
+            </List>
+          </details>
+        )}
         {divergedTables(status) > 0 && (
           <LinkAnchor
             size="sm"

@@ -15,6 +15,7 @@ import { ActionItem, DANGER } from "../../components/Action";
 import { Confirm } from "../../components/Confirm";
 import type { Status } from "../../status/states";
 import { sinkControlsText as text } from "../../text/sinkControls";
+import { ConfirmAction } from "../../components/ConfirmAction";
 
 interface Props {
   readonly workflow: string;
@@ -95,7 +96,10 @@ export function SinkControls({ workflow, sink, name, next }: Props) {
         </Confirm>
       )}
       {pendingSkip && (
-        <Confirm
+        <ConfirmAction
+          workflow={workflow}
+          action="skip"
+          sinks={[sink.id]}
           title={text.skipTitle(name, pendingSkip.waiting)}
           submit={text.submit}
           danger
@@ -104,9 +108,7 @@ export function SinkControls({ workflow, sink, name, next }: Props) {
           error={skip.error}
           onConfirm={() => skip.mutate(pendingSkip.until)}
           onClose={() => setPendingSkip(undefined)}
-        >
-          {text.skipText(name)}
-        </Confirm>
+        />
       )}
     </>
   );

@@ -15,7 +15,7 @@ import { ServerMessage } from "../../components/ServerMessage";
 import { StackTable, type Column } from "../../components/StackTable";
 import { usageOf } from "../../status/connectionUsage";
 import { HealthBadge } from "../../status/HealthBadge";
-import type { Status } from "../../status/states";
+import { sinkLagMs, type Status } from "../../status/states";
 import { sinkControlsText } from "../../text/sinkControls";
 import { workflowText } from "../../text/workflows";
 import { SinkControls } from "./SinkControls";
@@ -46,7 +46,10 @@ export function Sinks({ workflow }: { workflow: Workflow }) {
       key: "oldest",
       label: text.oldest,
       alignEnd: true,
-      cell: (sink) => (sink.oldest_ms == null ? "–" : formatDuration(now - sink.oldest_ms)),
+      cell: (sink) => {
+        const lagMs = sinkLagMs(sink, now);
+        return lagMs === undefined ? "–" : formatDuration(lagMs);
+      },
     },
     { key: "rate", label: text.rate, alignEnd: true, cell: (sink) => rate(metrics?.outRates[sink.id]) },
     {
@@ -106,7 +109,7 @@ function State({ status, sink }: { status: Status; sink: SinkState }) {
   const { health, reason } = usageOf(status, sink, useNow());
   const statusText = sink.paused
     ? sinkControlsText.paused
-    : (reason ?? (sink.lagging && status.state === "running" ? text.lagging : undefined));
+    : (reason ?? (sink.catch_up_ms == null ? undefined : text.catchingUp(formatDuration(sink.catch_up_ms))));
   return (
     <div>
       <HealthBadge health={health} />

@@ -29,6 +29,7 @@ import {
   curlLine,
   entryPoint,
   grpcurlLine,
+  keyFieldsOf,
   messageOf,
   originOf,
   sampleBody,
@@ -50,11 +51,17 @@ export function SourceEndpoints({ workflow, document }: { workflow: Workflow; do
     queries: [...new Set(sourceIds)].map((id) => connectionQuery("sources", id)),
   });
   const entries = sources.flatMap(({ data }) => (data && entryPoint(data.document)) ?? []);
+  const sinkIds = graphOf(document).nodes.flatMap((node) => (node.type === "sink" && node.ref_id) || []);
+  const sinks = useQueries({ queries: [...new Set(sinkIds)].map((id) => connectionQuery("sinks", id)) });
+  if (sinks.some(({ isPending }) => isPending)) return null;
+
+  const keyFields = [...new Set(sinks.flatMap(({ data }) => (data ? keyFieldsOf(data.document) : [])))];
   return entries.map((entry) => (
     <SendTestMessage
       key={entry.type + entry.path}
       workflow={workflow}
       entry={entry}
+      initialBody={sampleBody(entry, keyFields)}
       title={sourceIds.length > 1 ? text.titleFor(entry.source) : text.title}
     />
   ));

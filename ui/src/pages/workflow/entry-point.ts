@@ -67,11 +67,17 @@ function needsNode(entry: EntryPoint, { port }: Address): boolean {
   return entry.type === "grpc" || port != null || (signs && !window.isSecureContext);
 }
 
-/** An example body for the source. */
-export function sampleBody(entry: EntryPoint): string {
-  return entry.type === "graphql"
-    ? '{"query": "mutation { test }", "variables": {"test": true}}'
-    : '{"test": true, "note": "hello"}';
+/** An example body for the source, with the fields that its sinks need as a key. */
+export function sampleBody(entry: EntryPoint, keyFields: readonly string[] = []): string {
+  if (entry.type === "graphql") return '{"query": "mutation { test }", "variables": {"test": true}}';
+  const keys = keyFields.map((field) => `${JSON.stringify(field)}: 0, `).join("");
+  return `{${keys}"test": true, "note": "hello"}`;
+}
+
+/** The fields of a sink's `primary_key`. */
+export function keyFieldsOf(sink: JsonObject): string[] {
+  const fields = member(member(sink, "config"), "primary_key");
+  return Array.isArray(fields) ? fields.map(scalar) : [];
 }
 
 const quoted = (text: string) => `'${text.replaceAll("'", "'\\''")}'`;

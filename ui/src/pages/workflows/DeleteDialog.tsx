@@ -3,7 +3,7 @@ import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { asProblem, type Problem } from "../../api/problem";
 import { deleteWorkflow, workflowQuery, type Workflow } from "../../api/workflows";
-import { Confirm } from "../../components/Confirm";
+import { ConfirmAction } from "../../components/ConfirmAction";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
 
@@ -42,7 +42,9 @@ export function DeleteDialog({
   const problem = remove.error ? asProblem(remove.error) : undefined;
   const undelivered = problem && undeliveredCounts(problem);
   return (
-    <Confirm
+    <ConfirmAction
+      workflow={id}
+      action="delete"
       title={text.title(id)}
       submit={undelivered ? text.discard : base.action.delete}
       danger
@@ -51,13 +53,11 @@ export function DeleteDialog({
       onConfirm={() => remove.mutate(undelivered !== undefined)}
       onClose={onClose}
     >
-      <Text size="sm">{text.text}</Text>
-      {workflow.active && <Text size="sm">{text.running}</Text>}
       {undelivered && (
         <Text size="sm" fw={600} role="alert">
           {text.undelivered(undelivered.messages, undelivered.dead)}
         </Text>
       )}
-    </Confirm>
+    </ConfirmAction>
   );
 }

@@ -5,7 +5,7 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import { asProblem } from "../../api/problem";
-import { importBundle, validateBundle } from "../../api/workflows";
+import { importBundle, looksLikeJson, toJsonText, validateBundle } from "../../api/workflows";
 import { useCan } from "../../app/session";
 import { ActionButton } from "../../components/Action";
 import { useDraft } from "../../forms/drafts";
@@ -25,9 +25,9 @@ export function ImportPage() {
   const can = useCan()("importBundle");
   const client = useQueryClient();
   const navigate = useNavigate();
-  const check = useMutation({ mutationFn: () => validateBundle(value) });
+  const check = useMutation({ mutationFn: async () => validateBundle(await toJsonText(value)) });
   const importMutation = useMutation({
-    mutationFn: () => importBundle(value, replace),
+    mutationFn: async () => importBundle(await toJsonText(value), replace),
     onSuccess: async ({ id }) => {
       setDraft(undefined);
       for (const key of ["workflows", "sources", "sinks"])
@@ -46,7 +46,7 @@ export function ImportPage() {
   const ifValidJson = (run: () => void) => () => {
     check.reset();
     importMutation.reset();
-    const error = syntaxError(value);
+    const error = looksLikeJson(value) ? syntaxError(value) : undefined;
     setJsonError(error && `${text.syntax}: ${error}`);
     if (error === undefined) run();
   };
@@ -59,7 +59,7 @@ export function ImportPage() {
         <Text c="dimmed">{text.hint}</Text>
         <Group>
           <FileButton
-            accept="application/json,.json"
+            accept="application/json,.json,.yaml,.yml"
             onChange={(file) => {
               if (file) void file.text().then(write);
             }}

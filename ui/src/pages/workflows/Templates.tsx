@@ -14,19 +14,20 @@ import { ErrorAlert } from "../../components/ErrorAlert";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
-import { BRANCHING_TEMPLATES } from "./branches";
-import { TEMPLATES, type Template } from "./catalog";
-import { WIZARD_TEMPLATES, type WizardTemplate } from "./wizard/templates";
+import type { Template } from "./catalog";
+import { templateGroups, typesOf } from "./gallery";
+import type { WizardTemplate } from "./wizard/templates";
 
 const text = workflowText.template;
 
-/** All templates, simplest first. */
-export const GALLERY = [...TEMPLATES, ...WIZARD_TEMPLATES, ...BRANCHING_TEMPLATES];
+const COLUMNS = { base: 1, sm: 2, lg: 3 };
 
 /** The template gallery, including the option to start from scratch. */
 export function Templates({ onChoose }: { onChoose: (template: Template | WizardTemplate) => void }) {
   const navigate = useNavigate();
   const can = useCan()("importBundle");
+  const [search, setSearch] = useState("");
+  const groups = templateGroups(search);
   const card = (key: string, icons: ReactNode, title: string, hint: string, onClick: () => void) => (
     <Card
       key={key}
@@ -53,38 +54,48 @@ export function Templates({ onChoose }: { onChoose: (template: Template | Wizard
     </Card>
   );
   return (
-    <SimpleGrid cols={{ base: 1, sm: 2, lg: 3 }} w="100%" maw={1080}>
-      {GALLERY.map((item) =>
-        card(item.key, <Systems template={item} />, item.title, item.hint, () => onChoose(item)),
-      )}
-      {card(
-        "scratch",
-        <span className="icon-tile">
-          <IconPlus size={22} stroke={1.6} aria-hidden />
-        </span>,
-        workflowText.scratch,
-        workflowText.scratchHint,
-        () => void navigate({ to: "/workflows/-new" }),
-      )}
-    </SimpleGrid>
+    <Stack gap="md" w="100%" maw={1080} ta="start">
+      <TextInput
+        type="search"
+        aria-label={workflowText.gallerySearch}
+        placeholder={workflowText.gallerySearch}
+        data-autofocus
+        value={search}
+        onChange={(event) => setSearch(event.currentTarget.value)}
+      />
+      {groups.map(({ title, templates }) => (
+        <Stack key={title} gap="xs" role="group" aria-label={title}>
+          <Text fw={600}>{title}</Text>
+          <SimpleGrid cols={COLUMNS}>
+            {templates.map((item) =>
+              card(item.key, <Systems template={item} />, item.title, item.hint, () => onChoose(item)),
+            )}
+          </SimpleGrid>
+        </Stack>
+      ))}
+      {groups.length === 0 && <Text role="status">{workflowText.galleryEmpty}</Text>}
+      <SimpleGrid cols={COLUMNS}>
+        {card(
+          "scratch",
+          <span className="icon-tile">
+            <IconPlus size={22} stroke={1.6} aria-hidden />
+          </span>,
+          workflowText.scratch,
+          workflowText.scratchHint,
+          () => void navigate({ to: "/workflows/-new" }),
+        )}
+      </SimpleGrid>
+    </Stack>
   );
 }
 
-/** The connector types that a template reads from and writes to by default. */
-function endsOf(template: Template | WizardTemplate) {
-  if ("source" in template) return [template.source.types[0], template.sink.types[0]];
-  const example = template.bundle({ id: template.name, name: template.name }, "");
-  const { sources, sinks } = example as Record<"sources" | "sinks", { type: string }[]>;
-  return [sources[0]?.type, sinks[0]?.type];
-}
-
 function Systems({ template }: { template: Template | WizardTemplate }) {
-  const [source = "source", sink = "sink"] = endsOf(template);
+  const { sources, sinks } = typesOf(template);
   return (
     <>
-      <KindTile type={source} />
+      <KindTile type={sources[0] ?? "source"} />
       <IconArrowRight size={14} aria-hidden />
-      <KindTile type={sink} />
+      <KindTile type={sinks[0] ?? "sink"} />
     </>
   );
 }

@@ -3,7 +3,7 @@ import { useHotkeys } from "@mantine/hooks";
 import { IconChevronDown } from "@tabler/icons-react";
 import { useQuery } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
-import { lazy, Suspense, useState } from "react";
+import { Fragment, lazy, Suspense, useState } from "react";
 import { workflowPageQuery } from "../../api/workflows";
 import { useCan } from "../../app/session";
 import { ActionButton, ActionItem } from "../../components/Action";
@@ -16,7 +16,8 @@ import { Page } from "../../components/Page";
 import { text as base } from "../../text/en";
 import { workflowText as text } from "../../text/workflows";
 import { UnpublishedDrafts } from "./UnpublishedDrafts";
-import { GALLERY, TemplateDialog, Templates } from "./Templates";
+import { templateGroups } from "./gallery";
+import { TemplateDialog, Templates } from "./Templates";
 import type { Template } from "./catalog";
 import type { WizardTemplate } from "./wizard/templates";
 import { BULK_ACTIONS } from "./bulkActions";
@@ -114,7 +115,7 @@ function Create({ onChoose }: { onChoose: (template: Template | WizardTemplate) 
           />
         </Modal>
       )}
-      <Menu position="bottom-end" width={280}>
+      <Menu position="bottom-end" width={360}>
         <Menu.Target>
           <Button rightSection={<IconChevronDown size={16} aria-hidden />}>{text.create}</Button>
         </Menu.Target>
@@ -124,10 +125,15 @@ function Create({ onChoose }: { onChoose: (template: Template | WizardTemplate) 
           </ActionItem>
           <Menu.Item onClick={() => setShown(true)}>{text.galleryOpen}</Menu.Item>
           <Menu.Divider />
-          {GALLERY.map((item) => (
-            <ActionItem key={item.key} operation="importBundle" onClick={() => onChoose(item)}>
-              {item.title}
-            </ActionItem>
+          {templateGroups().map(({ title, templates }) => (
+            <Fragment key={title}>
+              <Menu.Label>{title}</Menu.Label>
+              {templates.map((item) => (
+                <ActionItem key={item.key} operation="importBundle" onClick={() => onChoose(item)}>
+                  {item.title}
+                </ActionItem>
+              ))}
+            </Fragment>
           ))}
         </Menu.Dropdown>
       </Menu>

@@ -44,8 +44,11 @@ pub(super) const WORKFLOW_STATUS: ViewerFields = ViewerFields(&[
     (
         "/source",
         "id type newest_ms blocked blocked_since_ms blocked_latest_ms failures report \
-         error_kind cause workflow_cause idempotency_window_seconds tables orphaned",
+         error_kind cause workflow_cause idempotency_window_seconds tables orphaned lag old_steps \
+         old_steps_locked",
     ),
+    ("/source/lag", "age_ms behind bottleneck catch_up_ms"),
+    ("/source/lag/bottleneck", "kind id"),
     ("/source/tables", "count diverged diverged_names"),
     ("/source/report", "phase warning gauges snapshot"),
     ("/source/report/gauges", "name value"),
@@ -57,7 +60,7 @@ pub(super) const WORKFLOW_STATUS: ViewerFields = ViewerFields(&[
         "/sinks",
         "id type backlog oldest_ms next blocked blocked_since_ms blocked_latest_ms failures \
          lagging delivered delivered_since_ms breaker batch_messages requests_max blocking_seq \
-         bottleneck parked paused held operator error_kind cause",
+         bottleneck parked paused held operator error_kind cause lag_ms catch_up_ms",
     ),
     ("/sinks/operator", "watermark_ms late_events state_bytes"),
     ("/nodes", "id processed errors last_error"),

@@ -221,7 +221,7 @@ async fn queue_truncate(
     start: SnapshotRowOffset,
 ) -> ByteQueueReceiver<SnapshotRowsResult> {
     let id = format!("{}/{}:0", plan.start_lsn, table.id);
-    let truncate = snapshot_ends.promise(TableEvent::truncate(false, false));
+    let truncate = snapshot_ends.promise(TableEvent::truncate_for_reread());
     let message = table_event_message(table, id.into(), truncate);
     let offset = PgCdcOffset::Snapshot(start);
     let (rows, chunks) = queue(2, READ_AHEAD_BYTES);

@@ -66,7 +66,7 @@ async fn dropped_publication_is_a_gap_and_is_not_silently_recreated() {
     fixture.config.snapshot = PostgresSnapshot::WhenNeeded;
     let mut source = fixture.open(Some(position)).await.unwrap();
     let (rows, position) = read(&mut source, 10).await;
-    let truncate = Some(&TableEvent::truncate(false, false));
+    let truncate = Some(&TableEvent::truncate_for_reread());
     assert_eq!(rows[0].table_event(), truncate);
     replica.apply_all(&rows);
     source.close().await.unwrap();

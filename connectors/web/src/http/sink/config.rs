@@ -131,6 +131,10 @@ pub struct HttpOptions {
     /// delete is sent as the whole message in JSON.
     #[serde(default)]
     pub on_delete: Option<HttpRoute>,
+    /// Lets several tables share the URLs of their rows. Their keys must not overlap.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub merge_tables: bool,
     /// The headers that a message arrived with and that are passed on. A trailing `*` matches any
     /// ending, as in `X-GitHub-*`.
     #[serde(default)]
@@ -216,6 +220,7 @@ impl From<HttpSinkConfig> for HttpOptions {
             path: None,
             on_update: None,
             on_delete: None,
+            merge_tables: false,
             forward_headers: Vec::new(),
             signing_secret: None,
             previous_signing_secret: None,

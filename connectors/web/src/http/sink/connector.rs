@@ -11,12 +11,13 @@ use hermod_connectors_kit::connection::{service::resolve_url, web::SensitiveHead
 use hermod_sdk::{
     Batch, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
     ErrorKind, Message, RequestUnit, Sink, SinkCapabilities, SinkConnector, SinkContext,
-    SinkDurability, SinkHost, SinkWriteResult,
+    SinkDurability, SinkHost, SinkWriteResult, TableNotice,
 };
 use reqwest::header::HeaderValue;
 
 use super::{
     shape::{RequestShape, may_share_document, template_in},
+    shared_urls::SharedUrls,
     signature::WebhookSigner,
 };
 use crate::http::{HttpMode, HttpOptions, HttpSink};
@@ -26,7 +27,10 @@ use crate::http::{HttpMode, HttpOptions, HttpSink};
 /// # Durability
 /// Confirms `accepted`: the service responded with 2xx. Durability beyond that is up to the
 /// service.
-pub struct HttpSinkConnector(Arc<Mutex<SharedEndpoint>>);
+pub struct HttpSinkConnector {
+    endpoint: Arc<Mutex<SharedEndpoint>>,
+    notices: Vec<TableNotice>,
+}
 
 /// The client, with its connections and tokens, that all writers of a sink use.
 #[derive(Default)]
@@ -34,6 +38,7 @@ struct SharedEndpoint {
     sink: Option<Arc<HttpSink>>,
     /// Whether its credentials have failed, so that the next writer to open reads them again.
     is_stale: bool,
+    urls: Option<SharedUrls>,
 }
 
 fn lock(endpoint: &Mutex<SharedEndpoint>) -> MutexGuard<'_, SharedEndpoint> {
@@ -89,18 +94,26 @@ impl HttpSink {
 #[async_trait]
 impl Sink for HttpSinkConnector {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
-        let sink = lock(&self.0)
+        if let Some(urls) = &mut lock(&self.endpoint).urls {
+            self.notices.extend(urls.check(batch));
+        }
+
+        let sink = lock(&self.endpoint)
             .sink
             .clone()
             .expect("opening a writer has created the client");
         sink.deliver(batch).await.inspect_err(|error| {
-            let mut endpoint = lock(&self.0);
+            let mut endpoint = lock(&self.endpoint);
             let is_current = endpoint
                 .sink
                 .as_ref()
                 .is_some_and(|current| Arc::ptr_eq(current, &sink));
             endpoint.is_stale |= is_current && error.kind() == ErrorKind::ACTION_REQUIRED;
         })
+    }
+
+    fn take_notices(&mut self) -> Vec<TableNotice> {
+        std::mem::take(&mut self.notices)
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
@@ -138,6 +151,9 @@ impl SinkConnector for HttpSinkConnector {
     ) -> Result<Self, ConnectorError> {
         let shared = host.shared_by_writers::<Mutex<SharedEndpoint>>();
         let mut endpoint = lock(&shared);
+        if endpoint.sink.is_none() {
+            endpoint.urls = SharedUrls::new(&options);
+        }
         if endpoint.sink.is_none() || endpoint.is_stale {
             let mut sink = HttpSink::connect(options)?;
             if let Some(previous) = &endpoint.sink {
@@ -148,7 +164,10 @@ impl SinkConnector for HttpSinkConnector {
         }
 
         drop(endpoint);
-        Ok(Self(shared))
+        Ok(Self {
+            endpoint: shared,
+            notices: Vec::new(),
+        })
     }
 
     /// Connects, using TLS if the URL requires it, and disconnects. No request is sent, because

@@ -27,11 +27,14 @@ const LINGER: Duration = Duration::from_millis(250);
 /// How often the status says why a message is waiting. A shorter wait is routine.
 const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 
+/// After this many of those intervals, a request counts as stuck even if it has not failed.
+const STUCK_INTERVALS: u32 = 6;
+
 /// A step, and one of its keys.
 type KeyId = (usize, Box<[u8]>);
 
 /// Missing keys, grouped by step.
-type KeysByStep = [(usize, Vec<MissingLookupKey>)];
+pub(super) type KeysByStep = [(usize, Vec<MissingLookupKey>)];
 
 pub(super) struct LookupFetches {
     tasks: JoinSet<Result<FetchedKeys, StopReason>>,
@@ -66,13 +69,32 @@ impl LookupFetches {
         self.pending.is_empty()
     }
 
-    /// Cancels all requests.
+    /// Cancels all requests, and ends the range of messages.
     pub(super) fn clear(&mut self) {
+        self.cancel();
+        self.seqs = 0..0;
+    }
+
+    pub(super) fn cancel(&mut self) {
         if !self.is_idle() {
             self.tasks = JoinSet::new();
             self.pending.clear();
         }
-        self.seqs = 0..0;
+    }
+
+    pub(super) fn awaited_step(&self, keys: &KeysByStep) -> Option<usize> {
+        ids_of(keys)
+            .find(|id| self.pending.contains_key(id))
+            .map(|(step, _)| step)
+    }
+
+    /// Begins the wait of one message.
+    pub(super) fn report(&self) -> WaitReport {
+        WaitReport {
+            status: self.status.clone(),
+            intervals: 0,
+            is_shown: false,
+        }
     }
 
     pub(super) fn has_requested(&self, keys: &KeysByStep) -> bool {
@@ -151,37 +173,41 @@ impl LookupFetches {
     }
 
     /// Stores results as they arrive, until the `needed` ones are there and the others are too, or
-    /// have had their time.
+    /// have had their time. Returns `false` if a needed one is still missing after a while.
     pub(super) async fn wait_for(
         &mut self,
         message_id: &str,
         needed: &KeysByStep,
         graph: &CompiledGraph,
         results: &mut LookupResults,
-    ) -> Result<(), StopReason> {
-        let mut needed: HashSet<_> = ids_of(needed).collect();
-        let deadline = Instant::now() + LINGER;
-        let mut report = WaitReport {
-            status: &self.status,
-            due: Instant::now() + REPORT_INTERVAL,
-            is_shown: false,
-        };
+        report: &mut WaitReport,
+    ) -> Result<bool, StopReason> {
+        let mut needed: HashSet<_> = ids_of(needed)
+            .filter(|id| self.pending.contains_key(id))
+            .collect();
+        let now = Instant::now();
+        let deadline = if report.is_new() { now + LINGER } else { now };
+
         loop {
             let joined = if needed.is_empty() {
                 timeout_at(deadline, self.tasks.join_next())
                     .await
                     .ok()
                     .flatten()
-            } else if let Ok(joined) = timeout_at(report.due, self.tasks.join_next()).await {
+            } else if let Ok(joined) =
+                timeout_at(now + REPORT_INTERVAL, self.tasks.join_next()).await
+            {
                 joined
             } else {
                 let failure = needed
                     .iter()
                     .find_map(|id| self.pending.get(id)?.borrow().clone());
                 report.update(message_id, failure);
-                continue;
+                return Ok(false);
             };
-            let Some(joined) = joined else { return Ok(()) };
+            let Some(joined) = joined else {
+                return Ok(true);
+            };
 
             let fetched = joined.map_err(|_| StopReason::Cancelled)??;
             for (missing, result) in fetched.keys.into_iter().zip(fetched.results) {
@@ -202,16 +228,24 @@ fn ids_of(keys: &KeysByStep) -> impl Iterator<Item = KeyId> {
 }
 
 /// Shows in the workflow's status why a message is waiting, until it is dropped (I14).
-struct WaitReport<'a> {
-    status: &'a WorkflowStatusReporter,
-    due: Instant,
+pub(super) struct WaitReport {
+    status: WorkflowStatusReporter,
+    intervals: u32,
     is_shown: bool,
 }
 
-impl WaitReport<'_> {
+impl WaitReport {
+    pub(super) fn is_new(&self) -> bool {
+        self.intervals == 0
+    }
+
+    pub(super) fn is_stuck(&self) -> bool {
+        self.is_shown || self.intervals >= STUCK_INTERVALS
+    }
+
     /// Leaves out the key, which is part of a payload that no step may have masked yet.
     fn update(&mut self, message_id: &str, failure: Option<Fault>) {
-        self.due = Instant::now() + REPORT_INTERVAL;
+        self.intervals = self.intervals.saturating_add(1);
         if let Some(mut failure) = failure {
             self.is_shown = true;
             failure.text +=
@@ -221,7 +255,7 @@ impl WaitReport<'_> {
     }
 }
 
-impl Drop for WaitReport<'_> {
+impl Drop for WaitReport {
     fn drop(&mut self) {
         if self.is_shown {
             self.status.set_passing_reason(None);

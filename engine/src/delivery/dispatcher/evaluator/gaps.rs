@@ -44,7 +44,7 @@ impl RouteGaps {
         ledger: &OutcomeLedger,
     ) {
         for (sink, (gaps, records)) in self.by_sink.iter_mut().zip(records).enumerate() {
-            if sinks.contains(sink) {
+            if sinks.contains(sink) && ledger.has_sinks() {
                 let noted: u64 = gaps
                     .iter()
                     .map(|(_, bits)| u64::from(bits.count_ones()))

@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, time::Instant};
 
 use hermod_sdk::Message;
 
-use super::{ChunkOutput, GraphEvaluator, TURN};
+use super::{ChunkOutput, GraphEvaluator, TURN, fetches::KeysByStep};
 use crate::{
     buffer::BufferEntry,
     dead_letter::crash_guard::{CrashEvidence, GuardedAttempt},
@@ -54,29 +54,68 @@ impl GraphEvaluator {
         }
         self.out.lookups.clear_if_full();
 
+        let mut sinks = enabled_sinks;
         // Cloning is cheap: strings and bytes are reference-counted.
         while !execute(attempt, || {
-            self.evaluate_one(entry.clone(), version, enabled_sinks, output)
+            self.evaluate_one(entry.clone(), version, sinks, output)
         }) {
             let needed = self.out.lookups.take_missing();
-            if !self.fetches.has_requested(&needed) {
-                self.look_ahead(following, version, enabled_sinks).await;
-                let mut by_step: BTreeMap<_, _> = needed.iter().cloned().collect();
-                for (step, keys) in self.out.lookups.take_missing() {
-                    by_step.entry(step).or_default().extend(keys);
+            let mut report = self.fetches.report();
+
+            loop {
+                let waiting = sinks;
+                for (step, _) in &needed {
+                    sinks = sinks.without(self.intervene(&entry, version, *step, sinks, output));
                 }
-                for (step, keys) in by_step {
-                    self.fetches.request(&version.graph, step, keys)?;
+                if sinks != waiting {
+                    break;
                 }
-            }
-            self.fetches
-                .wait_for(
+
+                if report.is_new() {
+                    self.request(&needed, following, version, sinks).await?;
+                }
+                self.out
+                    .position
+                    .set_step(self.fetches.awaited_step(&needed).unwrap_or(needed[0].0));
+                let wait = self.fetches.wait_for(
                     &entry.message.id,
                     &needed,
                     &version.graph,
                     &mut self.out.lookups,
-                )
-                .await?;
+                    &mut report,
+                );
+                if wait.await? {
+                    break;
+                }
+
+                if report.is_stuck() {
+                    self.offer_eviction(Some(entry.seq), sinks);
+                }
+            }
+            self.offer_eviction(None, enabled_sinks);
+        }
+        Ok(())
+    }
+
+    /// Requests the keys that an entry lacks, together with those of the following entries.
+    async fn request(
+        &mut self,
+        needed: &KeysByStep,
+        following: &[BufferEntry],
+        version: &GraphVersion,
+        sinks: SinkSet,
+    ) -> Result<(), StopReason> {
+        if self.fetches.has_requested(needed) {
+            return Ok(());
+        }
+
+        self.look_ahead(following, version, sinks).await;
+        let mut by_step: BTreeMap<_, _> = needed.iter().cloned().collect();
+        for (step, keys) in self.out.lookups.take_missing() {
+            by_step.entry(step).or_default().extend(keys);
+        }
+        for (step, keys) in by_step {
+            self.fetches.request(&version.graph, step, keys)?;
         }
         Ok(())
     }

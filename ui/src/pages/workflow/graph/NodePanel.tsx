@@ -11,7 +11,7 @@ import { ServerMessage } from "../../../components/ServerMessage";
 import { Ago, Timestamp } from "../../../components/Time";
 import { withErrorKind } from "../../../status/causes";
 import { HealthBadge } from "../../../status/HealthBadge";
-import type { Status } from "../../../status/states";
+import { sinkLagMs, type Status } from "../../../status/states";
 import { liveText } from "../../../text/live";
 import { useNodeValue } from "./useValues";
 
@@ -61,7 +61,8 @@ export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
   }
   if (sink) {
     facts.push([text.backlog, grouped(sink.backlog)]);
-    facts.push([text.oldest, sink.oldest_ms == null ? "–" : formatDuration(now - sink.oldest_ms)]);
+    const lagMs = sinkLagMs(sink, now);
+    facts.push([text.oldest, lagMs === undefined ? "–" : formatDuration(lagMs)]);
     facts.push([text.rate, rate(metrics?.outRates[sink.id])]);
     facts.push([text.next, grouped(sink.next)]);
   }

@@ -22,6 +22,7 @@ function Badge({ id }: { id: string }) {
       title={HEALTH_LABELS[value.health]}
     >
       <span aria-hidden>{value.errors > 0 && color === "teal" ? "!" : shape}</span>
+      {value.health === "behind" && <span> {text.bottleneck}</span>}
       {value.errors > 0 && <span title={text.errors(count(value.errors))}> {count(value.errors)}</span>}
     </span>
   );

@@ -13,7 +13,7 @@ export interface NodeValue {
   readonly health: Health;
   /** Errors since the run started. */
   readonly errors: number;
-  /** The backlog. Only sinks have one. */
+  /** The backlog of a sink, or of the step at which it waits. */
   readonly waiting: number | undefined;
 }
 
@@ -63,8 +63,8 @@ export interface LiveInput extends HealthInput {
 export function valuesOf({ graph, outgoing, incoming }: IndexedGraph, input: LiveInput): Values {
   const { status, metrics, nowMs } = input;
   const health = healthOf(input);
-  // Dead letters mark the steps that have errors, and not the others.
-  const workflowHealth = health === "degraded" ? deliveryHealth(input) : health;
+  // Dead letters mark the steps that have errors, and a lag marks its bottleneck.
+  const workflowHealth = health === "degraded" || health === "behind" ? deliveryHealth(input) : health;
   const sinks = new Map(status?.sinks.map((sink) => [sink.id, sink]));
   const sinkOf = (node: GraphNode) => sinks.get(sinkIdOf(node) ?? "");
   const hasOutput = (id: string) =>
@@ -96,6 +96,8 @@ export function valuesOf({ graph, outgoing, incoming }: IndexedGraph, input: Liv
         : inheritedHealth(workflowHealth, reached.has(id) || (waiting ?? 0) > 0);
     nodes.set(id, { health: unhealthy.get(id) ?? inherited, errors, waiting });
   }
+  markBottleneck({ graph, outgoing, incoming }, input, nodes);
+
   const edges = new Map<string, EdgeValue>();
   for (const edge of graph.edges) {
     const isOnly = incoming.get(edge.target_id)?.length === 1;
@@ -105,6 +107,31 @@ export function valuesOf({ graph, outgoing, incoming }: IndexedGraph, input: Liv
     });
   }
   return { nodes, edges };
+}
+
+/** Marks the step that takes the time, and moves the backlog of the sinks behind it there. */
+function markBottleneck(indexed: IndexedGraph, { status }: HealthInput, nodes: Map<string, NodeValue>): void {
+  const lag = status?.source?.lag;
+  if (!lag) return;
+
+  const { kind, id } = lag.bottleneck;
+  const node = indexed.graph.nodes.find((node) =>
+    kind === "step" ? node.id === id : node.type === kind && node.ref_id === id,
+  );
+  const value = node && nodes.get(node.id);
+  if (!node || !value) return;
+
+  let { waiting } = value;
+  if (kind === "step" && waiting === undefined) {
+    const bypassing = reachable(indexed, new Map([[node.id, "behind"]]));
+    for (const [other, otherValue] of nodes) {
+      if (bypassing.has(other) || otherValue.waiting === undefined) continue;
+      waiting = Math.max(waiting ?? 0, otherValue.waiting);
+      nodes.set(other, { ...otherValue, waiting: undefined });
+    }
+  }
+  const isWorking = value.health === "running" || value.health === "waiting";
+  nodes.set(node.id, { ...value, waiting, health: lag.behind && isWorking ? "behind" : value.health });
 }
 
 /** The status of a step that has no error of its own. */

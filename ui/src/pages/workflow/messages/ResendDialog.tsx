@@ -1,12 +1,11 @@
-import { Button, Checkbox, Group, Modal, SegmentedControl, Stack, Text } from "@mantine/core";
+import { Checkbox, SegmentedControl, Stack, Text } from "@mantine/core";
 import { randomId } from "@mantine/hooks";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { resendQuery, startResend } from "../../../api/messages";
 import { asProblem } from "../../../api/problem";
 import { useNameOf } from "../../../app/names";
-import { ErrorAlert } from "../../../components/ErrorAlert";
-import { text as base } from "../../../text/en";
+import { ConfirmAction } from "../../../components/ConfirmAction";
 import { messagesText } from "../../../text/messages";
 import type { SequenceRange } from "./sequences";
 
@@ -49,40 +48,40 @@ export function ResendDialog({ id, seqs: listed, first, contains, sinks, onClose
   // Only an identical request is recognized as a repeat.
   const isLocked = start.isPending || mayBeSent(start.error);
   return (
-    <Modal opened onClose={onClose} title={text.title} closeButtonProps={{ "aria-label": base.action.close }}>
-      <Stack gap="sm">
-        {first !== undefined && (
-          <SegmentedControl
-            aria-label={text.scope}
-            disabled={isLocked}
-            value={includeOlder ? "whole" : "listed"}
-            onChange={(value) => setIncludeOlder(value === "whole")}
-            data={[
-              { value: "listed", label: text.listed },
-              { value: "whole", label: text.includeOlder },
-            ]}
-          />
-        )}
-        <Text size="sm">{text.summary(seqs.until - seqs.from, contains)}</Text>
-        <Checkbox.Group label={text.sinks} value={selected} onChange={setSelected}>
-          <Stack gap={4} mt={4}>
-            {sinks.map((sink) => (
-              <Checkbox key={sink} value={sink} label={nameOf("sink", sink)} disabled={isLocked} />
-            ))}
-          </Stack>
-        </Checkbox.Group>
-        <Text size="sm">{text.duplicatesHint}</Text>
-        {start.error && <ErrorAlert error={start.error} />}
-        {mayBeSent(start.error) && <Text size="sm">{text.retryHint}</Text>}
-        <Group justify="flex-end">
-          <Button variant="default" onClick={onClose}>
-            {base.action.cancel}
-          </Button>
-          <Button disabled={selected.length === 0} loading={start.isPending} onClick={() => start.mutate()}>
-            {text.send}
-          </Button>
-        </Group>
-      </Stack>
-    </Modal>
+    <ConfirmAction
+      workflow={id}
+      action="resend"
+      sinks={selected}
+      title={text.title}
+      submit={text.send}
+      blocked={selected.length === 0}
+      pending={start.isPending}
+      error={start.error}
+      onConfirm={() => start.mutate()}
+      onClose={onClose}
+    >
+      {first !== undefined && (
+        <SegmentedControl
+          aria-label={text.scope}
+          disabled={isLocked}
+          value={includeOlder ? "whole" : "listed"}
+          onChange={(value) => setIncludeOlder(value === "whole")}
+          data={[
+            { value: "listed", label: text.listed },
+            { value: "whole", label: text.includeOlder },
+          ]}
+        />
+      )}
+      <Text size="sm">{text.summary(seqs.until - seqs.from, contains)}</Text>
+      <Checkbox.Group label={text.sinks} value={selected} onChange={setSelected}>
+        <Stack gap={4} mt={4}>
+          {sinks.map((sink) => (
+            <Checkbox key={sink} value={sink} label={nameOf("sink", sink)} disabled={isLocked} />
+          ))}
+        </Stack>
+      </Checkbox.Group>
+
+      {mayBeSent(start.error) && <Text size="sm">{text.retryHint}</Text>}
+    </ConfirmAction>
   );
 }

@@ -1,9 +1,9 @@
-import { NativeSelect, Text } from "@mantine/core";
+import { NativeSelect } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
 import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
 import { resnapshot } from "../../../api/workflows";
-import { Confirm } from "../../../components/Confirm";
+import { ConfirmAction } from "../../../components/ConfirmAction";
 import { databaseText } from "../../../text/databases";
 
 const text = databaseText.snapshot;
@@ -28,7 +28,9 @@ export function ResnapshotDialog({
     },
   });
   return (
-    <Confirm
+    <ConfirmAction
+      workflow={id}
+      action="snapshot"
       title={text.confirmTitle(id)}
       submit={text.submit}
       pending={start.isPending}
@@ -36,7 +38,6 @@ export function ResnapshotDialog({
       onConfirm={() => start.mutate()}
       onClose={onClose}
     >
-      <Text size="sm">{text.effect}</Text>
       <NativeSelect
         label={text.tablesLabel}
         value={table}
@@ -46,6 +47,6 @@ export function ResnapshotDialog({
           ...tables.filter((name) => !name.includes("*")).map((name) => ({ value: name, label: name })),
         ]}
       />
-    </Confirm>
+    </ConfirmAction>
   );
 }

@@ -17,10 +17,10 @@ export function copyStateOf(
   if (deadLetters > 0 && !isLive) return "attention";
   if (progress.need_attention > 0 || ["failed", "stalled"].includes(health)) return "attention";
 
-  const isFlowing = isLive && ["running", "idle", "diverged", "degraded"].includes(health);
+  const isFlowing = isLive && ["running", "idle", "diverged", "degraded", "behind"].includes(health);
   if (!isFlowing && health !== "completed") return "interrupted";
   if (progress.copying > 0 || progress.lag_ms > CAUGHT_UP_MS) return "copying";
-  if (health === "diverged" || health === "degraded") return "attention";
+  if (health === "diverged" || health === "degraded" || health === "behind") return "attention";
   if (progress.verified === progress.tables) return "verified";
   return health === "completed" ? "copied" : "caughtUp";
 }

@@ -4,6 +4,7 @@ import { markRepaired, startVerification, tablesKey } from "../../../api/tables"
 import { resnapshot } from "../../../api/workflows";
 import { Confirm } from "../../../components/Confirm";
 import { tablesText } from "../../../text/tables";
+import { ConfirmAction } from "../../../components/ConfirmAction";
 
 /** The API operation that each action requires. */
 export const OPERATIONS = {
@@ -46,17 +47,16 @@ export function TableActionDialog({
       await client.invalidateQueries({ queryKey: tablesKey(workflow) });
     },
   });
-  return (
-    <Confirm
-      title={text.title(action.table)}
-      submit={text.label}
-      danger={action.kind === "repair"}
-      pending={start.isPending}
-      error={start.error}
-      onConfirm={() => start.mutate()}
-      onClose={onClose}
-    >
-      {text.effect}
-    </Confirm>
-  );
+  const dialog = {
+    title: text.title(action.table),
+    submit: text.label,
+    pending: start.isPending,
+    error: start.error,
+    onConfirm: () => start.mutate(),
+    onClose,
+  };
+
+  if (action.kind === "snapshot" || action.kind === "repair")
+    return <ConfirmAction {...dialog} workflow={workflow} action={action.kind} />;
+  return <Confirm {...dialog}>{tablesText.actions[action.kind].effect}</Confirm>;
 }

@@ -71,7 +71,9 @@ export function Tables({ loaded, search }: { loaded: LoadedWorkflow; search: Wor
           );
         }}
       </Loaded>
-      {!source.isFile && <VerificationPanel loaded={loaded} onAction={setAction} />}
+      {!source.isFile && (source.takesSnapshots || status?.source?.tables != null) && (
+        <VerificationPanel loaded={loaded} onAction={setAction} />
+      )}
       {action && <TableActionDialog workflow={id} action={action} onClose={() => setAction(undefined)} />}
     </Stack>
   );

@@ -19,6 +19,7 @@ import { text as commonText } from "../../../text/en";
 import { versionText as text } from "../../../text/versions";
 import { printDocument } from "./compare";
 import { WorkflowDiff } from "./VersionDiff";
+import { BacklogChoice } from "../../../components/BacklogChoice";
 
 interface Props {
   id: string;
@@ -39,11 +40,15 @@ export function RollBack({ id, version, etag, saved, active, onClose }: Props) {
   const preview = useQuery({ ...rollbackPreviewQuery(id, version, etag), staleTime: Infinity });
   const [choices, setChoices] = useState<Record<string, boolean>>({});
   const [secrets, setSecrets] = useState<Record<string, string>>({});
+  const [appliesToBacklog, setAppliesToBacklog] = useState(false);
   const isSelected = (change: RollbackChange) => choices[change.name] ?? !change.shared;
 
   const rollback = useMutation({
     mutationFn: () =>
-      rollBack(id, version, etag, optionsOf(preview.data?.changes ?? [], isSelected, secrets)),
+      rollBack(id, version, etag, {
+        ...optionsOf(preview.data?.changes ?? [], isSelected, secrets),
+        apply_to_backlog: appliesToBacklog,
+      }),
     // The entered secrets must not outlive the dialog.
     gcTime: 0,
     onSuccess: (workflow) => {
@@ -99,6 +104,11 @@ export function RollBack({ id, version, etag, saved, active, onClose }: Props) {
           </Stack>
         )}
       </Loaded>
+      <BacklogChoice
+        backlog={preview.data?.backlog}
+        checked={appliesToBacklog}
+        onChange={setAppliesToBacklog}
+      />
       {active && <Text size="sm">{text.running}</Text>}
     </Confirm>
   );
@@ -108,7 +118,7 @@ function optionsOf(
   changes: readonly RollbackChange[],
   isSelected: (change: RollbackChange) => boolean,
   entered: Record<string, string>,
-): RollbackOptions {
+): Omit<RollbackOptions, "apply_to_backlog"> {
   const selected = changes.filter(isSelected);
   const shared = selected.some((change) => change.shared);
   // Without `shared`, the server leaves the shared ones alone anyway, and says who uses them.

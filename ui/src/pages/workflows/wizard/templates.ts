@@ -55,14 +55,23 @@ const WEBHOOK: ConnectorOptions = {
   extraFields: ["secret"],
 };
 const BROKER: ConnectorOptions = { types: BROKERS };
+const tableOf = (id: string) => ({ table: id.replaceAll("-", "_") });
+
 /** For messages that do not come from a table. */
 const TABLE: ConnectorOptions = {
   types: DATABASES,
-  defaults: (id) => ({ table: id.replaceAll("-", "_") }),
+  defaults: tableOf,
   extraFields: ["table", "mapping"],
 };
 /** Creates the table with a typed column for each field. */
-const typedTable = (id: string) => ({ ...TABLE.defaults?.(id), mapping: "auto" });
+const typedTable = (id: string) => ({ ...tableOf(id), mapping: "auto" });
+
+/** Asks for the key, which the sink would otherwise take from the first message. ClickHouse only appends. */
+const KEYED_TABLE: ConnectorOptions = {
+  types: DATABASES.filter((type) => type !== "clickhouse"),
+  defaults: (id) => ({ ...typedTable(id), primary_key: ["id"] }),
+  extraFields: ["table", "primary_key", "mapping"],
+};
 const CLICKHOUSE_TABLE: ConnectorOptions = {
   ...TABLE,
   types: ["clickhouse"],
@@ -149,7 +158,7 @@ export const WIZARD_TEMPLATES: readonly WizardTemplate[] = [
   }),
   wizardTemplate("databaseRestIndex", "database-to-rest-index", CDC, {
     types: ["http"],
-    defaults: () => ({ method: "PUT", path: "/{payload.id}", on_delete: { method: "DELETE" } }),
+    defaults: () => ({ method: "PUT", path: "/{table}/{payload.id}", on_delete: { method: "DELETE" } }),
     extraFields: ["method", "path"],
   }),
   {
@@ -183,7 +192,7 @@ export const WIZARD_TEMPLATES: readonly WizardTemplate[] = [
     types: ["mongodb"],
     defaults: () => ({ collection: "{table}" }),
   }),
-  wizardTemplate("webhookDatabase", "webhook-to-database", WEBHOOK, { ...TABLE, defaults: typedTable }),
+  wizardTemplate("webhookDatabase", "webhook-to-database", WEBHOOK, KEYED_TABLE),
   wizardTemplate("webhookClickhouse", "webhook-to-clickhouse", WEBHOOK, {
     ...CLICKHOUSE_TABLE,
     defaults: typedTable,

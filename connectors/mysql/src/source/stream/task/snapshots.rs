@@ -542,7 +542,7 @@ fn truncate_message(
     let event = if request.automatic {
         TableEvent::truncate_before_snapshot()
     } else {
-        TableEvent::truncate(false, false)
+        TableEvent::truncate_for_reread()
     };
     let id = format!("{}:{}", progress.began, qualified_name(&name));
     table_event_message(id, &name, snapshot_ends.promise(event))

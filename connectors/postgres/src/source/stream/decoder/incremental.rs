@@ -227,7 +227,7 @@ impl PgoutputDecoder {
         self.announced
             .insert(table.id, super::schema::announcement(table));
         let mut event = if is_requested {
-            TableEvent::truncate(false, false)
+            TableEvent::truncate_for_reread()
         } else {
             self.push_uncounted(table, None, TableEvent::schema_change(&table.row_schema));
             TableEvent::truncate_before_snapshot()

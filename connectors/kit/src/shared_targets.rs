@@ -9,17 +9,19 @@ const TABLES_MAX: usize = 10_000;
 
 /// The source tables that a sink has seen since it was opened.
 #[derive(Default)]
-pub(crate) struct SharedTargets {
+pub struct SharedTargets {
     is_intended: bool,
     /// The database, schema and name of each, and its source's label.
     seen: HashSet<(Text, Text, Text, Option<Text>)>,
-    pub(crate) notices: Vec<TableNotice>,
+    /// The notices that the sink has yet to report.
+    pub notices: Vec<TableNotice>,
     /// The first source table of each collection or index.
     owners: HashMap<Text, Text>,
 }
 
 impl SharedTargets {
-    pub(crate) fn new(is_intended: bool) -> Self {
+    /// Creates a tracker, which reports nothing if sharing is intended.
+    pub fn new(is_intended: bool) -> Self {
         Self {
             is_intended,
             ..Self::default()
@@ -28,19 +30,36 @@ impl SharedTargets {
 
     /// Marks both tables as diverged if a target already has another. `key` is the configuration key that
     /// names the target.
-    pub(crate) fn check(
+    pub fn check(
         &mut self,
         batch: &Batch,
         key: &str,
         target_of: impl Fn(&Message) -> Option<Text>,
     ) {
+        self.check_with(
+            batch,
+            target_of,
+            |target| format!("{key} `{target}`"),
+            &format!("`{key}` or `id`"),
+        );
+    }
+
+    /// Like [`check`](Self::check), with a name for the target, and the options that can tell tables apart.
+    pub fn check_with(
+        &mut self,
+        batch: &Batch,
+        target_of: impl Fn(&Message) -> Option<Text>,
+        name_of: impl Fn(&str) -> String,
+        options: &str,
+    ) {
         for message in batch.records.iter().map(|record| &record.message) {
             if let Some((target, owner)) = self.find_owner(message, &target_of) {
+                let target = name_of(&target);
                 let table = message.qualified_table();
                 let detail = format!(
-                    "{key} `{target}` gets the rows of both `{owner}` and `{table}`, which overwrite \
+                    "{target} gets the rows of both `{owner}` and `{table}`, which overwrite \
                      each other if their keys are equal; use `{{database}}`, `{{schema}}` and \
-                     `{{table}}` in `{key}` or `id`, or set `merge_tables` if this is intended"
+                     `{{table}}` in {options}, or set `merge_tables` if this is intended"
                 );
                 for table in [owner, table].into_iter().filter(|table| !table.is_empty()) {
                     let notice = TableNotice::new(table, TableNoticeKind::Diverged, &detail);

@@ -1,0 +1,386 @@
+//! Says what an action on a workflow would do, from the capabilities of its sources and sinks.
+
+use std::sync::Arc;
+
+use hermod_engine::{BufferPlan, SinkPlan, WorkflowPlan};
+use hermod_sdk::{DeliveryGuarantee, SourceContext, SourceOpener, TableEventKind};
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::backlog::{BacklogDecision, BacklogOptions, recent_status};
+use crate::{
+    http::problem::HttpProblem,
+    platform::{WorkflowState, extended::ExtendedWorkflowStatus},
+    rest::{
+        context::ApiContext,
+        error::not_found,
+        request::{ApiRequest, ApiResponse},
+        route::{ParameterKind, QueryParameter},
+    },
+};
+
+pub(crate) const ACTION: QueryParameter = QueryParameter {
+    name: "action",
+    kind: ParameterKind::Choice(&[
+        "snapshot",
+        "resend",
+        "skip",
+        "repair",
+        "delete",
+        "apply_to_backlog",
+    ]),
+    summary: "The action",
+    is_required: true,
+};
+
+const NOT_RUNNING: &str = "The workflow is not running.";
+
+/// What an action would do.
+#[derive(Default, Serialize, JsonSchema)]
+pub(crate) struct ActionPreview {
+    /// Its effects, if it is possible.
+    effects: Vec<ActionEffect>,
+    /// Why it is not possible now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refusal: Option<String>,
+}
+
+/// One effect of an action.
+#[derive(Serialize, JsonSchema)]
+struct ActionEffect {
+    /// The sink that it concerns. Absent if it concerns the whole workflow.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sink: Option<String>,
+    /// One or more sentences.
+    message: String,
+    /// Whether data is removed, or never delivered.
+    destructive: bool,
+}
+
+impl ActionEffect {
+    fn of_workflow(message: impl Into<String>) -> Self {
+        Self {
+            sink: None,
+            message: message.into(),
+            destructive: false,
+        }
+    }
+
+    fn of_sink(sink: &str, predicate: &str) -> Self {
+        Self {
+            sink: Some(sink.to_owned()),
+            message: format!("Sink `{sink}` {predicate}"),
+            destructive: false,
+        }
+    }
+
+    fn destructive(self) -> Self {
+        Self {
+            destructive: true,
+            ..self
+        }
+    }
+}
+
+impl ActionPreview {
+    fn refused(reason: impl Into<String>) -> Self {
+        Self {
+            effects: Vec::new(),
+            refusal: Some(reason.into()),
+        }
+    }
+
+    fn of(effects: impl IntoIterator<Item = ActionEffect>) -> Self {
+        Self {
+            effects: effects.into_iter().collect(),
+            refusal: None,
+        }
+    }
+}
+
+pub(crate) async fn preview(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let id = request.id();
+    let bundle = context.registry.bundle(id).await?;
+    let facts = WorkflowFacts {
+        plan: context.platform.workflows.plan(&bundle),
+        status: recent_status(&context, id).await,
+        bundle,
+    };
+
+    let mut preview = match request.query_param("action").unwrap_or_default() {
+        "delete" => {
+            let groups = context
+                .platform
+                .dead_letters
+                .dead_letter_groups(Some(id))
+                .await;
+            facts.delete(groups.map_or(0, |groups| groups.total))
+        }
+        "apply_to_backlog" => apply_to_backlog(&context, id, &facts.bundle).await,
+        "repair" => facts.repair(),
+        _ if !facts.is_running() => ActionPreview::refused(NOT_RUNNING),
+        "snapshot" => facts.snapshot(),
+        "resend" => facts.resend(),
+        _ => facts.skip(),
+    };
+
+    if let Some(only) = request.query_param("sink") {
+        if facts.sink_document(only).is_none() {
+            return Err(not_found(format!("the workflow has no sink `{only}`")));
+        }
+        preview
+            .effects
+            .retain(|effect| effect.sink.as_ref().is_none_or(|sink| sink == only));
+    }
+    Ok(ApiResponse::json(&preview))
+}
+
+async fn apply_to_backlog(context: &ApiContext, id: &str, bundle: &Value) -> ActionPreview {
+    let options = BacklogOptions {
+        is_requested: true,
+        is_rollback: false,
+    };
+    match BacklogDecision::new(context, id, bundle, options)
+        .await
+        .map(|decision| decision.effect)
+    {
+        Err(refusal) => ActionPreview::refused(format!("Not possible: {refusal}.")),
+        Ok(None) => {
+            ActionPreview::refused("No undelivered message has the steps of an earlier version.")
+        }
+        Ok(Some(effect)) => ActionPreview::of([
+            ActionEffect::of_workflow(effect.message),
+            ActionEffect::of_workflow(
+                "Messages that were already delivered, filtered out or dead-lettered are not processed again.",
+            ),
+        ]),
+    }
+}
+
+struct WorkflowFacts {
+    bundle: Value,
+    /// `None` if the workflow is invalid.
+    plan: Option<WorkflowPlan>,
+    status: Option<ExtendedWorkflowStatus>,
+}
+
+impl WorkflowFacts {
+    fn snapshot(&self) -> ActionPreview {
+        if !self.has_tables() {
+            return ActionPreview::refused("The workflow's source has no tables to read again.");
+        }
+
+        let source = ActionEffect::of_workflow(
+            "The source reads every row of the tables again, while their changes keep streaming.",
+        );
+        ActionPreview::of(
+            [source]
+                .into_iter()
+                .chain(self.sinks().map(|sink| self.snapshot_into(sink))),
+        )
+    }
+
+    fn snapshot_into(&self, sink: &SinkPlan) -> ActionEffect {
+        let terms = sink.factory.terms();
+        let takes_truncates = terms.events.contains(&TableEventKind::Truncate);
+        let ignores_events = self
+            .sink_document(&sink.id)
+            .is_some_and(|document| document["on_table_event"] == "ignore");
+        let keeps_deleted = sink
+            .factory
+            .settings()
+            .get("on_delete")
+            .and_then(Value::as_str)
+            .is_some_and(|mode| mode != "delete");
+        let effect = |predicate: &str| ActionEffect::of_sink(&sink.id, predicate);
+
+        if terms.keeps_history {
+            effect(
+                "ends the current version of every row, and then adds each row as a new version.",
+            )
+        } else if !keeps_rows(sink) && takes_truncates {
+            effect("receives a truncate event for each table, and then every row as a new message.")
+        } else if !keeps_rows(sink) {
+            effect("receives every row as a new message. Nothing is removed.")
+        } else if terms.events.contains(&TableEventKind::SnapshotEnd) {
+            effect("keeps a table's rows until its snapshot ends, and then removes those that the source no longer has. A table without a key is emptied first.").destructive()
+        } else if (takes_truncates && !keeps_deleted)
+            || (terms.truncates_before_snapshot && !ignores_events)
+        {
+            effect("empties each table first, and then loads it again. Until then, its readers miss rows. A target that several tables share is not emptied.").destructive()
+        } else {
+            effect(
+                "overwrites each row, but keeps those that the source no longer has. The tables may then be marked as diverged.",
+            )
+        }
+    }
+
+    fn resend(&self) -> ActionPreview {
+        if self.has_ring() {
+            return ActionPreview::refused(
+                "The workflow uses an in-memory buffer, which retains no messages.",
+            );
+        }
+
+        let steps = ActionEffect::of_workflow(
+            "The messages pass the current steps, after those that are already waiting.",
+        );
+        let sinks = self.sinks().map(|sink| {
+            let predicate = if keeps_rows(sink) && self.has_tables() {
+                "applies the changes again, except to rows that have a newer change outside the selection."
+            } else if keeps_rows(sink) && sink.factory.terms().requests.is_none() {
+                "writes the messages again. One whose row has a newer message outside the selection becomes a dead letter instead. A table without a key gets duplicates."
+            } else {
+                "receives every message again, with its original ID and after newer ones. A receiver that deduplicates by ID may drop it."
+            };
+            ActionEffect::of_sink(&sink.id, predicate)
+        });
+        ActionPreview::of([steps].into_iter().chain(sinks))
+    }
+
+    fn skip(&self) -> ActionPreview {
+        let mut effects = Vec::new();
+        for sink in self.status.iter().flat_map(|status| &status.sinks) {
+            let lost = format!(
+                "never receives its backlog of {}, which does not go to the dead-letter queue either.",
+                count(sink.backlog, "message")
+            );
+            effects.push(ActionEffect::of_sink(&sink.id, &lost).destructive());
+
+            if self.has_tables() {
+                effects.push(ActionEffect::of_sink(
+                    &sink.id,
+                    "misses changes, so their tables are marked as diverged.",
+                ));
+            }
+            if sink.trouble.is_some() || sink.more.paused {
+                effects.push(ActionEffect::of_sink(
+                    &sink.id,
+                    "may show the messages in its backlog until it is connected and resumed.",
+                ));
+            }
+        }
+
+        if self.has_ring() {
+            effects.push(ActionEffect::of_workflow("The buffer is in memory, so the source may deliver the messages again after a restart."));
+        }
+        ActionPreview::of(effects)
+    }
+
+    fn repair(&self) -> ActionPreview {
+        if !self.has_tables()
+            || self
+                .sinks()
+                .all(|sink| sink.factory.table_target().is_none())
+        {
+            return ActionPreview::refused(
+                "The workflow copies no tables that can be compared with their source.",
+            );
+        }
+
+        ActionPreview::of(self.sinks().map(|sink| match sink.factory.table_target() {
+            Some(_) => ActionEffect::of_sink(&sink.id, "is compared with the source. Rows that are missing or differ are written again, and rows that the source lacks are deleted. A table that has no key, or differs in most of its rows, is emptied and loaded again.").destructive(),
+            None => ActionEffect::of_sink(&sink.id, "cannot be compared with the source, but also receives the rows that are read again."),
+        }))
+    }
+
+    fn delete(&self, dead_letters: u64) -> ActionPreview {
+        if self.bundle["workflow"]["active"] == true {
+            return ActionPreview::refused("The workflow is active. Stop it first.");
+        }
+
+        let mut effects = vec![ActionEffect::of_workflow(
+            "The workflow and its versions are deleted. Its sources, its sinks and what they have written remain.",
+        )];
+        let undelivered = self.status.as_ref().map_or(0, |status| {
+            status.undelivered()
+                + status
+                    .sinks
+                    .iter()
+                    .filter_map(|sink| sink.more.held)
+                    .sum::<u64>()
+        });
+        if undelivered + dead_letters > 0 {
+            let message = format!(
+                "It still has {} and {}, which must be discarded with it.",
+                count(undelivered, "undelivered message"),
+                count(dead_letters, "dead letter")
+            );
+            effects.push(ActionEffect::of_workflow(message).destructive());
+        }
+        if self.status.is_some() && self.plan.as_ref().is_some_and(has_source_resources) {
+            effects.push(ActionEffect::of_workflow("What it has created on the source's server, such as a replication slot, is removed. A new workflow cannot continue from its position.").destructive());
+        }
+        ActionPreview::of(effects)
+    }
+
+    fn sinks(&self) -> impl Iterator<Item = &SinkPlan> {
+        self.plan.iter().flat_map(WorkflowPlan::written)
+    }
+
+    fn sink_document(&self, id: &str) -> Option<&Value> {
+        self.bundle["sinks"]
+            .as_array()?
+            .iter()
+            .find(|sink| sink["id"] == id)
+    }
+
+    fn is_running(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| {
+            matches!(
+                status.state,
+                WorkflowState::Probing | WorkflowState::Running | WorkflowState::Draining
+            )
+        })
+    }
+
+    fn has_tables(&self) -> bool {
+        self.status
+            .iter()
+            .flat_map(|status| &status.source)
+            .any(|source| source.more.tables.is_some())
+            && self
+                .plan
+                .as_ref()
+                .is_none_or(|plan| matches!(plan.source.opener, SourceOpener::Pull(_)))
+    }
+
+    fn has_ring(&self) -> bool {
+        self.plan
+            .as_ref()
+            .is_some_and(|plan| matches!(plan.buffer, BufferPlan::Ring { .. }))
+    }
+}
+
+/// Returns whether a sink keeps the latest state of each row, rather than a log of messages.
+fn keeps_rows(sink: &SinkPlan) -> bool {
+    let terms = sink.factory.terms();
+    terms.replaces_rows
+        || terms.keeps_history
+        || (!terms.appends && sink.factory.repeats() >= DeliveryGuarantee::Idempotent)
+}
+
+fn has_source_resources(plan: &WorkflowPlan) -> bool {
+    let SourceOpener::Pull(factory) = &plan.source.opener else {
+        return false;
+    };
+    let mut sources = factory.members();
+    sources.push((plan.source.id.clone(), factory.clone()));
+    sources.into_iter().any(|(source, factory)| {
+        factory
+            .traces(&SourceContext {
+                workflow: plan.id.clone(),
+                source,
+                generation: 0,
+            })
+            .is_some()
+    })
+}
+
+pub(super) fn count(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}

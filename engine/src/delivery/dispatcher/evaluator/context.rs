@@ -1,0 +1,54 @@
+//! What the evaluators of a workflow share.
+
+use std::sync::Arc;
+
+use hermod_sdk::Text;
+
+use crate::{
+    buffer::progress::DeliveryProgress,
+    dead_letter::{DeadLetterQueue, crash_guard::CrashWatch},
+    delivery::{
+        FlowControl,
+        dispatcher::{GraphVersions, TransactionalSources, failures::UnreadableMarks},
+    },
+    observe::{
+        activity::StepActivity, metrics::EngineMetrics, status::WorkflowStatusReporter,
+        tap::TapRegistry,
+    },
+    primitives::compute::ComputePool,
+};
+
+#[derive(Clone)]
+pub(crate) struct EvaluatorContext {
+    pub(crate) versions: GraphVersions,
+    /// Whether to skip everything except replayed dead letters, because the source still has the
+    /// other messages.
+    pub(crate) only_replays: bool,
+    pub(crate) transactions: TransactionalSources,
+    pub(crate) sinks: Arc<[Text]>,
+    pub(crate) dead_letters: Option<DeadLetterQueue>,
+    pub(crate) status: WorkflowStatusReporter,
+    pub(crate) metrics: EngineMetrics,
+    pub(crate) workflow: Text,
+    pub(crate) source: Text,
+    pub(crate) activity: StepActivity,
+    pub(crate) flows: Arc<[Arc<FlowControl>]>,
+    pub(crate) taps: Arc<TapRegistry>,
+    pub(crate) progress: Arc<DeliveryProgress>,
+    pub(crate) compute: Arc<ComputePool>,
+    pub(crate) crash_watch: Option<CrashWatch>,
+    pub(crate) unreadable_marks: Arc<tokio::sync::Mutex<UnreadableMarks>>,
+}
+
+impl EvaluatorContext {
+    /// Returns a context for evaluating messages again, whatever the cursors have settled.
+    pub(crate) fn out_of_turn(&self) -> Self {
+        Self {
+            progress: Arc::new(DeliveryProgress::new(&vec![0; self.sinks.len()], None)),
+            taps: Arc::default(),
+            crash_watch: None,
+            unreadable_marks: Arc::default(),
+            ..self.clone()
+        }
+    }
+}

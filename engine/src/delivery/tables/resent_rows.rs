@@ -1,0 +1,323 @@
+//! Keeps a resent message from overwriting a row whose newer message is not resent (I12).
+//!
+//! The newer messages are retained too, so the steps are rehearsed on them to find their rows. As
+//! with a replay, an outdated captured change is dropped. Any other message becomes a dead letter,
+//! because it may have fields that the newer one lacks.
+
+use std::{collections::HashMap, hash::Hash, ops::Range, time::Duration};
+
+use hermod_sdk::{Batch, ConnectorError, Message, Sink, SinkRecord, TargetRowId, fingerprint};
+use tokio::{
+    sync::Mutex,
+    time::{Instant, timeout_at},
+};
+
+use super::{
+    SinkTables, newer_rows::identify, tracked_sink::fatal, watched_rows::is_keyed_by_target,
+};
+use crate::{
+    buffer::BufferRead,
+    delivery::dispatcher::{CHUNK_LIMIT, ChunkEvaluator},
+    graph::SinkSet,
+    plan::follows_row_exits,
+    primitives::stop::StopReason,
+    storage::resend_mark::ResendMark,
+    tables::status::DivergenceCause,
+};
+
+/// How long an index is kept for the next slice of a resend.
+const INDEX_LIFETIME: Duration = Duration::from_mins(1);
+
+/// How long a sink waits for a rehearsal, whose lookups can be slow (I14).
+const REHEARSAL_TIMEOUT: Duration = Duration::from_mins(1);
+
+pub(super) struct ResendGuard {
+    captured: Mutex<NewestMessages<u64>>,
+    keyed_by_target: Mutex<NewestMessages<TargetRowId>>,
+}
+
+impl ResendGuard {
+    pub(super) fn new(rows_max: usize) -> Self {
+        Self {
+            captured: Mutex::new(NewestMessages::new(rows_max)),
+            keyed_by_target: Mutex::new(NewestMessages::new(rows_max)),
+        }
+    }
+}
+
+/// The sequence number of each row's newest message in a part of the buffer.
+struct NewestMessages<Row> {
+    rows: HashMap<Row, u64>,
+    rows_max: usize,
+    scanned: Range<u64>,
+    /// The newest message whose row is unknown, because it is gone or the index was full (I9).
+    unknown: Option<u64>,
+    used_at: Instant,
+}
+
+impl<Row: Eq + Hash> NewestMessages<Row> {
+    fn new(rows_max: usize) -> Self {
+        Self {
+            rows: HashMap::new(),
+            rows_max,
+            scanned: 0..0,
+            unknown: None,
+            used_at: Instant::now(),
+        }
+    }
+
+    /// Prepares for questions about the messages from `seq` on.
+    fn start_at(&mut self, seq: u64) {
+        if seq < self.scanned.start || seq > self.scanned.end {
+            *self = Self {
+                scanned: seq..seq,
+                ..Self::new(self.rows_max)
+            };
+        }
+        self.used_at = Instant::now();
+    }
+
+    fn insert(&mut self, row: Row, seq: u64) {
+        if self.rows.len() < self.rows_max || self.rows.contains_key(&row) {
+            let newest = self.rows.entry(row).or_default();
+            *newest = seq.max(*newest);
+        } else {
+            self.unknown = self.unknown.max(Some(seq));
+        }
+    }
+
+    fn has_newer(&self, row: &Row, mark: ResendMark) -> bool {
+        self.rows
+            .get(row)
+            .is_some_and(|seq| *seq >= first_outside(mark))
+    }
+
+    fn may_have_newer(&self, mark: ResendMark) -> bool {
+        self.unknown >= Some(first_outside(mark))
+    }
+
+    fn release_if_idle(index: &Mutex<Self>) {
+        if let Ok(mut index) = index.try_lock()
+            && !index.rows.is_empty()
+            && index.used_at.elapsed() > INDEX_LIFETIME
+        {
+            *index = Self::new(index.rows_max);
+        }
+    }
+}
+
+/// A resent message is as old as the one that it repeats.
+fn first_seq(seq: u64, message: &Message) -> u64 {
+    ResendMark::of(message).map_or(seq, |mark| mark.original)
+}
+
+/// Returns the first sequence number of the newer messages that a resend may leave out.
+fn first_outside(mark: ResendMark) -> u64 {
+    mark.followed_until.max(mark.original.saturating_add(1))
+}
+
+/// Returns the part of the buffer that may have such messages, if any of the records is resent.
+fn newer_seqs<'a>(records: impl Iterator<Item = &'a SinkRecord>) -> Option<Range<u64>> {
+    records
+        .filter_map(|record| Some(first_outside(ResendMark::of(&record.message)?)..record.seq))
+        .reduce(|all, one| all.start.min(one.start)..all.end.max(one.end))
+}
+
+/// The entries of a captured change in the index.
+struct CapturedRow {
+    /// Stands for any change of its table.
+    table: u64,
+    /// Stands for a truncate of its table.
+    truncate: u64,
+    row: Option<u64>,
+}
+
+impl CapturedRow {
+    fn entries_of(message: &Message) -> impl Iterator<Item = u64> {
+        let entries = Self::of(message);
+        let is_truncate = message
+            .table_event()
+            .is_some_and(|event| event.kind().changes_rows());
+        let is_partial = message.row().is_some_and(|row| !row.unchanged().is_empty());
+
+        [
+            Some(entries.table),
+            entries.row,
+            entries.partial_update().filter(|_| is_partial),
+            is_truncate.then_some(entries.truncate),
+        ]
+        .into_iter()
+        .flatten()
+    }
+
+    /// Stands for an update of its row that leaves out unchanged columns.
+    fn partial_update(&self) -> Option<u64> {
+        self.row.map(|row| !row)
+    }
+
+    fn of(message: &Message) -> Self {
+        let table =
+            fingerprint(format!("{}/{}", message.database, message.qualified_table()).as_bytes());
+        Self {
+            table,
+            truncate: !table,
+            row: message.key.as_ref().map(|key| table ^ fingerprint(key)),
+        }
+    }
+}
+
+impl SinkTables {
+    /// Removes the resent changes of captured tables that newer ones have made obsolete.
+    pub(super) async fn drop_outdated_changes(
+        &self,
+        records: &mut Vec<SinkRecord>,
+    ) -> Result<(), StopReason> {
+        let captured = records
+            .iter()
+            .filter(|record| !is_keyed_by_target(&record.message));
+        let Some(seqs) =
+            newer_seqs(captured).filter(|_| self.stores_rows || follows_row_exits(&self.terms))
+        else {
+            NewestMessages::release_if_idle(&self.resends.captured);
+            return Ok(());
+        };
+
+        let mut index = self.resends.captured.lock().await;
+        index.start_at(seqs.start);
+        while index.scanned.end < seqs.end {
+            let (newer, next) = self.rehearse_next(&mut index, seqs.end).await?;
+            for SinkRecord { seq, message } in newer {
+                for entry in CapturedRow::entries_of(&message) {
+                    index.insert(entry, first_seq(seq, &message));
+                }
+            }
+            index.scanned.end = next;
+        }
+
+        records.retain(|SinkRecord { seq, message }| {
+            let Some(mark) = ResendMark::of(message).filter(|_| !is_keyed_by_target(message))
+            else {
+                return true;
+            };
+            let entries = CapturedRow::of(message);
+            let own = if message.table_event().is_some() {
+                Some(entries.table)
+            } else {
+                entries.row
+            };
+            let is_outdated = own
+                .iter()
+                .chain([&entries.truncate])
+                .any(|entry| index.has_newer(entry, mark));
+
+            if is_outdated {
+                self.progress.outcomes().record_skipped(&self.sink, *seq);
+                if entries
+                    .partial_update()
+                    .is_some_and(|entry| index.has_newer(&entry, mark))
+                {
+                    self.diverge(
+                        message,
+                        DivergenceCause::Replay,
+                        "a resent change gave way to a newer one that lacks some columns",
+                    );
+                }
+            } else if index.may_have_newer(mark) {
+                self.diverge(
+                    message,
+                    DivergenceCause::Replay,
+                    "changes were resent, and not all newer ones could be compared with them",
+                );
+            }
+            !is_outdated
+        });
+        Ok(())
+    }
+
+    /// Returns the indexes of the resent records whose rows in the target have or may have newer messages.
+    pub(super) async fn find_outdated_resends(
+        &self,
+        sink: &mut dyn Sink,
+        batch: &Batch,
+    ) -> Result<Vec<usize>, ConnectorError> {
+        let Some(seqs) = newer_seqs(batch.records.iter()) else {
+            NewestMessages::release_if_idle(&self.resends.keyed_by_target);
+            return Ok(Vec::new());
+        };
+        let rows = identify(sink, &batch.records).await?;
+        if rows.iter().all(Option::is_none) {
+            return Ok(Vec::new());
+        }
+
+        let mut index = self.resends.keyed_by_target.lock().await;
+        index.start_at(seqs.start);
+        while index.scanned.end < seqs.end {
+            let (newer, next) = self
+                .rehearse_next(&mut index, seqs.end)
+                .await
+                .map_err(fatal)?;
+            for (record, row) in newer.iter().zip(identify(sink, &newer).await?) {
+                if let Some(row) = row {
+                    index.insert(row, first_seq(record.seq, &record.message));
+                }
+            }
+            index.scanned.end = next;
+        }
+
+        Ok((0..rows.len())
+            .filter(|&position| {
+                rows[position]
+                    .zip(ResendMark::of(&batch.records[position].message))
+                    .is_some_and(|(row, mark)| {
+                        index.has_newer(&row, mark) || index.may_have_newer(mark)
+                    })
+            })
+            .collect())
+    }
+
+    /// Returns the sink's records for the next messages that an index lacks, and where they end.
+    async fn rehearse_next<Row>(
+        &self,
+        index: &mut NewestMessages<Row>,
+        until: u64,
+    ) -> Result<(Vec<SinkRecord>, u64), StopReason> {
+        let from = index.scanned.end;
+        let read = self.buffer.reader(from, None).read(CHUNK_LIMIT).await;
+        let (first_retained, _) = self.buffer.bounds();
+        let gone_until = match read {
+            Ok(BufferRead::Entries(mut entries)) => {
+                let end = entries.last().map_or(until, |last| until.min(last.seq + 1));
+                entries.retain(|entry| {
+                    entry.seq < end && first_seq(entry.seq, &entry.message) >= index.scanned.start
+                });
+
+                let mut evaluator = ChunkEvaluator::new(self.steps.out_of_turn());
+                let later = entries.split_off(evaluator.chunk_len(&entries));
+                let deadline = index.used_at + REHEARSAL_TIMEOUT;
+                let Ok(chunk) = timeout_at(
+                    deadline,
+                    evaluator.rehearse(entries, SinkSet::of(self.index)),
+                )
+                .await
+                else {
+                    index.unknown = Some(until - 1);
+                    return Ok((Vec::new(), until));
+                };
+
+                let mut chunk = chunk?;
+                let next = chunk
+                    .rest
+                    .first()
+                    .or(later.first())
+                    .map_or(end, |entry| entry.seq);
+                return Ok((chunk.records.swap_remove(self.index), next));
+            }
+            Ok(BufferRead::Lost(lost)) => lost.to,
+            Err(_) if first_retained > from => first_retained,
+            Err(error) => return Err(error.into()),
+        };
+
+        index.unknown = Some(gone_until - 1);
+        Ok((Vec::new(), gone_until))
+    }
+}

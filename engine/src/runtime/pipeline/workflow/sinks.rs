@@ -1,0 +1,106 @@
+//! The lag and flow of a running workflow's sinks, and their manual controls.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use super::Workflow;
+use crate::{
+    delivery::FlowControl,
+    observe::{flow::SinkFlow, lag::WorkflowLag},
+    storage::log::LogError,
+};
+
+impl Workflow {
+    /// Returns the workflow's lag, or `None` if it keeps up. It is behind if that exceeds `limit`.
+    pub fn lag(&self, limit: Duration) -> Option<WorkflowLag> {
+        self.shared.lag(limit)
+    }
+
+    /// Returns how many messages of the slowest sink keep the steps of an earlier version.
+    pub fn backlog_with_old_steps(&self) -> u64 {
+        let from = self
+            .shared
+            .versions
+            .current()
+            .map_or(0, |current| current.from);
+        (0..self.shared.plan.sinks.len())
+            .map(|sink| self.progress().backlog(sink, from))
+            .max()
+            .unwrap_or(0)
+    }
+
+    /// Returns whether some messages wait under a version whose steps the current ones cannot replace.
+    pub fn has_locked_backlog(&self) -> bool {
+        self.progress().low().next < self.shared.versions.locked_until
+    }
+
+    /// Returns each sink's current flow control state, in status order.
+    pub fn flows(&self) -> Vec<SinkFlow> {
+        let flows = self.shared.flows.iter().enumerate();
+        flows
+            .map(|(index, flow)| {
+                let mut snapshot = flow.snapshot(self.progress().parked_records(index));
+                if let Some(lag) = self.shared.sink_lag(index) {
+                    snapshot.lag_ms = lag.age_ms();
+                    snapshot.catch_up_ms = lag.catch_up_ms;
+                }
+                snapshot
+            })
+            .collect()
+    }
+
+    /// Pauses the given sinks and resumes all others. Messages for a paused sink stay in the
+    /// buffer.
+    pub fn pause_sinks(&self, paused: &BTreeSet<String>) {
+        for (sink, flow) in self.shared.plan.sinks.iter().zip(&self.shared.flows) {
+            flow.set_paused(paused.contains(&*sink.id));
+        }
+    }
+
+    fn find_flow(&self, sink: &str) -> Option<&FlowControl> {
+        let mut sinks = self.shared.plan.sinks.iter().zip(&self.shared.flows);
+        let (_, flow) = sinks.find(|(plan, _)| *plan.id == *sink)?;
+        Some(flow)
+    }
+
+    /// Retries an unreachable sink immediately. Returns whether the sink exists.
+    pub fn retry_sink(&self, sink: &str) -> bool {
+        let flow = self.find_flow(sink);
+        flow.inspect(|flow| flow.retry_now()).is_some()
+    }
+
+    /// Skips a sink's messages below `until` without delivering them. Returns whether the sink
+    /// exists.
+    pub fn skip_sink(&self, sink: &str, until: u64) -> bool {
+        let (_, end) = self.shared.buffer.bounds();
+        let flow = self.find_flow(sink);
+        flow.inspect(|flow| flow.skip(until.min(end))).is_some()
+    }
+
+    /// Like [`Self::skip_sink`], but the skip also holds after a restart, unless the buffer is a ring.
+    ///
+    /// # Errors
+    /// Fails if the log cannot store the skip.
+    pub async fn skip_sink_durably(&self, sink: &str, until: u64) -> Result<bool, LogError> {
+        let until = until.min(self.next_seq());
+        // The skip takes effect first, so that a canceled call leaves none that only a restart would apply.
+        if !self.skip_sink(sink, until) {
+            return Ok(false);
+        }
+
+        self.progress()
+            .outcomes()
+            .begin_skip(&sink.into(), until)
+            .await?;
+        Ok(true)
+    }
+
+    /// Sends the message that blocks a sink to the dead-letter queue, unless it succeeds first. A
+    /// failing batch is bisected to find it.
+    ///
+    /// Returns `false` if no message blocks the sink, or if `seq` is given and is not the sink's
+    /// [`blocking_seq`](SinkFlow::blocking_seq).
+    pub fn dead_letter_blocking(&self, sink: &str, seq: Option<u64>) -> bool {
+        self.shared.dead_letters.is_some()
+            && self.find_flow(sink).is_some_and(|flow| flow.evict(seq))
+    }
+}
