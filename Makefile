@@ -138,7 +138,7 @@ packaging: debug ## Validates packaging/ with each target system's own tools (De
 
 PYTHON_SOURCES = scripts/checks lib/testkit/src/clickhouse tests/public_api tests/values lib/workspace-hack
 lint-python: ## Lints and type-checks the test runner and the generators
-	"$$(scripts/pypi ruff)" check --no-cache $(PYTHON_SOURCES) tests/behavior
+	"$$(scripts/pypi ruff)" check --no-cache $(PYTHON_SOURCES) tests/behavior node/tests/main/queue
 	"$$(scripts/pypi mypy)" --strict --cache-dir=/dev/null $(PYTHON_SOURCES)
 	"$$(scripts/pypi mypy)" --strict --cache-dir=/dev/null tests/behavior
 
@@ -165,7 +165,7 @@ profile: ## Prints where the CPU time of WORKLOAD goes, given as BENCHMARK or BE
 	@scripts/servers profile
 	@$(MAKE) --no-print-directory bench-$(word 1,$(PROFILED)) ONLY=$(word 2,$(PROFILED)) RUNS=1 BENCH_WRAPPER=scripts/profile
 
-bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-latency ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
+bench: bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-latency bench-queue ## Runs all benchmarks; QUICK=1 shortens each to a smoke test
 
 # The reference logs are a separate workspace, which keeps their dependencies out of the product.
 bench-wal: build-benchmarks ## WAL against the raw device and other logs; writes target/bench/wal.json
@@ -242,6 +242,11 @@ bench-latency: build-benchmarks ## Time from a commit or a webhook to its arriva
 	@scripts/servers bench
 	HERMOD_DEBEZIUM="$$(benches/debezium/build)" $(BENCH) latency
 
+bench-queue: build-benchmarks ## Consumers of a `queue` sink against JetStream and RabbitMQ; writes target/bench/queue.json
+	@scripts/servers bench
+	HERMOD_NATS="$$(benches/brokers/nats cli)" HERMOD_NATS_SERVER="$$(benches/brokers/nats server)" \
+		HERMOD_PERF_TEST="$$(benches/brokers/rabbitmq)" $(BENCH) queue
+
 bench-ui: ## Web UI against its performance budgets (MINUTES=n keeps a tab open that long); writes target/bench/ui.json
 	@scripts/servers e2e browser
 	@scripts/ui
@@ -262,7 +267,7 @@ chaos: ## Kills a node under load CYCLES (1000) times; NEMESIS=all|slow|kill,wip
 ifdef NEMESIS
 	@scripts/servers chaos
 	@$(CHAOS_BUILD) --bin hermod-chaos
-	@$(BENCH_DIR)/hermod-chaos --nemesis $(NEMESIS) --buffer $(BUFFER) \
+	@$(BENCH_DIR)/hermod-chaos --nemesis $(NEMESIS) --buffer $(BUFFER) --consumers \
 		$(if $(MINUTES),--minutes $(MINUTES),--rounds $(ROUNDS)) $(CHAOS_RUNS) \
 		$(if $(LOAD),--load $(LOAD)) $(if $(SLOW_SECONDS),--slow-seconds $(SLOW_SECONDS)) $(if $(OWNER),--owner) \
 		--program $(CHAOS_PROGRAM)

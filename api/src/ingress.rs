@@ -2,6 +2,7 @@
 //! sinks publish. Both share one [`state`], which includes the memory limits for arriving requests
 //! ([`receive_budget`]) and forwarded ones ([`forward_budget`]).
 
+pub(crate) mod sqs;
 pub(crate) mod state;
 
 mod forward_budget;

@@ -76,6 +76,7 @@ pub use ui::Ui;
 /// Items for Hermod's own crates, without a compatibility promise.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::node::queues::{QueueSecrets, QueueService};
     pub use crate::platform::file_preview::FilePreview;
     pub use crate::platform::outcome::{OutcomePage, OutcomeQuery, ResendCommand, ResendStatus};
     pub use crate::rest::secret::{expand_pairs, plain_secrets};

@@ -4,6 +4,7 @@
 pub(crate) mod forwarded;
 pub(crate) mod hold_queue;
 pub(crate) mod push_ingress;
+pub(crate) mod queues;
 pub(crate) mod sse_poll;
 
 use std::future::Future;
@@ -167,6 +168,12 @@ pub trait Node: Send + Sync + 'static {
     /// no events.
     fn listen(&self, _request: SsePollRequest) -> impl Future<Output = SsePollResponse> + Send {
         async { SsePollResponse::Nowhere }
+    }
+
+    /// Returns the queues of `queue` sinks.
+    #[doc(hidden)]
+    fn queues(&self) -> Option<&dyn queues::QueueService> {
+        None
     }
 
     /// Returns the state of the write-ahead log.

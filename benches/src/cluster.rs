@@ -11,7 +11,7 @@ mod erasure;
 mod failover;
 mod haproxy;
 mod idle;
-mod jetstream;
+pub(crate) mod jetstream;
 mod keys;
 mod load;
 mod nats;

@@ -1,6 +1,6 @@
 //! Benchmarks with machine-readable results.
 //!
-//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|replication|script|verify|metadata|history|search|clickhouse|mongodb|brokers|distance|cluster|latency|all`
+//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|replication|script|verify|metadata|history|search|clickhouse|mongodb|brokers|distance|cluster|latency|queue|all`
 //! measures Hermod against a reference, interleaving both in the same run. It prints a table and
 //! writes `target/bench/NAME.json`. On a shared machine only the ratio is meaningful.
 //!
@@ -30,6 +30,7 @@ mod metadata;
 mod mongodb;
 mod options;
 mod postgres;
+mod queue;
 mod raw;
 mod records;
 mod replication;
@@ -59,7 +60,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 type BenchFn = fn(&BenchOptions, &mut BenchReport) -> anyhow::Result<()>;
 
 /// All benchmarks, in the order in which `all` runs them.
-const BENCHES: [(&str, BenchFn); 19] = [
+const BENCHES: [(&str, BenchFn); 20] = [
     ("wal", wal::run),
     ("engine", engine::run),
     ("nodes", steps::run),
@@ -79,6 +80,7 @@ const BENCHES: [(&str, BenchFn); 19] = [
     ("distance", distance::run),
     ("cluster", cluster::run),
     ("latency", latency::run),
+    ("queue", queue::run),
 ];
 
 fn main() -> ExitCode {

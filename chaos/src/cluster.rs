@@ -14,6 +14,7 @@ use crate::prove::RunDir;
 
 mod balancer;
 mod client;
+mod consumers;
 mod cpu_limit;
 mod database;
 mod deployment;
@@ -39,6 +40,7 @@ mod workflows;
 
 #[doc(hidden)]
 pub use crate::compat::cluster::*;
+pub use consumers::QueueReport;
 pub use nemesis::FaultKind;
 pub use options::{ClusterTestOptions, TestServers, TestedBuffer};
 pub use progress::ProgressReport;
@@ -98,6 +100,9 @@ fn execute(
     let clock = RunClock::start();
     let mut cluster = ChaosCluster::start(options, dir)?;
     let route = cluster.balancer.route();
+    let consumers = options
+        .has_consumers()
+        .then(|| consumers::ConsumerLoad::start(&route, clock));
     let pushes = PushLoad::start(route.clone(), clock, SENDERS, KEYS, options.pace());
     let registers = RegisterLoad::start(
         route,
@@ -143,7 +148,13 @@ fn execute(
     totals.rounds = completed;
     totals.seed = seed;
     totals.duration_s = clock.now() / 1_000_000;
-    let report = ClusterTestReport::new(options, totals, key_order, measurements);
+    let mut report = ClusterTestReport::new(options, totals, key_order, measurements);
+    if let Some(consumers) = consumers {
+        let queue = consumers.finish(&push_history.pushes)?;
+        report.violations.extend(queue.violations());
+        report.queue = Some(queue);
+    }
+
     if !report.holds() {
         cluster.database.dump(dir)?;
     }

@@ -29,6 +29,9 @@ struct ChaosArgs {
     /// Hold the file buffer to the guarantees of the cluster buffer
     #[arg(long)]
     strict: bool,
+    /// With the cluster buffer, also pull the pushed messages from a queue
+    #[arg(long)]
+    consumers: bool,
     /// The load balancer and the database
     #[arg(long, value_enum, default_value = "external")]
     servers: TestServers,
@@ -82,6 +85,7 @@ fn run(arguments: ChaosArgs) -> anyhow::Result<bool> {
     options.faults = FaultKind::parse_list(&arguments.nemesis, arguments.buffer)?;
     options.buffer = arguments.buffer;
     options.strict = arguments.strict;
+    options.consumers = arguments.consumers;
     options.servers = arguments.servers;
     options.rounds = arguments.rounds;
     options.duration = arguments.minutes.map(u64::from).map(Duration::from_mins);

@@ -138,6 +138,7 @@ pub use hermod_connectors_web::push::{
     GraphqlConfig, GraphqlSource, GrpcConfig, GrpcSource, WebhookAuthentication, WebhookConfig,
     WebhookEndpoint, WebhookOptions, WebhookProvider,
 };
+use hermod_connectors_web::queue::QueueSink;
 pub use hermod_connectors_web::sse::{
     SsePosition, SseSink, SseSinkConfig, SseSource, SseSourceConfig,
 };
@@ -227,6 +228,7 @@ pub static SINKS: &[SinkEntry] = &[
     #[cfg(feature = "nats")]
     SinkEntry::of::<NatsCoreSink>(),
     SinkEntry::verifiable::<PostgresTable>(),
+    SinkEntry::of::<QueueSink>(),
     #[cfg(feature = "rabbitmq")]
     SinkEntry::of::<RabbitmqStreamSink>(),
     #[cfg(feature = "rabbitmq")]

@@ -21,7 +21,7 @@ use crate::{
 const HANG_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Connectors that make no outgoing connections.
-const LOCAL: [&str; 12] = [
+const LOCAL: [&str; 13] = [
     "cron",
     "failover",
     "file",
@@ -29,6 +29,7 @@ const LOCAL: [&str; 12] = [
     "generator",
     "graphql",
     "grpc",
+    "queue",
     "round_robin",
     "sqlite",
     "stdin",

@@ -30,6 +30,7 @@ mod pending_batch;
 mod positions;
 pub(crate) mod probes;
 mod quarantine;
+pub(crate) mod queue_calls;
 mod rate_limit;
 mod read_ahead;
 mod reauthenticating;

@@ -65,7 +65,7 @@ pub use ingest::idempotency::{IdempotencyStatus, resend::ResendCheck};
 pub use ingest::ingress::{Ingress, SubmitError};
 pub use observe::counters::{EdgeCount, GraphCounts, LastError, StepCount};
 pub use observe::fault::{Fault, OngoingFault, WorkflowFaults};
-pub use observe::flow::{BreakerState, SinkFlow};
+pub use observe::flow::{BreakerState, QueueDepth, SinkFlow};
 pub use observe::lag::{Bottleneck, BottleneckKind, WorkflowLag};
 pub use observe::metrics::EngineMetrics;
 pub use observe::operators::OperatorStatus;
@@ -108,8 +108,13 @@ pub use validation::{TestOutcome, WorkflowTestResults, run_tests};
 /// Items that are public only for Hermod's other crates. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::buffer::orphaned::orphan_scope;
     pub use crate::buffer::tombstone::{WorkflowDeletion, WorkflowTombstone};
     pub use crate::dead_letter::replay_tally::{AutomaticReplay, ReplayTrigger};
+    pub use crate::delivery::queue_calls::{
+        QueueError, QueueRequest, QueueResponse, ReceiptError, ReceiptUpdate, ReceiveOptions,
+        ReceivedMessage, VISIBILITY_MAX,
+    };
     pub use crate::graph::BacklogObstacle;
     pub use crate::primitives::limits::EngineLimits;
     pub use crate::runtime::engine::allow_deferred_truncates;
@@ -118,12 +123,12 @@ pub mod internal {
         apply_deletion, begin_incarnation, discard_workflow_data,
     };
     pub use crate::runtime::engine::repeat::{EarlierRuns, RepeatScope, start_over};
-    pub use crate::runtime::engine::request_backlog_update;
     pub use crate::runtime::engine::salvage::{RecordDigest, SalvageReport, SurvivingLog, salvage};
     pub use crate::runtime::engine::take_automatic_replays;
     pub use crate::runtime::engine::{
         allow_blocks, allow_packed_keys, allow_parking, engine_with_limits, prepare_erasure,
     };
+    pub use crate::runtime::engine::{halt_if_superseded, request_backlog_update};
     pub use crate::runtime::outcomes::{
         DeliveryOutcome, MessageOutcome, SinkOutcome, run_outcomes, set_run_version,
         stored_outcomes,

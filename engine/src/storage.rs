@@ -13,6 +13,7 @@ pub(crate) mod key_history;
 pub(crate) mod keys;
 pub(crate) mod log;
 pub(crate) mod parked;
+pub(crate) mod receipts;
 pub(crate) mod resend_mark;
 pub(crate) mod row_records;
 pub(crate) mod row_schemas;

@@ -25,6 +25,7 @@ mod lookup_source;
 mod notes;
 mod pitfalls;
 mod preview;
+mod queue;
 mod retention;
 mod row_steps;
 mod schema;

@@ -4,6 +4,7 @@
 //! stopped or killed. The model predicts the outcome.
 
 mod compare;
+mod consumers;
 mod decimal;
 mod document;
 mod expected;

@@ -26,6 +26,7 @@ mod login;
 mod logs;
 mod node;
 mod prove;
+mod queue;
 mod run;
 mod schema;
 mod setup;
@@ -124,6 +125,7 @@ enum CliCommand {
     Workflow(workflow::WorkflowArgs),
     Status(workflow::StatusArgs),
     Logs(logs::LogsArgs),
+    Queue(queue::QueueArgs),
     /// Start a server with the web UI; unlike plain `hermod`, it runs workflows unless `--mode` says otherwise
     Serve,
     /// Print the version
@@ -269,6 +271,7 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
         Some(CliCommand::Verify(arguments)) => verify::run(&arguments, data_dir_given, load_config),
         Some(CliCommand::Status(arguments)) => arguments.run(),
         Some(CliCommand::Logs(arguments)) => logs::run(&arguments),
+        Some(CliCommand::Queue(arguments)) => queue::run(&arguments),
         Some(CliCommand::Version) => Ok(print_version()),
         Some(CliCommand::Tap(arguments)) => tap::run(&arguments),
         Some(CliCommand::Connection(arguments)) => connection::run("connection", &arguments),

@@ -52,7 +52,7 @@ use super::{
     },
     startup,
 };
-use crate::services::logs::ClusterLogs;
+use crate::services::{logs::ClusterLogs, queues::QueueRouter};
 
 pub(crate) use assembly::run;
 
@@ -89,6 +89,7 @@ fn server_backend(
         outlook: OwnerOutlook::default(),
         resend_policy: ResendPolicy::default(),
         forwarder: Arc::new(PushForwarder::new(context.clone(), context.paths.clone())),
+        queues: QueueRouter::new(context.clone()),
         stream_proxy: StreamProxy::new(context.clone(), context.paths.clone()),
         context: context.clone(),
         remote_metrics: remote_metrics::RemoteMetrics::default(),

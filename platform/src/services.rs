@@ -12,6 +12,7 @@ pub(crate) mod jobs;
 pub(crate) mod logs;
 pub(crate) mod plans;
 pub(crate) mod provision;
+pub(crate) mod queues;
 pub(crate) mod retained;
 pub(crate) mod singletons;
 pub(crate) mod sink_controls;

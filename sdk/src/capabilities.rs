@@ -155,6 +155,8 @@ pub struct SinkCapabilities {
     pub keeps_history: bool,
     /// Whether a whole row or a delete leaves no trace of the earlier changes with its key.
     pub replaces_rows: bool,
+    /// Whether a row overwrites its earlier version in the target, although a delete may not remove it.
+    pub overwrites_rows: bool,
     /// Whether the sink applies the truncate that precedes a snapshot, even if it supports no other.
     pub truncates_before_snapshot: bool,
     /// Whether the sink implements [`Sink::write_blocks`](crate::Sink::write_blocks).
@@ -199,6 +201,7 @@ impl SinkCapabilities {
             lanes: false,
             keeps_history: false,
             replaces_rows: false,
+            overwrites_rows: false,
             truncates_before_snapshot: false,
             loads_blocks: false,
             requests: None,
@@ -237,6 +240,13 @@ impl SinkCapabilities {
     #[must_use]
     pub const fn replacing_rows(mut self) -> Self {
         self.replaces_rows = true;
+        self
+    }
+
+    /// Declares that a row overwrites its earlier version in the target.
+    #[must_use]
+    pub const fn overwriting_rows(mut self) -> Self {
+        self.overwrites_rows = true;
         self
     }
 

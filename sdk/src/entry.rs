@@ -4,7 +4,6 @@ use std::{future::Future, pin::Pin, sync::Arc};
 
 use serde_json::{Map, Value};
 
-use crate::group::{SinkGroup, SinkGroupMember, SinkMemberRef, UnboundSinkGroup};
 use crate::{
     BatchSize, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
     ConnectorStability, DeliveryGuarantee, Position, PositionError, PushConnector, PushProtocol,
@@ -18,6 +17,10 @@ use crate::{
     lookup::lookup_unsupported,
     scan::{TableSource, TableTarget, VerifiableSink, VerifiableSource},
     source::unsupported,
+};
+use crate::{
+    group::{SinkGroup, SinkGroupMember, SinkMemberRef, UnboundSinkGroup},
+    queue::QueueSettings,
 };
 
 type SinkConfigureFn = fn(&Value, &Value) -> Result<Arc<dyn SinkFactory>, ConfigProblems>;
@@ -262,6 +265,12 @@ pub trait SinkFactory: Send + Sync {
     /// one will do.
     #[doc(hidden)]
     fn guarded(&self, _guard: &FeedbackGuard, _role: OutputRole) -> Option<Arc<dyn SinkFactory>> {
+        None
+    }
+
+    /// See [`SinkConnector::queue`].
+    #[doc(hidden)]
+    fn queue(&self) -> Option<QueueSettings> {
         None
     }
 
@@ -653,6 +662,10 @@ impl<T: SinkConnector> SinkFactory for ConfiguredConnector<T, T::Config> {
             partial: T::partial(&self.config),
             ..T::SPEC
         }
+    }
+
+    fn queue(&self) -> Option<QueueSettings> {
+        T::queue(&self.config)
     }
 
     fn is_ordered_by_key(&self, message: &Message) -> bool {

@@ -55,6 +55,7 @@ mod payload;
 mod placeholder;
 mod position;
 mod push;
+mod queue;
 mod read_back;
 mod reference;
 mod row_schema;
@@ -94,6 +95,7 @@ pub mod internal {
     pub use crate::notices::TableNotices;
     pub use crate::opaque::Opaque;
     pub use crate::placeholder::{Placeholder, TemplatePiece, names_in_braces, split_template};
+    pub use crate::queue::QueueSettings;
     pub use crate::snapshot_ends::SnapshotEnds;
 }
 

@@ -12,6 +12,7 @@ use crate::{
     ErrorKind, Message, Position, PreflightFinding, ReadBack, RemoteLog, RemoteLogName,
     SinkCapabilities, SinkHost, TargetScan, Text,
     feedback::{OutputLocator, OutputRole},
+    queue::QueueSettings,
 };
 
 /// A message with its sequence number in the stream it is delivered from.
@@ -320,6 +321,12 @@ pub trait SinkConnector: Sink + Sized + 'static {
         _name: &RemoteLogName,
     ) -> Result<Option<Box<dyn RemoteLog>>, ConnectorError> {
         Ok(None)
+    }
+
+    /// Returns the settings of the queue, if consumers pull the messages.
+    #[doc(hidden)]
+    fn queue(_config: &Self::Config) -> Option<QueueSettings> {
+        None
     }
 
     /// Describes what the sink writes for a workflow, if a source could select that by pattern.

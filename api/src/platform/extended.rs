@@ -9,7 +9,7 @@ use std::{
     ops::{Deref, DerefMut},
 };
 
-use hermod_engine::{OperatorStatus, TableSummary, WorkflowLag};
+use hermod_engine::{OperatorStatus, QueueDepth, TableSummary, WorkflowLag};
 use hermod_sdk::ErrorCause;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
@@ -255,6 +255,9 @@ pub struct SinkStateExtension {
     /// The estimated time until its backlog is gone, in milliseconds. Absent unless that is shrinking.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub catch_up_ms: Option<u64>,
+    /// Where the messages of a `queue` sink are.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queue: Option<QueueDepth>,
     /// Whether a user has paused the sink. A paused sink receives nothing, and its backlog is
     /// retained.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -202,6 +202,15 @@ pub(crate) async fn validate_setting(
             let sink = value.as_str().unwrap_or_default();
             let entity: Option<RegistryEntity> =
                 context.registry.find(ObjectKind::Sink, sink).await?;
+            if entity
+                .as_ref()
+                .is_some_and(|sink| sink.text("type") == Some("queue"))
+            {
+                return Err(invalid_at(
+                    "/value",
+                    "must not be a queue, which only a workflow can write to",
+                ));
+            }
             let message = "must be the ID of a sink";
             return entity
                 .map(drop)

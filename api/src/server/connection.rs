@@ -40,7 +40,7 @@ use crate::{
         transport::{ClientTransport, linger},
         url_path,
     },
-    ingress::{push, sse},
+    ingress::{push, sqs, sse},
     rest,
 };
 
@@ -161,6 +161,11 @@ fn dispatch<N: Node>(
     mut request: Request<Incoming>,
 ) -> ResponseFuture {
     let (state, guard) = (state.clone(), activity.begin());
+    // A signature covers the path as it was sent.
+    if listener.roles.ingress && sqs::has_path(request.uri().path()) {
+        return Box::pin(serve_queue(state, peer, request, stop.clone(), guard));
+    }
+
     if let Some(normalized) = url_path::normalize_uri(request.uri()) {
         *request.uri_mut() = normalized;
     }
@@ -203,9 +208,8 @@ fn dispatch<N: Node>(
         request.extensions_mut().insert(peer);
         // The request and any streaming response hold the guard, so the connection does not count
         // as idle.
-        request
-            .extensions_mut()
-            .insert(ConnectionBusyGuard::new(guard));
+        let busy_guard = ConnectionBusyGuard::new(guard);
+        request.extensions_mut().insert(busy_guard);
         return Box::pin(router.call(request));
     }
     if request.uri().path() == sse::PATH {
@@ -233,6 +237,17 @@ fn dispatch<N: Node>(
         }
         Ok(response)
     })
+}
+
+async fn serve_queue<N: Node>(
+    state: Arc<HttpServerState<N>>,
+    peer: RequestPeer,
+    request: Request<Incoming>,
+    stop: CancellationToken,
+    _busy: impl Send,
+) -> Result<Response<Body>, Infallible> {
+    let is_https = state.is_https(peer, &request);
+    Ok(sqs::handle(&state.ingress, request, is_https, &stop).await)
 }
 
 /// Responds with 404 for a path that is served on a different listener.

@@ -1,7 +1,7 @@
 //! Controls which endpoints each listener serves.
 
 use super::probes;
-use crate::ingress::{push, sse};
+use crate::ingress::{push, sqs, sse};
 
 /// The endpoints that a listener serves. Endpoints with a dedicated listener are not served on any
 /// other.
@@ -29,7 +29,7 @@ impl ListenerRoles {
 
     /// Returns the error detail if `path` is not served on this listener.
     pub(crate) fn rejection_reason(self, path: &str) -> Option<&'static str> {
-        if push::path::protocol(path).is_some() || path == sse::PATH {
+        if push::path::protocol(path).is_some() || path == sse::PATH || sqs::has_path(path) {
             return (!self.ingress).then_some(
                 "sources and streams are served on the `ingress_listen` address, not this one",
             );

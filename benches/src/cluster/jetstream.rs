@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use super::{NODES, nats::NatsCluster};
 use crate::{deployment::wait_for, records::RECORD_BYTES, report::print_line, tool};
 
-pub(super) const JETSTREAM: &str = "jetstream";
+pub(crate) const JETSTREAM: &str = "jetstream";
 
 const WARM_UP_MESSAGES: u64 = 16_000;
 
@@ -21,14 +21,14 @@ pub(super) struct Publishers {
 }
 
 /// The reference servers and the path of the NATS CLI.
-pub(super) struct JetStream {
+pub(crate) struct JetStream {
     cli: String,
     servers: NatsCluster,
 }
 
 impl JetStream {
     /// Returns `None` if NATS is not installed.
-    pub(super) fn start(dir: TempDir) -> anyhow::Result<Option<Self>> {
+    pub(crate) fn start(dir: TempDir) -> anyhow::Result<Option<Self>> {
         let Some((cli, server)) = tool::find("HERMOD_NATS").zip(tool::find("HERMOD_NATS_SERVER"))
         else {
             print_line("`HERMOD_NATS` or `HERMOD_NATS_SERVER` is not set; skipping the workload")?;
@@ -38,7 +38,18 @@ impl JetStream {
         Ok(Some(Self { cli, servers }))
     }
 
-    fn run(&self, url: &str, arguments: &str) -> anyhow::Result<String> {
+    /// Runs the NATS CLI against all servers.
+    pub(crate) fn command(&self, arguments: &str) -> anyhow::Result<String> {
+        self.run(&self.servers.urls().join(","), arguments)
+    }
+
+    pub(crate) fn url_of(&self, server: &str) -> Option<String> {
+        (1..)
+            .zip(self.servers.urls())
+            .find_map(|(number, url)| (server == format!("n{number}")).then_some(url))
+    }
+
+    pub(crate) fn run(&self, url: &str, arguments: &str) -> anyhow::Result<String> {
         let mut command = Command::new(&self.cli);
         // Keeps the CLI from reading and writing the user's settings.
         let home = self.servers.dir.path();

@@ -89,6 +89,7 @@ impl ChaosCluster {
             &*cluster.database,
             cluster.buffer,
             options.pace(),
+            options.has_consumers(),
         )?;
         Ok(cluster)
     }

@@ -60,6 +60,8 @@ pub struct ClusterTestOptions {
     pub load_percent: u32,
     /// Whether every round targets the workflow's owner and outlasts the failover.
     pub targets_owner: bool,
+    /// Whether consumers also pull the pushed messages from a queue. It applies to the cluster buffer.
+    pub consumers: bool,
 }
 
 /// Scales the load to a percentage.
@@ -93,6 +95,7 @@ impl ClusterTestOptions {
             slowdown_duration: Duration::from_mins(1),
             load_percent: 100,
             targets_owner: false,
+            consumers: false,
         }
     }
 
@@ -133,6 +136,10 @@ impl ClusterTestOptions {
         } else {
             Duration::from_millis(500)
         }
+    }
+
+    pub(super) fn has_consumers(&self) -> bool {
+        self.consumers && self.buffer == TestedBuffer::Cluster
     }
 
     pub(super) fn is_strict(&self) -> bool {

@@ -163,6 +163,9 @@ pub struct ClusterTestReport {
     pub faults: BTreeMap<&'static str, FaultSummary>,
     /// The progress during each round of slowness.
     pub progress: Vec<ProgressReport>,
+    /// What the consumers have seen, if the run had any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub queue: Option<super::QueueReport>,
 }
 
 impl ClusterTestReport {
@@ -213,6 +216,7 @@ impl ClusterTestReport {
             totals,
             faults: faults.collect(),
             progress: measurements.progress,
+            queue: None,
         }
     }
 

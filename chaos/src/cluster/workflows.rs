@@ -6,8 +6,12 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 
 use super::{
-    OPERATION_TIMEOUT, REGISTERS, TestedBuffer, client::ChaosApiClient, database::SinkDatabase,
-    options::LoadPace, registers,
+    OPERATION_TIMEOUT, REGISTERS, TestedBuffer,
+    client::ChaosApiClient,
+    consumers::{QUEUE, SECRET},
+    database::SinkDatabase,
+    options::LoadPace,
+    registers,
 };
 
 /// Messages per second from the generator source.
@@ -19,6 +23,7 @@ pub(super) fn create(
     database: &dyn SinkDatabase,
     buffer: TestedBuffer,
     pace: LoadPace,
+    has_consumers: bool,
 ) -> anyhow::Result<()> {
     let webhook =
         json!({"id": "hook", "type": "webhook", "config": {"path": "chaos", "key_field": "key"}});
@@ -28,8 +33,11 @@ pub(super) fn create(
     let mut start = |id: &str, acknowledge: &str, source: Value| {
         let mut workflow = workflow(id, acknowledge, &source["id"], id);
         workflow["buffer"] = json!({"type": buffer});
-        let bundle =
+        let mut bundle =
             json!({"workflow": workflow, "sources": [source], "sinks": [database.sink(id)]});
+        if has_consumers && id == "pushed" {
+            add_queue(&mut bundle);
+        }
         client.post("/api/workflows/import", &bundle)?;
         client.post(&format!("/api/workflows/{id}/start"), &json!({}))
     };
@@ -69,4 +77,27 @@ fn workflow(id: &str, acknowledge: &str, source: &Value, sink: &str) -> Value {
         ],
         "edges": [{"id": "e1", "source_id": "in", "target_id": "out"}],
     })
+}
+
+fn add_queue(bundle: &mut Value) {
+    for (pointer, item) in [
+        (
+            "/sinks",
+            json!({"id": QUEUE, "type": "queue", "config": {"name": QUEUE, "secret": SECRET}}),
+        ),
+        (
+            "/workflow/nodes",
+            json!({"id": QUEUE, "type": "sink", "ref_id": QUEUE}),
+        ),
+        (
+            "/workflow/edges",
+            json!({"id": "e2", "source_id": "in", "target_id": QUEUE}),
+        ),
+    ] {
+        bundle
+            .pointer_mut(pointer)
+            .and_then(Value::as_array_mut)
+            .expect("the bundle has this list")
+            .push(item);
+    }
 }

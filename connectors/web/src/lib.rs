@@ -4,6 +4,7 @@
 //!
 //! - [`http`](mod@http): the polling source and the request sink.
 //! - [`push`]: the webhook, gRPC and GraphQL sources, which receive requests.
+//! - [`queue`]: the sink that applications pull from.
 //! - [`sse`] and [`websocket`]: streaming sources and sinks.
 
 #![allow(
@@ -14,5 +15,6 @@
 pub mod compat;
 pub mod http;
 pub mod push;
+pub mod queue;
 pub mod sse;
 pub mod websocket;

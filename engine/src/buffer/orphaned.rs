@@ -118,6 +118,12 @@ pub enum FencedBufferOutcome {
     Stranded(BufferBacklog),
 }
 
+/// Returns the scope that a buffer stream has once it is orphaned.
+pub fn orphan_scope(workflow: &str, stream: &str) -> String {
+    let instance = stream.rsplit('/').next().unwrap_or_default();
+    format!("{workflow}~{instance}")
+}
+
 /// Decides what to do with a fenced buffer.
 pub(crate) fn classify(log: &Log, workflow: &str) -> FencedBufferOutcome {
     let Some(buffer) = backlog(log, workflow) else {
@@ -132,8 +138,7 @@ pub(crate) fn classify(log: &Log, workflow: &str) -> FencedBufferOutcome {
             FencedBufferOutcome::Discarded { messages }
         }
         _ => {
-            let instance = buffer.stream.rsplit('/').next().unwrap_or_default();
-            let scope = format!("{workflow}~{instance}");
+            let scope = orphan_scope(workflow, &buffer.stream);
             FencedBufferOutcome::Stranded(BufferBacklog { scope, ..buffer })
         }
     }
@@ -221,6 +226,7 @@ fn registers(log: &Log, scope: &str) -> Vec<String> {
         keys::outcomes(scope, ""),
         keys::oldest_parked(scope, ""),
         keys::failure_clocks(scope, ""),
+        keys::receipts(scope, ""),
         keys::waiting(scope),
         keys::settled(scope, ""),
         keys::sink_watermarks(scope),

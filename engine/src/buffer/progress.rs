@@ -284,6 +284,21 @@ impl DeliveryProgress {
         self.lock().sinks[sink].failure_clocks = clocks;
     }
 
+    pub(crate) fn receipts(&self, sink: usize) -> Option<Vec<u8>> {
+        self.lock().sinks[sink].receipts.clone()
+    }
+
+    /// Sets the register that the next checkpoint stores.
+    pub(crate) fn set_receipts(&self, sink: usize, register: Option<Vec<u8>>) {
+        self.lock().sinks[sink].receipts = register;
+    }
+
+    /// Like [`Self::backlog`], but without what is settled ahead of the cursor.
+    pub(crate) fn unsettled(&self, sink: usize, end: u64) -> u64 {
+        let progress = &self.lock().sinks[sink];
+        end.saturating_sub(progress.cursor + progress.settled.messages()) + progress.parked_records
+    }
+
     /// Reads or changes what a sink has settled ahead of its cursor.
     pub(crate) fn with_settled<T>(
         &self,
@@ -305,6 +320,7 @@ impl DeliveryProgress {
             snapshot.cursors.push(sink.cursor);
             snapshot.trims.extend(&sink.trims);
             snapshot.registers.extend([
+                (keys::receipts(scope, id), sink.receipts.clone()),
                 (
                     keys::settled(scope, id),
                     encode_settled(&sink.settled, sink.cursor),

@@ -1,6 +1,6 @@
 //! Manual sink controls: pause, retry now, and skip the backlog.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use tokio::sync::{Notify, watch};
 
@@ -8,6 +8,8 @@ use tokio::sync::{Notify, watch};
 #[derive(Debug, Default)]
 pub(super) struct SinkControls {
     paused: watch::Sender<bool>,
+    /// Whether the sink can no longer be resumed.
+    is_halted: AtomicBool,
     /// All messages below this sequence number are skipped.
     skip_until: AtomicU64,
     retry_requested: Notify,
@@ -18,8 +20,14 @@ pub(super) struct SinkControls {
 impl SinkControls {
     /// Pauses or resumes the sink.
     pub(super) fn set_paused(&self, is_paused: bool) {
-        self.paused.send_replace(is_paused);
+        self.paused
+            .send_modify(|paused| *paused = is_paused || self.is_halted.load(Relaxed));
         self.changes.send_modify(|_| {});
+    }
+
+    pub(super) fn halt(&self) {
+        self.is_halted.store(true, Relaxed);
+        self.set_paused(true);
     }
 
     pub(super) fn is_paused(&self) -> bool {

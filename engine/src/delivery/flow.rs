@@ -2,22 +2,26 @@
 
 use std::{
     sync::{
-        Mutex, MutexGuard, PoisonError,
+        Mutex, MutexGuard, OnceLock, PoisonError,
         atomic::{AtomicU32, Ordering::Relaxed},
     },
     time::Duration,
 };
 
-use tokio::{sync::watch, time::Instant};
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    time::Instant,
+};
 
 use super::{
     batch_size::AdaptiveBatchSize,
     breaker::{BreakerProbePermit, CircuitBreaker},
     controls::SinkControls,
     eviction::Eviction,
+    queue_calls::{QueueCall, QueueError, QueueRequest, QueueResponse},
 };
 use crate::{
-    observe::flow::{BreakerState, SinkFlow},
+    observe::flow::{BreakerState, QueueDepth, SinkFlow},
     plan::{DeliveryPlan, OnOutage},
 };
 
@@ -39,6 +43,8 @@ pub(crate) struct FlowControl {
     /// How many batches ran out of retries since the last success.
     exhausted: AtomicU32,
     keyed: Mutex<KeyedFlow>,
+    /// Set once a queue takes requests.
+    pub(super) queue: OnceLock<mpsc::Sender<QueueCall>>,
 }
 
 /// What a sink that is written per key adds to its status.
@@ -47,6 +53,7 @@ pub(super) struct KeyedFlow {
     pub(super) breaker: Option<BreakerState>,
     pub(super) requests_max: Option<usize>,
     pub(super) bottleneck: Option<String>,
+    pub(super) queue: Option<QueueDepth>,
 }
 
 impl FlowControl {
@@ -60,6 +67,7 @@ impl FlowControl {
             step_eviction: Eviction::default(),
             exhausted: AtomicU32::default(),
             keyed: Mutex::default(),
+            queue: OnceLock::new(),
         }
     }
 
@@ -75,10 +83,26 @@ impl FlowControl {
                 .blocking_seq()
                 .or_else(|| self.step_eviction.blocking_seq()),
             bottleneck: keyed.bottleneck,
+            queue: keyed.queue,
             batch_messages: self.batch_size.current(),
             is_paused: self.controls.is_paused(),
             ..SinkFlow::default()
         }
+    }
+
+    /// Passes a consumer's request to the sink's queue.
+    pub(crate) async fn call_queue(
+        &self,
+        request: QueueRequest,
+    ) -> Result<QueueResponse, QueueError> {
+        let calls = self.queue.get().ok_or(QueueError::Unavailable)?;
+        let (reply, response) = oneshot::channel();
+
+        calls
+            .send((request, reply))
+            .await
+            .map_err(|_| QueueError::Unavailable)?;
+        response.await.unwrap_or(Err(QueueError::Unavailable))
     }
 
     pub(super) fn keyed(&self) -> MutexGuard<'_, KeyedFlow> {
@@ -113,6 +137,11 @@ impl FlowControl {
     /// Pauses or resumes the sink.
     pub(crate) fn set_paused(&self, is_paused: bool) {
         self.controls.set_paused(is_paused);
+    }
+
+    /// Pauses the sink for the rest of this run.
+    pub(crate) fn halt(&self) {
+        self.controls.halt();
     }
 
     /// Retries an unreachable sink immediately.

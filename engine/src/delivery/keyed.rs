@@ -4,9 +4,10 @@
 //! pool allows, and each [`attempt`] runs in a task of its own. A request that fails backs off with
 //! its keys, and holds no slot meanwhile (I14). The [`window`] moves the cursor behind the oldest
 //! unsettled message, and records what is settled ahead of it. [`parking`] moves a key that holds up
-//! others to disk.
+//! others to disk. In a queue, [`consumers`] take the place of the requests.
 
 mod attempt;
+mod consumers;
 mod parking;
 mod queues;
 mod request;
@@ -31,7 +32,7 @@ use super::{
     unconfirmed::UnconfirmedWrites,
 };
 use crate::{
-    buffer::{LostRange, progress::ProgressMark},
+    buffer::{LostRange, checkpoint::Checkpointer, progress::ProgressMark},
     plan::SinkOptions,
     primitives::{
         panics,
@@ -64,6 +65,7 @@ pub(crate) struct KeyedSetup {
     pub(crate) requests_max: usize,
     pub(crate) issuer: TicketIssuer,
     pub(crate) parking: KeyParking,
+    pub(crate) checkpoint: Arc<Checkpointer>,
     /// Whether the source stops sending while too many of its messages are undelivered.
     pub(crate) source_awaits_delivery: bool,
 }
@@ -71,6 +73,7 @@ pub(crate) struct KeyedSetup {
 /// Writes one sink per key.
 pub(crate) struct KeyedDelivery {
     pub(super) delivery: Arc<SinkDelivery>,
+    checkpoint: Arc<Checkpointer>,
     issuer: TicketIssuer,
     parking: KeyParking,
     source_awaits_delivery: bool,
@@ -121,6 +124,7 @@ impl SinkDelivery {
         scheduler.clocks = self.progress.failure_clocks(self.index);
 
         KeyedDelivery {
+            checkpoint: setup.checkpoint,
             issuer: setup.issuer,
             parking: setup.parking,
             source_awaits_delivery: setup.source_awaits_delivery,
@@ -173,7 +177,13 @@ impl KeyedDelivery {
             }
             Ok::<(), StopReason>(())
         };
-        tokio::try_join!(Box::pin(read), Box::pin(self.write(receiver))).map(drop)
+        match self.delivery.target.factory.queue() {
+            Some(settings) => {
+                let queue = consumers::ConsumerQueue::new(self, settings)?;
+                tokio::try_join!(Box::pin(read), Box::pin(queue.serve(receiver))).map(drop)
+            }
+            None => tokio::try_join!(Box::pin(read), Box::pin(self.write(receiver))).map(drop),
+        }
     }
 
     fn is_adaptive(&self) -> bool {
@@ -199,22 +209,8 @@ impl KeyedDelivery {
             let wake_at = send_at.into_iter().chain(self.next_review()).min();
             self.publish_status(now);
 
-            if self.scheduler.queues.is_empty() {
-                match mem::replace(&mut self.input, FeedState::Open) {
-                    FeedState::Open => {}
-                    FeedState::Lost(lost) => {
-                        // I3, I6: record the loss durably before advancing.
-                        self.delivery.record_lost(&lost).await?;
-                        self.window.extend(
-                            Vec::new(),
-                            &ProgressMark {
-                                next: lost.to,
-                                position: None,
-                            },
-                        );
-                    }
-                    FeedState::Ended(result) => return self.close().await.and(result),
-                }
+            if self.end_input().await? {
+                return Ok(());
             }
 
             let expects_more = self.expects_more();
@@ -241,6 +237,30 @@ impl KeyedDelivery {
                 () = sleep_until(wake_at.unwrap_or(now)), if wake_at.is_some() => {}
             }
         }
+    }
+
+    /// Handles what follows the records that were read, once they are settled. Returns whether the sink is closed.
+    async fn end_input(&mut self) -> Result<bool, StopReason> {
+        if !self.scheduler.queues.is_empty() {
+            return Ok(false);
+        }
+
+        match mem::replace(&mut self.input, FeedState::Open) {
+            FeedState::Open => {}
+            FeedState::Lost(lost) => {
+                // I3, I6: record the loss durably before advancing.
+                self.delivery.record_lost(&lost).await?;
+                self.window.extend(
+                    Vec::new(),
+                    &ProgressMark {
+                        next: lost.to,
+                        position: None,
+                    },
+                );
+            }
+            FeedState::Ended(result) => return self.close().await.and(result).map(|()| true),
+        }
+        Ok(false)
     }
 
     /// Returns whether reading far ahead would gain nothing. Without parking, only that reaches the keys
@@ -311,6 +331,7 @@ impl KeyedDelivery {
         self.delivery.tables.screen(&mut records).await?;
 
         let arrived = Instant::now();
+        self.window.defers_gaps = self.delivery.flow.is_paused();
         for (id, record) in self.window.extend(records, &until) {
             let key = self.issuer.queue_of(id, &record);
             self.has_seen_keys |= ![KEYLESS, BARRIERS].contains(&key);

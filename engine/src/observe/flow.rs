@@ -1,6 +1,7 @@
 //! The reported state of a sink's flow control and circuit breaker.
 
-use serde::Serialize;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 /// The state of a sink's circuit breaker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -51,4 +52,16 @@ pub struct SinkFlow {
     pub lag_ms: u64,
     /// The estimated time until its backlog is gone, in milliseconds, if that is shrinking.
     pub catch_up_ms: Option<u64>,
+    /// Where the messages of a `queue` sink are.
+    pub queue: Option<QueueDepth>,
+}
+
+/// The undeleted messages of a `queue` sink.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct QueueDepth {
+    /// How many wait for a consumer. Those that the steps have yet to filter out are included.
+    pub waiting: u64,
+    /// How many a consumer holds.
+    pub in_flight: u64,
 }

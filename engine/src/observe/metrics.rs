@@ -48,6 +48,9 @@ pub struct EngineMetrics {
     tables_diverged: IntGaugeVec,
     breaker: IntGaugeVec,
     batch_size: IntGaugeVec,
+    queue_waiting: IntGaugeVec,
+    queue_in_flight: IntGaugeVec,
+    queue_oldest: IntGaugeVec,
     pub(crate) lag: IntGaugeVec,
     pub(crate) source_gauges: GaugeVec,
     spans: SpanRecorder,
@@ -66,6 +69,7 @@ impl Default for EngineMetrics {
 
 impl EngineMetrics {
     /// Creates and registers all metrics.
+    #[expect(clippy::too_many_lines, reason = "one line per metric")]
     pub fn new() -> Self {
         let registry = Registry::new();
         let duration = HistogramOpts::new(
@@ -129,6 +133,9 @@ impl EngineMetrics {
             breaker: gauge(&engine("sink_breaker"), sink, "Circuit breaker state of a sink: 0 closed (writing), 1 half-open (probing with a \
              small batch), 2 open (paused after outages)"),
             batch_size: gauge(&engine("sink_batch_messages"), sink, "Current maximum batch size of a sink, in messages"),
+            queue_waiting: gauge(&engine("queue_waiting_messages"), sink, "Messages of a queue that wait for a consumer"),
+            queue_in_flight: gauge(&engine("queue_in_flight_messages"), sink, "Messages of a queue that a consumer holds"),
+            queue_oldest: gauge(&engine("queue_oldest_seconds"), sink, "Age of the oldest undeleted message of a queue"),
             lag: gauge(&engine("lag_seconds"), workflow, "Age of the oldest undelivered message of a workflow"),
             source_gauges: register(&registry, source_gauges),
             registry: registry.clone(),
@@ -176,7 +183,13 @@ impl EngineMetrics {
             drop(gauge.remove_label_values(&[workflow]));
         }
         for sink in &plan.sinks {
-            for gauge in [&self.breaker, &self.batch_size] {
+            for gauge in [
+                &self.breaker,
+                &self.batch_size,
+                &self.queue_waiting,
+                &self.queue_in_flight,
+                &self.queue_oldest,
+            ] {
                 drop(gauge.remove_label_values(&[workflow, &*sink.id]));
             }
         }
@@ -216,6 +229,9 @@ impl EngineMetrics {
             &self.breaker,
             &self.lag,
             &self.batch_size,
+            &self.queue_waiting,
+            &self.queue_in_flight,
+            &self.queue_oldest,
         ] {
             remove_series(gauge, workflow);
         }
@@ -250,6 +266,18 @@ impl EngineMetrics {
         self.breaker.with_label_values(&labels).set(breaker);
         let messages = i64::try_from(flow.batch_messages).unwrap_or(i64::MAX);
         self.batch_size.with_label_values(&labels).set(messages);
+
+        if let Some(depth) = flow.queue {
+            self.queue_waiting
+                .with_label_values(&labels)
+                .set(depth.waiting as i64);
+            self.queue_in_flight
+                .with_label_values(&labels)
+                .set(depth.in_flight as i64);
+            self.queue_oldest
+                .with_label_values(&labels)
+                .set((flow.lag_ms / 1000) as i64);
+        }
     }
 
     /// Returns the collector for the spans of traced messages.

@@ -11,6 +11,8 @@ pub struct EngineLimits {
     pub parked_keys: usize,
     /// The most rows whose newer messages a resend is compared with. They take about 50 MiB.
     pub resend_rows: usize,
+    /// The most messages of a queue that are received and not deleted. Their register limits it too.
+    pub received_messages: usize,
     /// The size of the register with what a sink has settled ahead of its cursor.
     pub settled_bytes: usize,
     /// The size of a step's state in bytes.
@@ -21,6 +23,7 @@ impl Default for EngineLimits {
     fn default() -> Self {
         Self {
             resend_rows: 1_000_000,
+            received_messages: usize::MAX,
             window_records: 16_384,
             window_bytes: 16 << 20,
             parked_keys: 1_024,

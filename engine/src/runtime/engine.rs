@@ -62,7 +62,8 @@ struct EngineInner {
     gauges: Mutex<()>,
     /// Paused sinks, by workflow. A workflow that starts later starts with them paused.
     paused: Mutex<HashMap<Text, BTreeSet<String>>>,
-    /// The backlog updates for the next start of each scope.
+    /// The backlog update that each workflow starts or has started with, and those for the next
+    /// drains of orphaned buffers.
     backlog_updates: Mutex<HashMap<Text, u64>>,
     /// The deletions that this process has applied, by workflow. Held while one is applied.
     applied_tombstones: tokio::sync::Mutex<HashMap<Text, WorkflowTombstone>>,
@@ -111,6 +112,17 @@ pub fn prepare_erasure(engine: &Engine) {
 /// with this ID or a higher one has already been applied to it.
 pub fn request_backlog_update(engine: &Engine, scope: &str, id: u64) {
     engine.backlog_updates().insert(scope.into(), id);
+}
+
+/// Pauses a run's sinks for good if it has started without this backlog update, so that its old
+/// steps deliver only what is in flight. The caller must restart the workflow.
+pub fn halt_if_superseded(engine: &Engine, workflow: &str, update: u64) {
+    // The run is looked up first, because a successor's request precedes the successor.
+    if let Some(running) = engine.workflow(workflow)
+        && engine.backlog_updates().get(workflow) < Some(&update)
+    {
+        running.halt_sinks();
+    }
 }
 
 /// Creates an engine with other limits than the usual ones.
@@ -283,7 +295,7 @@ impl Engine {
         ownership: Option<&WorkflowOwnership>,
     ) -> Result<takeover::WorkflowTakeover, StartError> {
         let droppable_sinks = &self.inner.options.drop_removed_sinks;
-        let backlog_update = self.backlog_updates().remove(&plan.id).unwrap_or(0);
+        let backlog_update = self.backlog_updates().get(&plan.id).copied().unwrap_or(0);
 
         let takeover =
             takeover::take_over(log, plan, droppable_sinks, ownership, backlog_update).await?;
@@ -540,6 +552,7 @@ impl Engine {
             && let Some(shared) = running.remove(id)
         {
             self.metrics().remove_workflow(&shared.plan);
+            self.backlog_updates().remove(id);
         }
     }
 

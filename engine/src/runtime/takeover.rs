@@ -209,6 +209,7 @@ pub(crate) async fn take_over(
                 row_schemas::remove_all(log.log(), file.name(), &mut batch);
             }
             record_buffer(plan, file, epoch, &cursors, &mut batch);
+            recovered.record_settled(plan, &plan.id, file.name(), epoch, &cursors, &mut batch);
             recovered.record(&mut batch);
             key_history.record(&plan.id, &mut batch);
             graphs.record(&plan.id, &mut batch);
@@ -381,6 +382,7 @@ pub(crate) async fn take_over_orphan(
         batch.set(&keys::epoch(scope), &epoch.to_le_bytes());
         graphs.record(scope, &mut batch);
         key_history.record(scope, &mut batch);
+        recovered.record_settled(plan, scope, buffer.stream(), epoch, &cursors, &mut batch);
         recovered.record(&mut batch);
         batch.reserved();
         batch
@@ -595,6 +597,7 @@ fn removed_sinks(
         removed.push(keys::settled(scope, sink));
         removed.push(keys::oldest_parked(scope, sink));
         removed.push(keys::failure_clocks(scope, sink));
+        removed.push(keys::receipts(scope, sink));
         removed.push(name);
     }
     Ok(removed)

@@ -30,6 +30,7 @@
 //! | `park/{workflow}/{instance}/{sink}/{slot}` | stream | the parked records of one key ([`super::parked`]) |
 //! | `parking/{workflow}/{sink}` | register | the oldest parked sequence number of a sink |
 //! | `failing/{workflow}/{sink}` | register | how long records have been failing ([`super::failure_clocks`]) |
+//! | `received/{workflow}/{sink}` | register | what the consumers of a queue hold ([`super::receipts`]) |
 //! | `updated/{workflow}` | register | ID of the latest update of the backlog's steps, u64 |
 //! | `keying/{workflow}` | register | where the source's key settings changed ([`super::key_history`]) |
 //! | `replaying/{workflow}` | register | range of the buffer that may hold undelivered replays |
@@ -189,6 +190,10 @@ pub(crate) fn oldest_parked(scope: &str, sink: &str) -> String {
 
 pub(crate) fn failure_clocks(scope: &str, sink: &str) -> String {
     format!("failing/{scope}/{sink}")
+}
+
+pub(crate) fn receipts(scope: &str, sink: &str) -> String {
+    format!("received/{scope}/{sink}")
 }
 
 pub(crate) fn backlog_update(scope: &str) -> String {

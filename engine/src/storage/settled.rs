@@ -42,6 +42,17 @@ impl SettledRanges {
         matches!(entry, Some((_, SettledEntry::Until(end))) if seqs.end <= *end)
     }
 
+    /// Returns how many messages are settled whole.
+    pub(crate) fn messages(&self) -> u64 {
+        self.0
+            .iter()
+            .map(|(start, entry)| match entry {
+                SettledEntry::Until(end) => end - start,
+                SettledEntry::Parts { .. } => 0,
+            })
+            .sum()
+    }
+
     /// Returns whether anything from a sequence number on is settled.
     pub(crate) fn reaches(&self, seq: u64) -> bool {
         self.contains(seq) || self.0.range(seq..).next().is_some()
@@ -199,7 +210,7 @@ fn header(stream: &str, epoch: u64, cursor: u64) -> Vec<u8> {
     bytes
 }
 
-fn put_numbers(bytes: &mut Vec<u8>, numbers: &[u64]) {
+pub(super) fn put_numbers(bytes: &mut Vec<u8>, numbers: &[u64]) {
     for mut number in numbers.iter().copied() {
         while number >= 0x80 {
             bytes.push(number as u8 | 0x80);
@@ -209,7 +220,7 @@ fn put_numbers(bytes: &mut Vec<u8>, numbers: &[u64]) {
     }
 }
 
-fn take_number(bytes: &mut &[u8]) -> Option<u64> {
+pub(super) fn take_number(bytes: &mut &[u8]) -> Option<u64> {
     let mut number = 0;
     for shift in (0..64).step_by(7) {
         let byte = *bytes.split_off_first()?;

@@ -1,7 +1,7 @@
 //! What a new version of a workflow means for the messages that the previous one has accepted.
 
 use crate::{
-    graph::{BacklogObstacle, backlog_obstacle, stranded_lookup},
+    graph::{BacklogObstacle, backlog_obstacle, stateful_kind, stranded_lookup},
     plan::{ExecutionPlan, WorkflowPlan},
 };
 
@@ -12,6 +12,8 @@ pub struct StepChange {
     pub is_changed: bool,
     /// Whether the new steps could move a message from one sink to another.
     pub has_several_sinks: bool,
+    /// Whether some of the backlog may be past a stateful step.
+    pub has_stateful_steps: bool,
     /// Why the new steps cannot be applied to the backlog.
     pub obstacle: Option<BacklogObstacle>,
     /// An old lookup step whose source is removed. The backlog then gets the new steps unasked.
@@ -23,9 +25,15 @@ impl StepChange {
     pub fn between(old: WorkflowPlan, new: WorkflowPlan) -> Self {
         let old = ExecutionPlan::from(old);
         let new = ExecutionPlan::from(new);
+        let stateful_steps = new
+            .sinks
+            .iter()
+            .filter(|sink| stateful_kind(sink.kind).is_some())
+            .count();
         Self {
             is_changed: old.graph != new.graph,
-            has_several_sinks: new.sinks.len() > 1,
+            has_several_sinks: new.sinks.len() > 1 + stateful_steps,
+            has_stateful_steps: stateful_steps > 0,
             obstacle: backlog_obstacle(&old.graph, &new.graph),
             stranded_lookup: stranded_lookup(&old.graph, &new).map(str::to_owned),
         }

@@ -135,6 +135,7 @@ fn build_plan(
     pitfalls::warn_of_unwritable_deletes(bundle, report);
     pitfalls::warn_of_windows_without_unit(bundle, report);
     assemble(settings?, &sources, sinks, edition, report)
+        .inspect(|plan| super::queue::check(plan, report))
 }
 
 fn assemble(
@@ -367,7 +368,17 @@ fn used_sinks(
         if references.contains(declared.id.as_str()) {
             let lanes = sharding.lanes_of(&declared, edition, report);
             let dead_letter_after_ms = declared.settings.dead_letter_after_ms;
-            if dead_letter_after_ms.is_some() && lanes.is_none() {
+            if dead_letter_after_ms.is_some()
+                && declared
+                    .plan
+                    .as_ref()
+                    .is_some_and(|plan| plan.factory.queue().is_some())
+            {
+                report.warn(
+                    format!("{}/dead_letter_after", declared.pointer),
+                    "has no effect on a queue; use `max_receives`",
+                );
+            } else if dead_letter_after_ms.is_some() && lanes.is_none() {
                 let message = "has no effect, because this sink writes all messages in one order";
                 report.warn(format!("{}/dead_letter_after", declared.pointer), message);
             }

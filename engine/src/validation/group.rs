@@ -81,6 +81,15 @@ fn ineligible_reason(
             "sink `{id}` is itself a group, and groups cannot be nested"
         ));
     }
+    if member
+        .plan
+        .as_ref()
+        .is_some_and(|plan| plan.factory.queue().is_some())
+    {
+        return Some(format!(
+            "sink `{id}` is a queue, which cannot be in a group"
+        ));
+    }
     if used.contains(id.as_str()) {
         return Some(format!(
             "sink `{id}` already receives messages directly; choose a sink that no step uses"

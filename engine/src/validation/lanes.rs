@@ -64,7 +64,9 @@ impl ShardingSettings {
         report: &mut ValidationReport,
     ) -> Option<LanePlan> {
         let plan = sink.plan.as_ref()?;
-        let is_pooled = edition.delivers_per_key() && plan.factory.terms().requests.is_some();
+        let is_queue = plan.factory.queue().is_some();
+        let is_pooled =
+            is_queue || (edition.delivers_per_key() && plan.factory.terms().requests.is_some());
         let (key, default) = match &self.key {
             _ if is_pooled && !plan.delivery.ordered => {
                 (Some(LaneKey::Unordered), REQUESTS_MAX as u64)
@@ -73,7 +75,11 @@ impl ShardingSettings {
             Some(key) => (Some(key.clone()), LANES_DEFAULT),
             None => (None, 1),
         };
-        let count = sink.settings.lanes.or(self.count).unwrap_or(default);
+        let count = sink
+            .settings
+            .lanes
+            .or(self.count.filter(|_| !is_queue))
+            .unwrap_or(default);
         if count <= 1 {
             return None;
         }

@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use hermod_sdk::{
     Batch, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind, RequestFailure,
     RequestUnit, Sink, SinkCapabilities, SinkContext, SinkFactory, SinkWriteResult,
+    internal::QueueSettings,
 };
 
 use crate::kit::{MemorySink, OpenFuture};
@@ -22,6 +23,8 @@ pub(super) struct KeyedService {
     /// A message's key is its number modulo this.
     pub(super) keys: usize,
     state: Arc<Mutex<KeyedServiceState>>,
+    /// If set, consumers pull the messages, and the service gets those that they delete.
+    pub(super) queue: Option<QueueSettings>,
 }
 
 #[derive(Default)]
@@ -40,6 +43,7 @@ impl KeyedService {
             unit,
             keys,
             state: Arc::default(),
+            queue: None,
         }
     }
 
@@ -107,6 +111,10 @@ impl Sink for KeyedService {
 impl SinkFactory for KeyedService {
     fn spec(&self) -> ConnectorSpec {
         MemorySink::new().spec()
+    }
+
+    fn queue(&self) -> Option<QueueSettings> {
+        self.queue.clone()
     }
 
     fn repeats(&self) -> DeliveryGuarantee {

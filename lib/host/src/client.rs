@@ -123,6 +123,14 @@ impl ApiClient {
         }
     }
 
+    /// Creates a client that presents a secret as its bearer token.
+    pub fn with_secret(flag: Option<&str>, secret: &str) -> Result<Self, CommandError> {
+        Self::new(
+            resolve_server(flag)?,
+            ClientCredentials::Token(ClientSecret::new(secret)),
+        )
+    }
+
     /// Creates a client with the token of a saved login.
     pub fn from_account(account: &SavedLogin) -> Result<Self, CommandError> {
         let server = ServerAddress::parse(&account.server)?;

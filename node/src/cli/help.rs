@@ -32,7 +32,7 @@ const COMMANDS: &[Section] = &[
         ("apply", "Create or update everything that a set of files defines"),
         ("workflow, tap", "List, change, start and stop workflows; follow their live messages"),
         ("source, sink, connection", "List, change and test sources, sinks and their shared connections"),
-        ("dlq", "List, replay or discard dead letters"),
+        ("dlq, queue", "List, replay or discard dead letters; pull messages from a queue"),
         ("schema, alert, audit", "Manage schemas; list and silence alerts; read the audit log"),
         ("user, token, worker", "Manage users, API tokens and workers"),
     ]),

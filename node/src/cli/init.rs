@@ -42,6 +42,7 @@ const TEMPLATES: &[WorkflowTemplate] = templates![
     "database-to-rest-index",
     "database-to-search",
     "database-to-webhook",
+    "database-to-workers",
     "enrich-with-post",
     "generator-to-browser",
     "generator-to-stdout",

@@ -89,6 +89,8 @@ mod privileges;
 #[cfg(test)]
 mod process;
 #[cfg(test)]
+mod queue;
+#[cfg(test)]
 mod redis;
 #[cfg(test)]
 mod reference;

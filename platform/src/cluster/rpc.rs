@@ -8,7 +8,7 @@ use hermod_api::platform::{
     DeadLetterActionResult, MessageQuery, PlatformError, PlatformErrorKind, ResendMessagesRequest,
     SinkControlCommand, TableQuery, TapQuery,
 };
-use hermod_engine::TableVerification;
+use hermod_engine::{TableVerification, internal::QueueRequest};
 use hermod_host::admin::dead_letters;
 use hermod_sdk::SourceCommand;
 use hermod_storage::channel::{RpcError, RpcTopic};
@@ -84,6 +84,8 @@ pub(crate) enum NodeRuntimeRequest {
     },
     /// Returns the node's log lines from a cursor on.
     Logs(LogCursor),
+    /// A consumer's request to a queue on the node.
+    Queue(NodeQueueRequest),
     /// A job request.
     Job(job::NodeJobRequest),
     /// A history query.
@@ -94,6 +96,14 @@ pub(crate) enum NodeRuntimeRequest {
     HandOverGroups,
     /// A step of moving a workflow into or out of the cluster buffer.
     BufferMigration(buffer::BufferMigrationRequest),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct NodeQueueRequest {
+    /// The workflow, or one of its orphaned buffers.
+    pub(crate) scope: String,
+    pub(crate) queue: String,
+    pub(crate) request: QueueRequest,
 }
 
 /// A place in a node's log.

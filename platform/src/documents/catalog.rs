@@ -338,6 +338,14 @@ pub(crate) fn stream(sink: &Map<String, Value>) -> Option<String> {
     name.as_str().map(str::to_owned)
 }
 
+/// Returns the name of a `queue` sink's queue.
+pub(crate) fn queue(sink: &Map<String, Value>) -> Option<String> {
+    let is_queue = sink.get("type")? == "queue";
+    sink.get("config").filter(|_| is_queue)?["name"]
+        .as_str()
+        .map(str::to_owned)
+}
+
 /// Adds the default keys for new documents to a source or sink; see
 /// [`hermod_sdk::apply_new_defaults`].
 pub(crate) fn complete_new(

@@ -16,7 +16,7 @@
 //! | 7 | the cluster buffer, `idempotency`, `buffer.failover`, `verify`, the `outbox` step, table status, `envelope`, `include_schema`, and the source, sink and format keys missing from `f3fb254` | `333a044` |
 //! | 8 | Kafka topic templates, snapshot blocks, and the keys missing from `333a044` | 0.3.0 |
 //! | 9 | `edition`, tombstones of deleted workflows, compacted dead-letter queues, and the keys missing from `1c3eaaa` | 0.4.0 |
-//! | 10 | parked messages, backlog updates, packed keys, the audit log's reserve, alerts about the store, `max_tables` and `max_files` | 0.5.0 |
+//! | 10 | parked messages, backlog updates, queues, packed keys, the audit log's reserve, alerts about the store, `max_tables` and `max_files` | 0.5.0 |
 
 mod checks;
 
@@ -39,6 +39,9 @@ pub(crate) const NEWEST: u32 = 10;
 
 /// First level that delivers parked messages.
 pub(crate) const PARKING: u32 = 10;
+
+/// First level with the `queue` sink.
+const QUEUES: u32 = 10;
 
 /// First level that applies new steps to a backlog.
 pub(crate) const BACKLOG_UPDATES: u32 = 10;

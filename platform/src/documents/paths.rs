@@ -55,6 +55,8 @@ struct EndpointRoutes {
     awaiting_delivery: HashSet<String>,
     /// The workflows that acknowledge messages once a file or cluster buffer has them.
     durable: BTreeSet<String>,
+    /// The sink of each queue, by the name of the queue and the ID of the workflow.
+    queue_sinks: HashMap<(String, String), ObjectKey>,
 }
 
 impl EndpointRoutes {
@@ -96,6 +98,30 @@ impl EndpointDirectory {
     pub(crate) fn workflow(&self, endpoint: &WorkflowEndpoint) -> Option<String> {
         let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
         routes.active.get(endpoint)?.first().cloned()
+    }
+
+    /// Returns each queue's name with the sink whose secret opens it.
+    pub(crate) fn queue_sinks(&self) -> Vec<(String, ObjectKey)> {
+        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        routes
+            .queue_sinks
+            .iter()
+            .filter(|((name, workflow), _)| {
+                routes
+                    .active
+                    .get(&WorkflowEndpoint::Queue(name.clone()))
+                    .is_none_or(|ids| ids.first() == Some(workflow))
+            })
+            .map(|((name, _), sink)| (name.clone(), sink.clone()))
+            .collect()
+    }
+
+    /// Brings the routes up to date, and returns whether that was possible.
+    pub(crate) async fn is_caught_up(&self, registry: &MetadataRegistry) -> bool {
+        matches!(
+            timeout(CATCH_UP_TIMEOUT, self.catch_up(registry)).await,
+            Ok(Ok(()))
+        )
     }
 
     /// Returns whether an endpoint belongs to a stopped workflow.
@@ -189,7 +215,12 @@ impl EndpointDirectory {
             if workflow.awaits_delivery {
                 routes.awaiting_delivery.insert(id.clone());
             }
-            for (_, endpoint) in workflow.endpoints(|key| index.connector(key)) {
+            for (key, endpoint) in workflow.endpoints(|key| index.connector(key)) {
+                if let WorkflowEndpoint::Queue(name) = endpoint {
+                    routes
+                        .queue_sinks
+                        .insert((name.clone(), id.clone()), key.clone());
+                }
                 if workflow.is_active {
                     let ids = routes.active.entry(endpoint.clone()).or_default();
                     ids.insert(id.clone());

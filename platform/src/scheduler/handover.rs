@@ -347,3 +347,8 @@ async fn owes_dead_letters(
 
 /// Maximum number of records removed at a time. The next call removes the rest.
 const REMOVALS_MAX: usize = 500;
+
+/// Returns the name of the lease under which an orphaned backlog is drained.
+pub(crate) fn drain_lease(stream: &str) -> String {
+    format!("drain/{stream}")
+}

@@ -63,6 +63,7 @@ pub(crate) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
         sink.more.parked = Some(flow.parked).filter(|parked| *parked > 0);
         sink.more.lag_ms = Some(flow.lag_ms).filter(|lag_ms| *lag_ms > 0);
         sink.more.catch_up_ms = flow.catch_up_ms;
+        sink.more.queue = flow.queue;
         sink.more.blocking_seq = flow.blocking_seq;
         sink.more.bottleneck = flow.bottleneck;
         sink.more.error_kind = error_kind.map(str::to_owned);

@@ -30,7 +30,7 @@ use std::{
 
 use futures_util::FutureExt;
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
-use hermod_engine::{TaskGroup, WorkflowOutcome, WorkflowRunState};
+use hermod_engine::{TaskGroup, WorkflowOutcome, WorkflowRunState, internal::halt_if_superseded};
 use hermod_host::node::{ServerBackend, WorkerMetrics};
 use hermod_storage::{ObjectKind, StoreEvent, StoreWatch, registry::AuditAction};
 use prometheus::{HistogramVec, IntCounterVec, IntGaugeVec};
@@ -233,6 +233,7 @@ impl WorkflowWorker {
 
         match desired {
             Ok(desired) => {
+                self.halt_superseded(&desired);
                 self.stop_undesired(&desired);
                 self.drain_requested(&desired);
                 self.start_desired(desired);
@@ -309,6 +310,15 @@ impl WorkflowWorker {
         self.task_workflows.insert(task.id(), id);
     }
 
+    /// This includes runs that are already stopping because of an earlier change.
+    fn halt_superseded(&self, desired: &HashMap<String, DesiredWorkflow>) {
+        for (id, desired) in desired {
+            if let Some(update) = desired.backlog_update {
+                halt_if_superseded(&self.context.engine, id, update);
+            }
+        }
+    }
+
     fn stop_undesired(&mut self, desired: &HashMap<String, DesiredWorkflow>) {
         let undesired: Vec<_> = self
             .running
@@ -347,8 +357,7 @@ impl WorkflowWorker {
                     .get(&id)
                     .is_some_and(|next| next.backlog_update > running.desired.backlog_update)
                 {
-                    // The old steps must not deliver more of the backlog than what is in flight.
-                    running.pause_sinks();
+                    // Its sinks are halted, so only what is in flight can still be delivered.
                     timeout = timeout.min(QUICK_HANDOVER_TIMEOUT);
                 }
                 self.begin_stop(id, running, timeout);

@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_api::{
     ForwardOutcome, ForwardedRequest, HoldQueue, LeaseState, PushSourceLocation, SsePollRequest,
-    SsePollResponse, StoreState, WorkerCounts, platform::SecretMismatch,
+    SsePollResponse, StoreState, WorkerCounts, internal::QueueService, platform::SecretMismatch,
 };
 use hermod_host::{admin::control::PendingRecovery, node::ClusterContext};
 use hermod_sdk::{PushProtocol, PushRequest};
@@ -26,6 +26,7 @@ use crate::{
     },
     context::PlatformContext,
     scheduler::{owner_outlook::OwnerOutlook, resend::ResendPolicy},
+    services::queues::QueueRouter,
 };
 
 /// How long `/readyz` waits for the store to list the leases.
@@ -43,6 +44,7 @@ pub(crate) struct PlatformClusterContext {
     pub outlook: OwnerOutlook,
     pub resend_policy: ResendPolicy,
     pub stream_proxy: StreamProxy,
+    pub queues: QueueRouter,
     pub remote_metrics: RemoteMetrics,
     pub leases_required: bool,
     pub data_dir: PathBuf,
@@ -97,6 +99,10 @@ impl ClusterContext for PlatformClusterContext {
 
     async fn listen(&self, request: SsePollRequest) -> SsePollResponse {
         self.stream_proxy.listen(request).await
+    }
+
+    fn queues(&self) -> &dyn QueueService {
+        &self.queues
     }
 
     fn store_state(&self) -> StoreState {

@@ -115,6 +115,9 @@ impl NodeRequestHandler {
             NodeRuntimeRequest::ResendJob { workflow, command } => {
                 to_json(&retained::command_job(context, &workflow, command).await?)
             }
+            NodeRuntimeRequest::Queue(call) => {
+                to_json(&super::queues::call_local(context, call).await)
+            }
             NodeRuntimeRequest::Logs(cursor) => to_json(&self.logs.export(cursor)),
             NodeRuntimeRequest::BufferGroups => to_json(&buffer_groups::local(context).await?),
             NodeRuntimeRequest::HandOverGroups => {

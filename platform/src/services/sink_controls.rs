@@ -9,7 +9,10 @@ use std::{
 use hermod_api::platform::{
     PAUSED_SINKS_KEY_PREFIX, PlatformError, PlatformErrorKind, SinkControlCommand,
 };
-use hermod_storage::{ObjectKind, ReadConsistency, StoreEvent, StoreObject};
+use hermod_engine::internal::halt_if_superseded;
+use hermod_storage::{
+    ObjectKind, ReadConsistency, StoreEvent, StoreObject, internal::backlog_update,
+};
 use serde_json::{Map, Value};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -68,6 +71,7 @@ pub(crate) async fn follow(context: Arc<PlatformContext>, stop: CancellationToke
         let Some(current) = load_paused(&context).await else {
             continue;
         };
+        halt_before_resuming(&context, &applied, &current).await;
         for (workflow, sinks) in &current {
             if applied.get(workflow) != Some(sinks) {
                 context.engine.pause_sinks(workflow, sinks.clone());
@@ -77,6 +81,24 @@ pub(crate) async fn follow(context: Arc<PlatformContext>, stop: CancellationToke
             context.engine.pause_sinks(workflow, BTreeSet::new());
         }
         applied = current;
+    }
+}
+
+/// A user who applies a fix to the backlog and then resumes a sink must not get the old steps, even
+/// if the worker has yet to notice the fix.
+async fn halt_before_resuming(
+    context: &PlatformContext,
+    applied: &BTreeMap<String, BTreeSet<String>>,
+    current: &BTreeMap<String, BTreeSet<String>>,
+) {
+    for (workflow, sinks) in applied {
+        if current
+            .get(workflow)
+            .is_none_or(|paused| !paused.is_superset(sinks))
+            && let Ok(Some(update)) = backlog_update(context.registry(), workflow, u64::MAX).await
+        {
+            halt_if_superseded(&context.engine, workflow, update);
+        }
     }
 }
 

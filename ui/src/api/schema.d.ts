@@ -2988,6 +2988,8 @@ export interface components {
              * @description The estimated time until its backlog is gone, in milliseconds. Absent unless that is shrinking.
              */
             catch_up_ms?: number | null;
+            /** @description Where the messages of a `queue` sink are. */
+            queue?: components["schemas"]["QueueDepth"] | null;
             /**
              * @description Whether a user has paused the sink. A paused sink receives nothing, and its backlog is
              *     retained.
@@ -3008,6 +3010,19 @@ export interface components {
             error_kind?: string | null;
             /** @description Cause of the error in `trouble`. Absent if unknown. */
             cause?: components["schemas"]["ErrorCause"] | null;
+        };
+        /** @description The undeleted messages of a `queue` sink. */
+        QueueDepth: {
+            /**
+             * Format: uint64
+             * @description How many wait for a consumer. Those that the steps have yet to filter out are included.
+             */
+            waiting: number;
+            /**
+             * Format: uint64
+             * @description How many a consumer holds.
+             */
+            in_flight: number;
         };
         /** @description The status of a stateful operator. */
         OperatorStatus: {

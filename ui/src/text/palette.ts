@@ -62,6 +62,7 @@ export const SYNONYMS: Readonly<Record<string, string>> = {
   rabbitmq: BROKER,
   rabbitmq_queue: `amqp ${BROKER}`,
   redis: `valkey ${BROKER}`,
+  queue: "sqs pull worker consumer",
   redis_keys: "valkey cache invalidate expire",
   s3: `aws amazon minio r2 ${OBJECT_STORE}`,
   sql_query: `poll ${DATABASE}`,

@@ -71,6 +71,10 @@ export const workflowText = {
         title: "PostgreSQL or MySQL → HTTP API",
         hint: "Send each existing row, then every change, as a POST request.",
       },
+      databaseWorkers: {
+        title: "Database changes → your workers",
+        hint: "Pull the changes of PostgreSQL or MySQL from a queue, in order per row, with any SQS client.",
+      },
       databaseCache: {
         title: "PostgreSQL or MySQL → Redis cache",
         hint: "Keep one Redis key per row current, and remove it when the row is deleted.",
@@ -319,6 +323,7 @@ export const workflowText = {
     delivered: "Delivered",
     deliveredSince: (time: string) => `Delivered since ${time}`,
     state: "State",
+    queueDepth: (waiting: string, inFlight: string) => `${waiting} waiting, ${inFlight} in flight`,
     catchingUp: (left: string) => `Catching up, about ${left} left`,
   },
   graph: {

@@ -28,6 +28,8 @@ const OWNER_TIMEOUT: Duration = Duration::from_secs(2);
 
 const NOT_UPGRADED: &str = "not all nodes are upgraded";
 
+const STATE_WARNING: &str =
+    " A message that a stateful step has already taken gets only the new steps after that one.";
 const ROUTING_WARNING: &str = " With the new steps, a message that moves to another sink is lost if that sink has already passed it, and repeated if the first has received it.";
 
 #[derive(Clone, Copy, Default)]
@@ -147,6 +149,9 @@ impl BacklogDecision {
         let mut effect = BacklogEffect::new(messages, is_wanted, removed_step, obstacle);
         if effect.can_apply && change.has_several_sinks {
             effect.message.push_str(ROUTING_WARNING);
+        }
+        if effect.can_apply && change.has_stateful_steps {
+            effect.message.push_str(STATE_WARNING);
         }
 
         Ok(Self {

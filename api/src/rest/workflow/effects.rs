@@ -251,7 +251,7 @@ impl WorkflowFacts {
             );
             effects.push(ActionEffect::of_sink(&sink.id, &lost).destructive());
 
-            if self.has_tables() {
+            if self.has_tables() && sink.backlog > 0 {
                 effects.push(ActionEffect::of_sink(
                     &sink.id,
                     "misses changes, so their tables are marked as diverged.",
@@ -265,6 +265,16 @@ impl WorkflowFacts {
             }
         }
 
+        if self
+            .status
+            .iter()
+            .flat_map(|status| &status.sinks)
+            .any(|sink| sink.more.operator.is_some())
+        {
+            effects.push(ActionEffect::of_workflow(
+                "Messages that wait before or in a stateful step are not skipped.",
+            ));
+        }
         if self.has_ring() {
             effects.push(ActionEffect::of_workflow("The buffer is in memory, so the source may deliver the messages again after a restart."));
         }
@@ -360,6 +370,7 @@ impl WorkflowFacts {
 fn keeps_rows(sink: &SinkPlan) -> bool {
     let terms = sink.factory.terms();
     terms.replaces_rows
+        || terms.overwrites_rows
         || terms.keeps_history
         || (!terms.appends && sink.factory.repeats() >= DeliveryGuarantee::Idempotent)
 }

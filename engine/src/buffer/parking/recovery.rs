@@ -9,7 +9,7 @@ use super::{ParkedQueue, ParkedReadError, ParkedStream, ParkingLot};
 use crate::{
     buffer::{FileBuffer, progress::ParkedUpdate},
     plan::ExecutionPlan,
-    primitives::clock,
+    primitives::{clock, limits::EngineLimits},
     storage::{
         epoch, keys,
         parked::{self, ParkedInput, ParkedRecord},
@@ -92,6 +92,24 @@ impl RecoveredProgress {
         }
         for stream in &self.removals {
             batch.remove(*stream);
+        }
+    }
+
+    /// Stores the settled ranges under the new epoch. A crash before the first checkpoint would forget them otherwise.
+    pub(crate) fn record_settled(
+        &self,
+        plan: &ExecutionPlan,
+        scope: &str,
+        stream: &str,
+        epoch: u64,
+        cursors: &[u64],
+        batch: &mut Batch,
+    ) {
+        let bytes_max = EngineLimits::default().settled_bytes;
+        for ((sink, settled), cursor) in plan.sinks.iter().zip(&self.settled).zip(cursors) {
+            if let Some(bytes) = settled.encode(stream, epoch, *cursor, bytes_max) {
+                batch.set(&keys::settled(scope, &sink.id), &bytes);
+            }
         }
     }
 

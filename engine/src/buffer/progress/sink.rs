@@ -45,6 +45,8 @@ pub(super) struct SinkProgress {
     /// What is delivered or parked ahead of the cursor.
     pub(super) settled: SettledRanges,
     pub(super) failure_clocks: FailureClocks,
+    /// The register with what the consumers of a queue hold.
+    pub(super) receipts: Option<Vec<u8>>,
     pub(super) oldest_parked: Option<u64>,
     pub(super) oldest_parked_ms: Option<i64>,
     pub(super) parked_records: u64,

@@ -108,6 +108,39 @@ impl SinkDelivery {
         })
     }
 
+    /// Passes the records that consumers have deleted to the sink, so that they count as any others do.
+    pub(super) async fn confirm(
+        &self,
+        writer: &mut dyn Sink,
+        records: Vec<QueuedRecord>,
+    ) -> Result<TaskOutput, StopReason> {
+        let (mut batch, settled) = into_batch(records);
+        let (result, _) = self.write_once(writer, &mut batch).await;
+        result.map_err(|error| {
+            StopReason::connector(format!("sink `{}` cannot write", self.id), &error)
+        })?;
+
+        self.reporter
+            .record_confirmed(batch.len(), batch.oldest_ms());
+        Ok(TaskOutput {
+            settled,
+            attempt: None,
+        })
+    }
+
+    /// I4: makes a dead letter of a record that must wait behind one.
+    pub(super) async fn divert(
+        &self,
+        record: &QueuedRecord,
+    ) -> Result<Option<TaskOutput>, StopReason> {
+        let (mut batch, settled) = into_batch(vec![record.clone()]);
+        self.enforce_key_order(&mut batch).await?;
+        Ok(batch.is_empty().then_some(TaskOutput {
+            settled,
+            attempt: None,
+        }))
+    }
+
     /// Passes over records that a user chose to skip.
     pub(super) async fn skip(&self, records: Vec<QueuedRecord>) -> Result<TaskOutput, StopReason> {
         let (mut batch, settled) = into_batch(records);

@@ -221,6 +221,14 @@ impl KeyedQueues {
         records
     }
 
+    /// Takes one record, if it is the first of a ready key.
+    pub(super) fn take_ready(&mut self, id: RecordId) -> Option<Vec<QueuedRecord>> {
+        let key = *self.ready.get(&id)?;
+        let mut records = Vec::new();
+        self.take_while(key, &mut records, |taken, _| taken.is_empty());
+        Some(records)
+    }
+
     /// Fills up a failed request with records that were already waiting at the given time: first
     /// those of its own keys, then those of ready keys.
     pub(super) fn take_along(

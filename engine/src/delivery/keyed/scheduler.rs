@@ -1,5 +1,6 @@
 //! Decides which records are sent next, and what follows a failure. It does no I/O and reads no clock.
 
+mod hidden;
 mod retries;
 
 use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};

@@ -125,6 +125,7 @@ impl KeyedDelivery {
         *delivery.flow.keyed() = KeyedFlow {
             breaker: Some(breaker),
             requests_max: Some(pool.limit()),
+            queue: None,
             bottleneck,
         };
     }

@@ -1,6 +1,6 @@
 //! Tracks which of the messages that a sink has read are settled, and moves its cursor (I3).
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use hermod_sdk::{Position, SinkRecord, fingerprint};
 
@@ -18,6 +18,10 @@ pub(super) struct DeliveryWindow {
     end: u64,
     /// The source positions from the last unsettled message on.
     position_at_end: Option<Position>,
+    /// While this is set, messages that the steps drop behind an unsettled one do not count as
+    /// settled yet. A fix that is applied to the backlog of a paused sink then reaches them too.
+    pub(super) defers_gaps: bool,
+    deferred_gaps: Vec<Range<u64>>,
 }
 
 struct UnsettledMessage {
@@ -36,6 +40,8 @@ impl DeliveryWindow {
             progress,
             unsettled: BTreeMap::new(),
             position_at_end: None,
+            defers_gaps: false,
+            deferred_gaps: Vec::new(),
         }
     }
 
@@ -47,9 +53,12 @@ impl DeliveryWindow {
 
     /// Returns whether the steps have made exactly one record of an unsettled message.
     pub(super) fn has_one_record(&self, seq: u64) -> bool {
-        self.unsettled
-            .get(&seq)
-            .is_some_and(|message| message.digest == 0)
+        self.digest(seq) == Some(0)
+    }
+
+    /// Identifies the records of an unsettled message.
+    pub(super) fn digest(&self, seq: u64) -> Option<u64> {
+        self.unsettled.get(&seq).map(|message| message.digest)
     }
 
     pub(super) fn oldest_ms(&self) -> Option<i64> {
@@ -69,8 +78,7 @@ impl DeliveryWindow {
             self.add_message(parts, &mut ids);
         }
 
-        self.progress
-            .with_settled(self.sink, |settled| settled.insert(self.end..until.next));
+        self.add_gap(self.end..until.next);
         self.end = self.end.max(until.next);
         if let Some(position) = &until.position {
             source_position::merge(&mut self.position_at_end, position);
@@ -83,6 +91,28 @@ impl DeliveryWindow {
             .collect()
     }
 
+    /// Adds messages that were not routed to this sink.
+    fn add_gap(&mut self, gap: Range<u64>) {
+        if gap.is_empty() {
+            return;
+        }
+
+        match self.deferred_gaps.last_mut() {
+            Some(last) if last.end == gap.start => last.end = gap.end,
+            _ => self.deferred_gaps.push(gap),
+        }
+        if !self.defers_gaps || self.unsettled.is_empty() {
+            self.settle_gaps();
+        }
+    }
+
+    fn settle_gaps(&mut self) {
+        for gap in self.deferred_gaps.drain(..) {
+            self.progress
+                .with_settled(self.sink, |settled| settled.insert(gap));
+        }
+    }
+
     fn add_message(&mut self, parts: &mut [SinkRecord], ids: &mut Vec<Option<RecordId>>) {
         for record in &mut *parts {
             record.message.payload.freeze();
@@ -91,9 +121,8 @@ impl DeliveryWindow {
         let digest = digest_of(parts);
 
         let first = ids.len();
+        self.add_gap(self.end..seq);
         self.progress.with_settled(self.sink, |settled| {
-            // The messages in between were not routed to this sink.
-            settled.insert(self.end..seq);
             settled.verify_parts(seq, digest);
             ids.extend((0..parts.len()).map(|part| {
                 let is_settled = settled.contains(seq) || settled.contains_part(seq, part);
@@ -147,6 +176,7 @@ impl DeliveryWindow {
             *following = position;
         }
         if !ids.is_empty() {
+            self.settle_gaps();
             self.advance();
         }
     }

@@ -175,9 +175,9 @@ impl SinkTables {
         let captured = records
             .iter()
             .filter(|record| !is_keyed_by_target(&record.message));
-        let Some(seqs) =
-            newer_seqs(captured).filter(|_| self.stores_rows || follows_row_exits(&self.terms))
-        else {
+        let Some(seqs) = newer_seqs(captured).filter(|_| {
+            self.stores_rows || self.terms.overwrites_rows || follows_row_exits(&self.terms)
+        }) else {
             NewestMessages::release_if_idle(&self.resends.captured);
             return Ok(());
         };

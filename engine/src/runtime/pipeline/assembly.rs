@@ -184,8 +184,12 @@ fn delivery_progress(
                 .log()
                 .register(&keys::failure_clocks(&takeover.scope, &sink.id));
             progress.set_failure_clocks(index, failure_clocks::decode(&clocks.unwrap_or_default()));
-            // The next checkpoint stores the ranges under this run's epoch.
-            progress.notify_moved();
+        }
+        if sink.factory.queue().is_some() {
+            let register = file
+                .log()
+                .register(&keys::receipts(&takeover.scope, &sink.id));
+            progress.set_receipts(index, register.map(Vec::from));
         }
 
         let lot = &mut takeover.recovered.lots[index];

@@ -145,6 +145,7 @@ impl Pipeline {
 
         KeyedSetup {
             requests_max,
+            checkpoint: self.checkpoint.clone(),
             issuer: TicketIssuer {
                 key: plan.ordering_key(sink),
                 sink: sink.factory.clone(),

@@ -175,11 +175,12 @@ impl ShortEntry {
         origins: &mut PointerMap,
     ) -> Value {
         let is_nested = self.has("config");
+        let is_queue_name = |field: &LocatedField| self.kind == "queue" && field.key == "name";
         let (settings, options): (Vec<_>, Vec<_>) = self
             .fields
             .iter()
             .cloned()
-            .partition(|field| is_nested || is_setting(&field.key));
+            .partition(|field| is_nested || (is_setting(&field.key) && !is_queue_name(field)));
 
         origins.insert(pointer, &self.pointer);
         let mut object = to_object(settings, pointer, origins);

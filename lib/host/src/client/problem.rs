@@ -70,6 +70,18 @@ pub(super) struct ServerErrorResponse<'a> {
 impl ServerErrorResponse<'_> {
     /// Converts the response to a failure with the server's code, message and details.
     pub(super) fn into_failure(self, origin: Option<&RequestBodyOrigin<'_>>) -> CommandError {
+        // Queues answer in the protocol of SQS.
+        if let Some(message) = self.body["message"].as_str()
+            && self.body["__type"].is_string()
+        {
+            let code = if self.status.is_server_error() {
+                ErrorCode::Control
+            } else {
+                ErrorCode::Configuration
+            };
+            return CommandError::new(code, message);
+        }
+
         let Some(code) = self.body["code"].as_str() else {
             return unexpected_response(self.server, self.status);
         };

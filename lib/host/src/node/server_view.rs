@@ -14,7 +14,7 @@ use bytes::Bytes;
 use hermod_api::{
     EngineCounts, ForwardOutcome, ForwardedRequest, HoldQueue, LeaseState, LogState,
     PushSourceLocation, SsePollRequest, SsePollResponse, StoreState, WorkerCounts,
-    poll_local_stream,
+    internal::QueueService, poll_local_stream,
 };
 use hermod_engine::{Engine, Ingress, Workflow, WorkflowRunState};
 use hermod_sdk::{PushProtocol, PushRequest, internal::Opaque};
@@ -59,6 +59,9 @@ pub trait ClusterContext: Send + Sync {
 
     /// Serves a subscriber of a stream that no local sink currently publishes.
     async fn listen(&self, ask: SsePollRequest) -> SsePollResponse;
+
+    /// Returns the queues of all nodes.
+    fn queues(&self) -> &dyn QueueService;
 
     /// Returns the state of the metadata store.
     fn store_state(&self) -> StoreState;
@@ -251,6 +254,13 @@ impl hermod_api::Node for ServerBackend {
             (None, Some(reception)) => poll_local_stream(&reception, &request).await,
             (None, None) => SsePollResponse::Nowhere,
         }
+    }
+
+    fn queues(&self) -> Option<&dyn QueueService> {
+        Some(match &self.cluster {
+            Some(cluster) => cluster.queues(),
+            None => &*self.engine,
+        })
     }
 
     fn store_state(&self) -> Option<StoreState> {

@@ -55,6 +55,20 @@ pub(super) fn print_notes(id: &str, status: &Value) {
         ));
     }
 
+    for sink in status["sinks"].as_array().into_iter().flatten() {
+        if sink["paused"] == true {
+            output::line(format!("\nsink `{}` is paused", cell(&sink["id"])));
+        }
+        if let Some(queue) = sink.get("queue") {
+            output::line(format!(
+                "\nqueue of sink `{}`: {} waiting, {} in flight",
+                cell(&sink["id"]),
+                queue["waiting"],
+                queue["in_flight"]
+            ));
+        }
+    }
+
     if let Some(messages) = source.get("old_steps") {
         output::line(format!(
             "\nmessages that keep the steps of an earlier version: {messages}"

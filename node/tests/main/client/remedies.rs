@@ -156,6 +156,35 @@ fn backlog_gets_new_steps_only_on_request_and_with_the_same_state() {
 }
 
 #[test]
+fn fix_reaches_all_of_a_paused_backlog_although_the_sink_is_resumed_at_once() {
+    let service = MockHttpServer::start();
+    let fixture = ClientFixture::signed_in();
+    let deploy = |steps| {
+        let mut workflow = with_steps(&steps);
+        workflow["sinks"]["out"] =
+            json!({"type": "http", "url": service.url("/{payload.version}")});
+        fixture.deploy(workflow);
+    };
+    deploy(json!([{"filter": ".id != \"b\""}, {"mapping": ".version = 1"}]));
+    fixture.ok(&["workflow", "pause", "orders"]);
+    wait_for("the pause", || {
+        fixture
+            .ok(&["status", "orders"])
+            .contains("sink `out` is paused")
+    });
+    for id in ["a", "b", "c"] {
+        fixture.send(id);
+    }
+
+    deploy(json!([{"mapping": ".version = 2"}]));
+    fixture.ok(&["workflow", "apply-to-backlog", "orders"]);
+    fixture.ok(&["workflow", "resume", "orders"]);
+
+    wait_for("all messages", || service.seen().len() == 3);
+    assert!(service.seen().iter().all(|request| request.target == "/2"));
+}
+
+#[test]
 fn i12_actions_on_captured_tables_do_what_their_previews_say() {
     let server = PostgresTestServer::start_with(&[("wal_level", "logical")]);
     server.psql(
@@ -181,7 +210,7 @@ fn i12_actions_on_captured_tables_do_what_their_previews_say() {
             status["source"]["not_copied"]
                 .to_string()
                 .contains("has_buyer")
-                && status["source"]["tables"]["diverged"] == 1
+                && status["source"]["tables"]["diverged"] == 2
                 && status["sinks"][0]["delivered"].as_u64() >= Some(4)
         },
     );
@@ -191,16 +220,13 @@ fn i12_actions_on_captured_tables_do_what_their_previews_say() {
         "UPDATE orders SET state = 'shipped' WHERE id = 1; DELETE FROM copy.orders WHERE id = 2",
     );
     wait_for("the change", || states().trim() == "shipped");
-    fixture.ok(&[
-        "workflow",
-        "resend",
-        "orders",
-        "--all",
-        "--contains=unpaid",
-        "--sink=copy",
-    ]);
+    fixture.ok(&["workflow", "resend", "orders", "--all", "--contains=unpaid"]);
     wait_for("only the missing row is resent", || {
         states().trim() == "shipped unpaid"
+    });
+
+    wait_for("the service gets only that row too", || {
+        service.seen().len() == 6
     });
 
     let preview = fixture.ok(&["workflow", "snapshot", "orders", "--dry-run"]);
@@ -208,6 +234,6 @@ fn i12_actions_on_captured_tables_do_what_their_previews_say() {
     assert!(preview.contains("`index` overwrites each row"), "{preview}");
     fixture.ok(&["workflow", "snapshot", "orders"]);
     wait_for("the service has all rows again", || {
-        service.seen().len() == 9
+        service.seen().len() == 10
     });
 }

@@ -9,6 +9,7 @@ use super::{TestPlatform, call, post};
 use crate::{
     documents::{lines, webhook_to_file},
     process::{NodeProcess, hermod, text, wait_for},
+    queue,
 };
 
 const TOKEN: &str = "a token that nobody guesses";
@@ -181,4 +182,32 @@ fn i10_worker_without_valid_token_is_rejected() {
     let stderr = run_rejected(&["--worker-reg-token=hunter2 hunter2 hunter2"]);
     assert!(stderr.contains("registration token"), "{stderr}");
     assert!(!stderr.contains("hunter2"), "{stderr}");
+}
+
+#[test]
+fn i4_queue_of_remote_workers_serves_the_previous_owner_first() {
+    let directory = tempfile::tempdir().unwrap();
+    let platform = TestPlatform::start(directory.path(), &["--mode=api"]);
+    let address = platform.node.address;
+    let _first = start_worker(directory.path(), "w1", &url(address), &[]);
+    platform.call("POST", "/api/workflows/import", &queue::workflow());
+    platform.call("POST", "/api/workflows/orders/start", &json!({}));
+    wait_for("an owner", || owner(&platform));
+    let mut bodies = vec![queue::send(address, 1), queue::send(address, 2)];
+
+    let _second = start_worker(directory.path(), "w2", &url(address), &[]);
+    assert!(
+        platform
+            .call("POST", "/api/workers/w1/drain", &json!({}))
+            .status
+            < 300
+    );
+    wait_for("the next owner", || {
+        owner(&platform).filter(|owner| owner == "w2")
+    });
+    bodies.push(queue::send(address, 3));
+
+    for body in bodies {
+        assert_eq!(queue::consume(directory.path(), address), body);
+    }
 }

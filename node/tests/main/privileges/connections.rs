@@ -118,6 +118,7 @@ fn i10_connection_holds_every_secret_of_its_connector() {
         "file",
         "folder",
         "nats_core",
+        "queue",
         "rabbitmq_queue",
         "redis_keys",
         "round_robin",

@@ -45,6 +45,11 @@ impl ClusterCompatibility {
     ) -> Vec<DocumentDiagnostic> {
         let mut problems = self.check_key(SIZE_SETTINGS, document, "/config/max_files");
         problems.extend(self.check_key(SIZE_SETTINGS, document, "/config/jobs"));
+        if let Some(member) = self.member_below(super::QUEUES)
+            && document["type"] == "queue"
+        {
+            problems.push(problem(&member, "/type", "queue"));
+        }
         if document["type"] == "http" {
             problems.extend(self.check_key(SIZE_SETTINGS, document, "/config/merge_tables"));
         }

@@ -109,6 +109,7 @@ impl ProposedChange {
         let config_key = match endpoint {
             WorkflowEndpoint::Path(..) => "path",
             WorkflowEndpoint::Stream(_) => "stream",
+            WorkflowEndpoint::Queue(_) => "name",
         };
         let location = self.connectors.get(key);
         DocumentDiagnostic {

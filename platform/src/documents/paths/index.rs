@@ -21,12 +21,15 @@ pub(crate) enum WorkflowEndpoint {
     Path(PushProtocol, String),
     /// A stream that a sink publishes to subscribers.
     Stream(String),
+    /// A queue that consumers pull from.
+    Queue(String),
 }
 
 impl fmt::Display for WorkflowEndpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Path(_, path) => write!(f, "path `{path}`"),
+            Self::Queue(name) => write!(f, "queue `{name}`"),
             Self::Stream(name) => write!(f, "stream `{name}`"),
         }
     }
@@ -45,7 +48,9 @@ impl IndexedConnector {
     pub(super) fn from_document(kind: ObjectKind, document: &Map<String, Value>) -> Self {
         if kind == ObjectKind::Sink {
             return Self {
-                endpoint: catalog::stream(document).map(WorkflowEndpoint::Stream),
+                endpoint: catalog::stream(document)
+                    .map(WorkflowEndpoint::Stream)
+                    .or_else(|| catalog::queue(document).map(WorkflowEndpoint::Queue)),
                 members: registry::members_of(document),
                 is_read_once: false,
             };

@@ -23,7 +23,7 @@ use crate::{
     context::PlatformContext,
     documents::catalog,
     scheduler::{
-        handover::{self, lost_marker_key},
+        handover::{self, drain_lease, lost_marker_key},
         rotation,
     },
 };
@@ -66,11 +66,6 @@ pub(super) struct OrphanDrainer {
     drains: HashMap<String, OrphanDrain>,
     retry_at: HashMap<String, Instant>,
     tasks: JoinSet<(String, WorkflowOutcome)>,
-}
-
-/// Returns the name of the lease under which a stream is drained.
-fn drain_lease(stream: &str) -> String {
-    format!("drain/{stream}")
 }
 
 impl OrphanDrainer {

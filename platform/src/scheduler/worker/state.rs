@@ -42,12 +42,6 @@ impl OwnedWorkflow {
         });
     }
 
-    pub(super) fn pause_sinks(&self) {
-        let sinks = self.workflow.status().sinks;
-        self.workflow
-            .pause_sinks(&sinks.iter().map(|sink| sink.id.to_string()).collect());
-    }
-
     /// Ends a drain after `delay` if senders are waiting and another worker can accept their
     /// messages. Otherwise never returns.
     pub(super) async fn yield_to_successor(

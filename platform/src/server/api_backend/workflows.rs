@@ -31,6 +31,7 @@ use crate::{
     },
     services::{
         handler::{list_retained, send_source_command},
+        queues::unblock_orphan,
         retained, sink_controls, tables,
     },
 };
@@ -187,7 +188,7 @@ impl WorkflowService for ApiBackend {
         sink: &str,
         command: &SinkControlCommand,
     ) -> Result<(), PlatformError> {
-        match cluster_status::owner(&self.context, workflow).await {
+        let result = match cluster_status::owner(&self.context, workflow).await {
             WorkflowOwner::Peer(peer) => {
                 let request = NodeRuntimeRequest::Sink {
                     workflow: workflow.to_owned(),
@@ -199,7 +200,16 @@ impl WorkflowService for ApiBackend {
             WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
                 sink_controls::apply_command(&self.context, workflow, sink, command).await
             }
+        };
+
+        let has_no_blocker = matches!(command, SinkControlCommand::DeadLetter(None))
+            && result
+                .as_ref()
+                .is_err_and(|error| error.kind == PlatformErrorKind::Conflict);
+        if has_no_blocker && unblock_orphan(&self.context, workflow, sink).await {
+            return Ok(());
         }
+        result
     }
 
     async fn command_source(

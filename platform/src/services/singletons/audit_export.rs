@@ -131,6 +131,12 @@ async fn open(
     else {
         return Err(format!("`{id}` is not a sink"));
     };
+    if factory.queue().is_some() {
+        return Err(format!(
+            "`{id}` is a queue, which only a workflow can write to"
+        ));
+    }
+
     let sink_context = SinkContext {
         workflow: Text::from_static("journal"),
         sink: id.into(),

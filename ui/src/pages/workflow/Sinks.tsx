@@ -118,6 +118,9 @@ function State({ status, sink }: { status: Status; sink: SinkState }) {
           <ServerMessage>{statusText}</ServerMessage>
         </Text>
       )}
+      {sink.queue != null && (
+        <Text size="sm">{text.queueDepth(count(sink.queue.waiting), count(sink.queue.in_flight))}</Text>
+      )}
       {sink.bottleneck != null && (
         <Text size="sm" c="dimmed" style={{ overflowWrap: "anywhere" }}>
           <ServerMessage>{sink.bottleneck}</ServerMessage>

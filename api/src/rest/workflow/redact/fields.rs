@@ -60,8 +60,9 @@ pub(super) const WORKFLOW_STATUS: ViewerFields = ViewerFields(&[
         "/sinks",
         "id type backlog oldest_ms next blocked blocked_since_ms blocked_latest_ms failures \
          lagging delivered delivered_since_ms breaker batch_messages requests_max blocking_seq \
-         bottleneck parked paused held operator error_kind cause lag_ms catch_up_ms",
+         bottleneck parked paused held operator error_kind cause lag_ms catch_up_ms queue",
     ),
+    ("/sinks/queue", "waiting in_flight"),
     ("/sinks/operator", "watermark_ms late_events state_bytes"),
     ("/nodes", "id processed errors last_error"),
     ("/nodes/last_error", "message at_ms"),

@@ -192,6 +192,8 @@ impl SinkConnector for HttpSinkConnector {
         // A service that takes deletes keeps a copy, and must also lose a row that leaves a filter.
         if options.on_delete.is_some() {
             capabilities.replacing_rows()
+        } else if SharedUrls::new(options).is_some() {
+            capabilities.appending().overwriting_rows()
         } else {
             capabilities.appending()
         }

@@ -4,7 +4,10 @@ use std::{collections::BTreeSet, time::Duration};
 
 use super::Workflow;
 use crate::{
-    delivery::FlowControl,
+    delivery::{
+        FlowControl,
+        queue_calls::{QueueError, QueueRequest, QueueResponse},
+    },
     observe::{flow::SinkFlow, lag::WorkflowLag},
     storage::log::LogError,
 };
@@ -39,6 +42,12 @@ impl Workflow {
         flows
             .map(|(index, flow)| {
                 let mut snapshot = flow.snapshot(self.progress().parked_records(index));
+                if let Some(depth) = &mut snapshot.queue {
+                    depth.waiting = self
+                        .progress()
+                        .unsettled(index, self.next_seq())
+                        .saturating_sub(depth.in_flight);
+                }
                 if let Some(lag) = self.shared.sink_lag(index) {
                     snapshot.lag_ms = lag.age_ms();
                     snapshot.catch_up_ms = lag.catch_up_ms;
@@ -54,6 +63,27 @@ impl Workflow {
         for (sink, flow) in self.shared.plan.sinks.iter().zip(&self.shared.flows) {
             flow.set_paused(paused.contains(&*sink.id));
         }
+    }
+
+    pub(in crate::runtime) fn halt_sinks(&self) {
+        self.shared.flows.iter().for_each(|flow| flow.halt());
+    }
+
+    /// Passes a consumer's request to one of the workflow's queues.
+    #[doc(hidden)]
+    pub async fn call_queue(
+        &self,
+        name: &str,
+        request: QueueRequest,
+    ) -> Result<QueueResponse, QueueError> {
+        let index = self
+            .shared
+            .plan
+            .sinks
+            .iter()
+            .position(|sink| sink.factory.queue().is_some_and(|queue| queue.name == name))
+            .ok_or(QueueError::Unavailable)?;
+        self.shared.flows[index].call_queue(request).await
     }
 
     fn find_flow(&self, sink: &str) -> Option<&FlowControl> {

@@ -152,6 +152,10 @@ export const WIZARD_TEMPLATES: readonly WizardTemplate[] = [
     types: ["http"],
     defaults: () => FULL_MESSAGE,
   }),
+  wizardTemplate("databaseWorkers", "database-to-workers", CDC, {
+    types: ["queue"],
+    defaults: (id) => ({ name: id, ...FULL_MESSAGE }),
+  }),
   wizardTemplate("databaseCache", "database-to-cache", CDC, {
     types: ["redis_keys"],
     defaults: () => ({ key: "{table}:{payload.id}" }),

@@ -1,0 +1,286 @@
+//! Passes consumers' requests to the node that runs a queue's workflow, and to those that drain its
+//! orphaned backlogs.
+
+mod directory;
+
+use std::{sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use hermod_api::{
+    internal::{QueueSecrets, QueueService},
+    platform::SinkControlCommand,
+};
+use hermod_engine::{
+    WorkflowRunState,
+    internal::{QueueError, QueueRequest, QueueResponse, ReceiptError, ReceiveOptions},
+};
+use tokio::{
+    sync::{Mutex, Semaphore, watch},
+    time::Instant,
+};
+
+use self::directory::{QueueDirectory, QueueHolder};
+use crate::{
+    cluster::{
+        peers,
+        rpc::{NodeQueueRequest, NodeRuntimeRequest, call_peer},
+    },
+    context::PlatformContext,
+    documents::paths::WorkflowEndpoint,
+};
+
+const DIRECTORY_TTL: Duration = Duration::from_secs(1);
+
+/// A poll asks again after this long, and so finds a new owner or an orphaned backlog.
+const POLL_SLICE: Duration = Duration::from_secs(2);
+
+/// How often a poll asks if several buffers have messages of its queue.
+const ORPHAN_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The most polls that wait on other nodes (I9). A connection between two nodes allows a thousand calls.
+const FORWARDED_POLLS_MAX: usize = 500;
+
+type QueueResult = Result<QueueResponse, QueueError>;
+
+pub(crate) struct QueueRouter {
+    context: Arc<PlatformContext>,
+    /// The latest one, with the time at which its reading began.
+    directory: watch::Sender<Option<(Instant, Arc<QueueDirectory>)>>,
+    reading: Mutex<()>,
+    forwarded_polls: Semaphore,
+}
+
+impl QueueRouter {
+    pub(crate) fn new(context: Arc<PlatformContext>) -> Self {
+        Self {
+            context,
+            directory: watch::Sender::default(),
+            reading: Mutex::default(),
+            forwarded_polls: Semaphore::new(FORWARDED_POLLS_MAX),
+        }
+    }
+
+    async fn directory(&self, age_max: Duration) -> Arc<QueueDirectory> {
+        let asked_at = Instant::now();
+        // A slow store holds up only the request that reads it.
+        if let Some((read_at, directory)) = &*self.directory.borrow()
+            && !age_max.is_zero()
+            && (asked_at <= *read_at + age_max || self.reading.try_lock().is_err())
+        {
+            return directory.clone();
+        }
+
+        let _reading = self.reading.lock().await;
+        let cached = self.directory.borrow().clone();
+        if let Some((read_at, directory)) = &cached
+            && asked_at <= *read_at + age_max
+        {
+            return directory.clone();
+        }
+
+        let read_at = Instant::now();
+        let previous = cached.as_ref().map(|(_, directory)| &**directory);
+        let directory = Arc::new(QueueDirectory::read(&self.context, previous).await);
+        self.directory
+            .send_replace(Some((read_at, directory.clone())));
+        directory
+    }
+
+    /// Returns the buffers that have a queue's messages, oldest first (I4).
+    async fn holders(&self, queue: &str) -> Result<Vec<QueueHolder>, QueueError> {
+        let context = &self.context;
+        let endpoint = WorkflowEndpoint::Queue(queue.to_owned());
+        // The workflow may just have been started through another node.
+        context.paths.locate(context.registry(), &endpoint).await;
+        let workflow = context
+            .paths
+            .workflow(&endpoint)
+            .ok_or(QueueError::Stopped)?;
+
+        let node = match context
+            .engine
+            .workflow(&workflow)
+            .filter(|running| running.state() == WorkflowRunState::Running)
+        {
+            Some(_) => Some(context.owner.node),
+            None => context
+                .lease(&workflow)
+                .await
+                .and_then(|lease| Some(lease.live_owner(context.store().now_ms())?.node)),
+        };
+
+        let mut holders = self
+            .directory(DIRECTORY_TTL)
+            .await
+            .orphans
+            .get(&workflow)
+            .cloned()
+            .unwrap_or_default();
+        holders.push(QueueHolder {
+            node: node.ok_or(QueueError::Unavailable)?,
+            scope: workflow,
+        });
+        Ok(holders)
+    }
+
+    async fn call_holder(
+        &self,
+        holder: &QueueHolder,
+        queue: &str,
+        request: QueueRequest,
+    ) -> QueueResult {
+        let context = &self.context;
+        let call = NodeQueueRequest {
+            scope: holder.scope.clone(),
+            queue: queue.to_owned(),
+            request,
+        };
+        if holder.node == context.owner.node {
+            return call_local(context, call).await;
+        }
+
+        let _permit = matches!(call.request, QueueRequest::Receive(_))
+            .then(|| self.forwarded_polls.try_acquire())
+            .transpose()
+            .map_err(|_| QueueError::TooManyPolls)?;
+        let peer = peers::find(context, holder.node)
+            .await
+            .ok_or(QueueError::Unavailable)?;
+        call_peer(context, &peer, NodeRuntimeRequest::Queue(call))
+            .await
+            .unwrap_or_else(|error| {
+                tracing::debug!(%error, queue, "cannot reach the owner of a queue");
+                Err(QueueError::Unavailable)
+            })
+    }
+
+    async fn receive(
+        &self,
+        holders: &[QueueHolder],
+        queue: &str,
+        mut options: ReceiveOptions,
+    ) -> QueueResult {
+        if let [owner] = holders {
+            options.wait = options.wait.min(POLL_SLICE);
+            return self
+                .call_holder(owner, queue, QueueRequest::Receive(options))
+                .await;
+        }
+
+        let pause = std::mem::take(&mut options.wait).min(ORPHAN_POLL_INTERVAL);
+
+        let mut outcome = Err(QueueError::Unavailable);
+        for holder in holders {
+            let result = self
+                .call_holder(holder, queue, QueueRequest::Receive(options))
+                .await;
+            if matches!(&result, Ok(QueueResponse::Receive(messages)) if !messages.is_empty()) {
+                return result;
+            }
+            outcome = outcome.or(result);
+        }
+
+        tokio::time::sleep(pause).await;
+        outcome
+    }
+}
+
+#[async_trait]
+impl QueueService for QueueRouter {
+    async fn secrets(&self) -> QueueSecrets {
+        self.directory(DIRECTORY_TTL).await.secrets.clone()
+    }
+
+    async fn latest_secrets(&self) -> Result<QueueSecrets, QueueError> {
+        if !self
+            .context
+            .paths
+            .is_caught_up(self.context.registry())
+            .await
+        {
+            return Err(QueueError::Unavailable);
+        }
+
+        let directory = self.directory(Duration::ZERO).await;
+        directory
+            .is_complete
+            .then(|| directory.secrets.clone())
+            .ok_or(QueueError::Unavailable)
+    }
+
+    async fn call(&self, queue: &str, request: QueueRequest) -> QueueResult {
+        let holders = self.holders(queue).await?;
+        if let QueueRequest::Receive(options) = request {
+            return self.receive(&holders, queue, options).await;
+        }
+
+        let mut merged = None;
+        let mut is_complete = true;
+        for holder in &holders {
+            match self.call_holder(holder, queue, request.clone()).await {
+                Ok(response) => merged = Some(merge(merged, response)),
+                Err(_) => is_complete = false,
+            }
+        }
+
+        // A receipt that nobody knows may belong to the buffer that did not answer.
+        let has_foreign = matches!(&merged, Some(QueueResponse::Update(results)) if results.contains(&Err(ReceiptError::Foreign)));
+        merged
+            .filter(|_| is_complete || !has_foreign)
+            .ok_or(QueueError::Unavailable)
+    }
+}
+
+pub(super) async fn call_local(context: &PlatformContext, call: NodeQueueRequest) -> QueueResult {
+    let workflow = context
+        .engine
+        .workflow(&call.scope)
+        .ok_or(QueueError::Unavailable)?;
+    workflow.call_queue(&call.queue, call.request).await
+}
+
+/// Gives up on the failing message of an orphaned backlog, for which the owner may be waiting. Returns whether there was one.
+pub(crate) async fn unblock_orphan(context: &PlatformContext, workflow: &str, sink: &str) -> bool {
+    let command = SinkControlCommand::DeadLetter(None);
+    let mut orphans = directory::orphans(context).await.unwrap_or_default();
+
+    for QueueHolder { node, scope } in orphans.remove(workflow).unwrap_or_default() {
+        let result = match peers::find(context, node).await {
+            Some(peer) => {
+                call_peer(
+                    context,
+                    &peer,
+                    NodeRuntimeRequest::Sink {
+                        workflow: scope,
+                        sink: sink.to_owned(),
+                        command: SinkControlCommand::DeadLetter(None),
+                    },
+                )
+                .await
+            }
+            None => super::sink_controls::apply_command(context, &scope, sink, &command).await,
+        };
+        if result.is_ok() {
+            return true;
+        }
+    }
+    false
+}
+
+fn merge(earlier: Option<QueueResponse>, mut response: QueueResponse) -> QueueResponse {
+    match (earlier, &mut response) {
+        (Some(QueueResponse::Update(earlier)), QueueResponse::Update(results)) => {
+            for (result, earlier) in results.iter_mut().zip(earlier) {
+                if *result == Err(ReceiptError::Foreign) {
+                    *result = earlier;
+                }
+            }
+        }
+        (Some(QueueResponse::Describe(earlier, _)), QueueResponse::Describe(depth, _)) => {
+            depth.waiting += earlier.waiting;
+            depth.in_flight += earlier.in_flight;
+        }
+        _ => {}
+    }
+    response
+}
