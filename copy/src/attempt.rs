@@ -2,7 +2,8 @@
 
 mod schema;
 
-use std::{fs, path::Path, sync::Arc};
+use std::collections::HashSet;
+use std::{fs, io::Write as _, path::Path, sync::Arc};
 
 use hermod_engine::WorkflowPlan;
 use hermod_host::{
@@ -20,7 +21,7 @@ use super::{
     endpoint::{CopyEndpoint, CopySide, FileLayout, partial_path},
     error::{ConnectorResult, FOREIGN_ROWS_HINT, refused},
     export::{FileExport, publish},
-    extensions,
+    extensions, file_plan,
     guard::TargetGuard,
     migration::{self, Migration},
     observer::CopyEvent,
@@ -82,7 +83,8 @@ impl CopyAttempt {
         let mut migration = None;
         if request.is_migration() {
             migration = Some(Box::pin(Migration::plan(&request, &tables)).await?);
-        } else if request.to.may_have_tables() {
+        }
+        if request.to.may_have_tables() && (migration.is_none() || request.flags().data_only) {
             preflight::choose_apply_mode(&mut request, &named, &tables).await?;
         }
 
@@ -93,6 +95,7 @@ impl CopyAttempt {
             follows: request.arguments.follow,
             target_name: request.target_name.clone(),
             text_columns: Vec::new(),
+            has_target_table: false,
             has_claims: true,
             has_single_source: true,
             rows_before: 0,
@@ -100,6 +103,7 @@ impl CopyAttempt {
             is_complete: false,
             has_schema: false,
             refused: Vec::new(),
+            created: None,
         };
         let mut attempt = Self {
             state: CopyState::lock(&config.data_dir)?,
@@ -170,6 +174,7 @@ impl CopyAttempt {
 
         self.record = earlier.clone();
         self.request.text_columns.clone_from(&earlier.text_columns);
+        self.request.has_target_table = earlier.has_target_table;
         if reclaims {
             self.reclaim(&occupied).await?;
         }
@@ -224,6 +229,13 @@ impl CopyAttempt {
 
     /// Starts from the beginning. Every check comes before the first change to the target.
     async fn begin(&mut self, earlier: Option<&CopyRecord>) -> Result<(), CommandError> {
+        // What an earlier attempt has created may still be in the target.
+        self.record.created = self.request.is_migration().then(|| {
+            earlier
+                .and_then(|earlier| earlier.created.clone())
+                .unwrap_or_default()
+        });
+
         let plan = self.plan()?;
         let mut occupied = self.occupied_tables(usize::MAX).await?;
         if self.request.from.is_database() {
@@ -343,7 +355,7 @@ impl CopyAttempt {
             }
             tracing::warn!("deleting all rows of {names} in {}", request.to);
             if removal.is_none() {
-                target::empty(plan, occupied).await?;
+                target::empty(plan, occupied, &self.empty_application_tables().await?).await?;
             }
         }
 
@@ -354,10 +366,29 @@ impl CopyAttempt {
             let mut remaining = self.occupied_tables(usize::MAX).await?;
             remaining.retain(|table| !table.is_shared_with_extension);
             if !remaining.is_empty() {
-                target::empty(plan, &remaining).await?;
+                target::empty(plan, &remaining, &[]).await?;
             }
         }
         Ok(())
+    }
+
+    /// PostgreSQL truncates a table only together with those that reference it, even if they are empty.
+    async fn empty_application_tables(&self) -> Result<Vec<Message>, CommandError> {
+        if !self.request.flags().data_only {
+            return Ok(Vec::new());
+        }
+
+        let occupied = self.occupied_tables(usize::MAX).await?;
+        let names: HashSet<_> = occupied
+            .iter()
+            .map(|table| table.source.qualified_table())
+            .collect();
+        Ok(self
+            .tables
+            .iter()
+            .filter(|table| !names.contains(&table.qualified_table()))
+            .cloned()
+            .collect())
     }
 
     /// Checks a source file against its table, if that exists, and reads it accordingly.
@@ -368,6 +399,8 @@ impl CopyAttempt {
         {
             let fit = target::check_file_fits(plan, table, self.request.arguments.replace).await?;
             self.record.has_target_key = fit.has_key;
+            self.record.has_target_table = fit.exists;
+            self.request.has_target_table = fit.exists;
 
             // In SQLite, `TEXT` is also the type of dates and decimals.
             if matches!(self.request.from, CopyEndpoint::File(_, FileLayout::Cells))
@@ -397,6 +430,12 @@ impl CopyAttempt {
             "nothing was copied, because `{to}` already has rows in {}",
             target::names(occupied)
         );
+        if self.request.is_migration() && !self.request.flags().data_only {
+            return Err(refused(
+                message,
+                "if the application has created these tables, add `--data-only --replace` to replace only their rows; `--replace` alone drops the tables, and `--tables` selects others",
+            ));
+        }
         let alternative = if self.request.loads_file() {
             "`--append` to keep them"
         } else {
@@ -560,11 +599,17 @@ impl CopyAttempt {
 
         // The sink has not created the file if there were no rows.
         let partial = partial_path(path);
+        let header = if has_content(&partial) {
+            Vec::new()
+        } else {
+            file_plan::csv_header(&self.request, plan).await?
+        };
         fs::File::options()
             .create(true)
             .append(true)
             .open(&partial)
-            .and_then(|_| publish(&partial, path))
+            .and_then(|mut file| file.write_all(&header))
+            .and_then(|()| publish(&partial, path))
             .map_err(|error| file_failure(path, &error))
     }
 }

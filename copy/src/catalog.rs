@@ -47,14 +47,15 @@ pub(crate) fn names_of(tables: &[Message]) -> BTreeSet<TableName> {
         .collect()
 }
 
-/// Returns the libpq variables with which PostgreSQL's programs reach the source.
-pub(crate) async fn source_login(
+/// Returns the libpq variables with which PostgreSQL's programs reach one side.
+pub(crate) async fn libpq_login(
     request: &CopyRequest,
+    side: CopySide,
 ) -> Result<Vec<(&'static str, String)>, CommandError> {
-    let CopyEndpoint::Server(url) = &request.from else {
+    let (CopyEndpoint::Server(url), options) = endpoint_of(request, side) else {
         return Ok(Vec::new());
     };
-    postgres_session::libpq_environment(&settings(url, &request.arguments.from_option)?)
+    postgres_session::libpq_environment(&settings(url, options)?)
         .await
         .map_err(|error| match error.kind() {
             ErrorKind::Unavailable => failed(error.report()),
@@ -63,6 +64,13 @@ pub(crate) async fn source_login(
                 "use the direct address of the source's server as FROM",
             ),
         })
+}
+
+fn endpoint_of(request: &CopyRequest, side: CopySide) -> (&CopyEndpoint, &[String]) {
+    match side {
+        CopySide::From => (&request.from, &request.arguments.from_option),
+        CopySide::To => (&request.to, &request.arguments.to_option),
+    }
 }
 
 fn settings<T: DeserializeOwned>(url: &DatabaseUrl, options: &[String]) -> Result<T, CommandError> {
@@ -76,10 +84,7 @@ fn settings<T: DeserializeOwned>(url: &DatabaseUrl, options: &[String]) -> Resul
 impl CatalogSession {
     /// Connects to a side for which [`engine_of`] has an answer.
     pub(crate) async fn open(request: &CopyRequest, side: CopySide) -> Result<Self, CommandError> {
-        let (endpoint, options) = match side {
-            CopySide::From => (&request.from, &request.arguments.from_option),
-            CopySide::To => (&request.to, &request.arguments.to_option),
-        };
+        let (endpoint, options) = endpoint_of(request, side);
         let (inner, engine) = match endpoint {
             CopyEndpoint::Sqlite(path) => {
                 (sqlite_session::open(path).await, DatabaseEngine::Sqlite)

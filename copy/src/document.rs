@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::{
     endpoint::{CopyEndpoint, CopySide, FileLayout, partial_path},
     error::{details, failed, refused},
-    input::split_pattern,
+    folder::split_pattern,
     request::CopyRequest,
     url::{DatabaseUrl, ServerKind},
 };
@@ -65,6 +65,16 @@ pub(crate) fn plan(
     if request.loads_file() && !follow {
         // With `delivered`, every row needs its own position, which is larger than most rows.
         document["acknowledge"] = "durable".into();
+    }
+    // A header alone gives no types, and a table of text columns would keep them for later rows.
+    let knows_types = request.from.layout() == Some(FileLayout::Json);
+    let takes_event = matches!(request.to, CopyEndpoint::Export(_))
+        || (request.to.is_database() && knows_types && !request.has_target_table);
+    if takes_event
+        && document["source"]["infer_types"] == true
+        && document["source"]["create_empty"].is_null()
+    {
+        document["source"]["create_empty"] = true.into();
     }
     if let CopyEndpoint::File(path, _) = &request.to {
         document["sink"]["filename"] = json!(partial_path(path));
@@ -343,7 +353,7 @@ fn file_source(request: &CopyRequest, path: &Path, layout: FileLayout, follow: b
     if layout == FileLayout::Cells {
         source["null_if_empty"] = true.into();
     }
-    if request.to.layout() != Some(layout) || request.to.takes_tables() {
+    if request.to.layout() != Some(layout) || request.to.takes_tables() || request.unites_files {
         source["infer_types"] = true.into();
     }
     if matches!(request.to, CopyEndpoint::Sqlite(_)) {
@@ -377,6 +387,18 @@ fn sink(request: &CopyRequest) -> Result<Value, CommandError> {
             sink["mapping"] = "auto".into();
         }
         (None, _) => {}
+    }
+    if request.flags().lowercase {
+        sink["table"] = request
+            .target_name
+            .as_deref()
+            .unwrap_or("{table}")
+            .replace("{table}", "{table:lower}")
+            .into();
+        sink["mapping"] = "auto".into();
+    }
+    if request.flags().data_only {
+        sink["on_schema_change"] = "ignore".into();
     }
     if request.applies_as_client {
         sink["apply_as"] = "client".into();

@@ -11,7 +11,7 @@ use hermod_host::{bundle::extension, error::CommandError};
 use super::{
     error::refused,
     export::ExportTarget,
-    input::folder_pattern,
+    folder::{ALL_FILES, folder_pattern, split_pattern},
     url::{DatabaseUrl, ServerKind},
 };
 
@@ -95,8 +95,10 @@ impl CopyEndpoint {
     }
 
     pub(crate) fn from_path(path: PathBuf, side: CopySide) -> Result<Self, CommandError> {
-        if side == CopySide::From && path.is_dir() {
-            let (pattern, layout) = folder_pattern(&path)?;
+        let tree = split_pattern(&path).filter(|(_, pattern)| matches!(*pattern, "**" | ALL_FILES));
+        if side == CopySide::From && (tree.is_some() || path.is_dir()) {
+            let folder = tree.map_or(&*path, |(folder, _)| folder);
+            let (pattern, layout) = folder_pattern(folder, tree.is_some())?;
             return Ok(Self::File(pattern, layout));
         }
 
@@ -114,6 +116,10 @@ impl CopyEndpoint {
         };
         match (&*format_extension(&path), side) {
             ("db" | "db3" | "sqlite" | "sqlite3", _) => Ok(Self::Sqlite(path)),
+            ("gpg" | "pgp" | "age" | "enc", CopySide::From) => Err(refused(
+                "FROM is named like an encrypted file",
+                "decrypt it first, or pipe it to `hermod copy -`",
+            )),
             (format, CopySide::From) => match FileLayout::of_source(format) {
                 Some(layout) => Ok(Self::File(path, layout)),
                 None => Err(unknown(

@@ -21,13 +21,15 @@ use hermod_sdk::{
 };
 use serde_json::{Map, Value};
 use tokio::{
-    sync::Mutex,
+    sync::{Mutex, mpsc, oneshot},
     time::{sleep, timeout},
 };
 
 use super::{
     error::{ConnectorResult, FOREIGN_ROWS_HINT, failed},
+    migration::Migration,
     ownership::{OwnershipError, TableOwnership},
+    request::CopyRequest,
     table_write::{SnapshotSpan, TableWrite, part_of, snapshot_spans},
 };
 
@@ -39,6 +41,9 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Maximum number of snapshots in one transaction, which holds a few locks for each.
 const COMBINED_TABLES_MAX: usize = 128;
+/// After this many failures to create its partition, a row is rejected.
+const PARTITION_ATTEMPTS: usize = 5;
+const PARTITION_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Guards the target database of one run.
 pub(crate) struct TargetGuard {
@@ -47,6 +52,8 @@ pub(crate) struct TargetGuard {
     refusal: OnceLock<CommandError>,
     /// Whether the copy follows changes.
     follows: bool,
+    /// Asks a migration to create the partitions that rejected rows may need. It answers whether it has.
+    partition_requests: OnceLock<mpsc::Sender<oneshot::Sender<bool>>>,
 }
 
 impl TargetGuard {
@@ -54,6 +61,7 @@ impl TargetGuard {
         Arc::new(Self {
             ownership: Mutex::new(ownership),
             refusal: OnceLock::new(),
+            partition_requests: OnceLock::new(),
             follows,
         })
     }
@@ -77,6 +85,37 @@ impl TargetGuard {
             sleep(RENEWAL_INTERVAL).await;
             self.tolerate(self.ownership.lock().await.renew().await);
         }
+    }
+
+    /// Keeps rows from being rejected only because the source has a new partition.
+    pub(crate) async fn keep_partitions(&self, migration: &Migration, request: &CopyRequest) {
+        let (sender, mut requests) = mpsc::channel(1);
+        self.partition_requests.set(sender).ok();
+
+        while let Some(reply) = requests.recv().await {
+            let mut has_added = false;
+            for _ in 0..PARTITION_ATTEMPTS {
+                match Box::pin(migration.add_partitions(request)).await {
+                    Ok(answer) => {
+                        has_added = answer;
+                        break;
+                    }
+                    Err(error) => {
+                        tracing::warn!("cannot follow the source's partitions: {}", error.message);
+                    }
+                }
+                sleep(PARTITION_RETRY_INTERVAL).await;
+            }
+            reply.send(has_added).ok();
+        }
+    }
+
+    async fn has_added_partitions(&self) -> bool {
+        let Some(requests) = self.partition_requests.get() else {
+            return false;
+        };
+        let (reply, answer) = oneshot::channel();
+        requests.send(reply).await.is_ok() && answer.await == Ok(true)
     }
 
     /// Fails if any table now has somebody else's rows.
@@ -323,6 +362,14 @@ impl Sink for GuardedSink {
                 };
                 let mut outcomes = vec![RecordOutcome::Written; written];
                 outcomes.extend(of_part);
+                let rejected = outcomes
+                    .iter()
+                    .position(|outcome| matches!(outcome, RecordOutcome::Rejected { .. }));
+                if let Some(first) = rejected
+                    && self.guard.has_added_partitions().await
+                {
+                    outcomes.truncate(first);
+                }
                 outcomes.resize(batch.records.len(), rest);
                 return Ok(SinkWriteResult::Each(outcomes));
             }

@@ -3,13 +3,14 @@
 //! Inferring types takes two passes, so what is not on disk is first saved there.
 
 use std::{
-    collections::BTreeSet,
     fmt, fs,
     io::{self, BufRead as _},
     path::{Path, PathBuf},
 };
 
-use hermod_connectors::internal::exchange::matches_pattern;
+use hermod_connectors::internal::exchange::{
+    FILES_MAX, PathPattern, matches_pattern, uneven_columns,
+};
 use hermod_host::{
     data_dir::{
         file_failure,
@@ -20,8 +21,13 @@ use hermod_host::{
 
 use super::{
     bucket::BucketFolder,
+    document::file_source_config,
     endpoint::{CopyEndpoint, CopySide, FileLayout, format_extension},
-    error::{ConnectorResult, refused},
+    error::{ConnectorResult, failed, refused},
+    folder::{
+        ALL_FILES, LOG_FOLDERS, TableFormat, count_files, has_subfolders, has_wildcard,
+        is_selected_in_folder, may_be_in_table, no_files, split_pattern,
+    },
     observer::CopyEvent,
     request::CopyRequest,
 };
@@ -43,7 +49,12 @@ impl RemoteInput {
             return Ok(Some(Self::Stdin));
         }
         let parsed = BucketFolder::parse(text, options)?;
-        Ok(parsed.map(|(folder, name)| Self::Objects(folder, name.to_owned())))
+        Ok(parsed.map(|(mut folder, name)| {
+            let literal = folder.prefix.split(['*', '?']).next().unwrap_or_default();
+            let end = literal.rfind('/').map_or(0, |slash| slash + 1);
+            let pattern = folder.prefix.split_off(end) + name;
+            Self::Objects(folder, pattern)
+        }))
     }
 
     /// Saves the input in `directory`, and returns the path or pattern that stands for it.
@@ -57,30 +68,46 @@ impl RemoteInput {
         let mut names = vec![name.clone()];
         if name.is_empty() || has_wildcard(name) {
             let (listed, subfolders) = bucket.list(&folder.prefix).await.at_source()?;
-            if name.is_empty() && subfolders > 0 {
-                return Err(has_subfolders(self));
-            }
             names = listed;
-            names.retain(|listed| {
-                if name.is_empty() {
-                    is_selected_in_folder(listed)
-                } else {
-                    matches_pattern(name, listed)
-                }
-            });
-        }
-        if names.is_empty() {
-            return Err(no_files(self));
+            if subfolders > 0 && (name.contains('/') || matches!(&**name, "" | "**")) {
+                names = bucket
+                    .list_below(&folder.prefix, files_max(request))
+                    .await
+                    .at_source()?;
+            }
+            self.select(&mut names, name)?;
+            check_objects(folder, &names, request).await?;
+            check_count(names.len(), request)?;
         }
 
         request.report(CopyEvent::Downloading(self.to_string()));
         let local = directory.join(folder.name());
-        fs::create_dir_all(&local).map_err(|error| file_failure(&local, &error))?;
+
         for name in &names {
             let key = format!("{}{name}", folder.prefix);
-            bucket.download(&key, &local.join(name)).await.at_source()?;
+            let path = local.join(name);
+            fs::create_dir_all(path.parent().unwrap_or(&local))
+                .map_err(|error| file_failure(&path, &error))?;
+            bucket.download(&key, &path).await.at_source()?;
         }
         Ok(local.join(name))
+    }
+
+    /// Keeps the listed objects that a pattern selects, or the data files if it is empty.
+    fn select(&self, names: &mut Vec<String>, pattern: &str) -> Result<(), CommandError> {
+        if let Some(format) = names.iter().find_map(|name| TableFormat::of_file(name)) {
+            return Err(format.refusal(self));
+        }
+
+        let is_folder = matches!(pattern, "" | "**" | ALL_FILES);
+        let selection = PathPattern::new(if is_folder { ALL_FILES } else { pattern });
+        names.retain(|name| selection.matches(name) && (!is_folder || is_selected_in_folder(name)));
+
+        let nested = names.iter().filter(|name| name.contains('/')).count();
+        if pattern.is_empty() && (1..names.len()).contains(&nested) {
+            return Err(has_subfolders(self));
+        }
+        Ok(())
     }
 }
 
@@ -113,10 +140,8 @@ pub(crate) async fn fetch(
     if let CopyEndpoint::File(path, _) = &request.from
         && let Some((folder, pattern)) = split_pattern(path)
     {
-        let count = matching_files(path).len();
-        if count == 0 {
-            return Err(no_files(&request.from));
-        }
+        let count = count_files(folder, pattern)?;
+        check_count(count, request)?;
 
         if count > 1 {
             request.report(CopyEvent::ReadingFiles(count));
@@ -124,8 +149,61 @@ pub(crate) async fn fetch(
         if request.to.is_database() && request.target_name.is_none() {
             request.target_name = table_name(folder, pattern);
         }
+        // Lines of JSON need no common types, which could change their values.
+        let needs_table = request.to.layout() == Some(FileLayout::Cells) || pattern.contains('/');
+        if needs_table && request.to.layout() == request.from.layout() && !request.to.takes_tables()
+        {
+            unite_columns(request).await;
+        }
     }
     Ok(saved)
+}
+
+/// Has files with different columns read as one table, although the target needs no types.
+async fn unite_columns(request: &mut CopyRequest) {
+    // The copy itself reports a bad option or file.
+    let Ok(config) = file_source_config(request) else {
+        return;
+    };
+    let Ok(Ok(columns)) = tokio::task::spawn_blocking(move || uneven_columns(&config)).await else {
+        return;
+    };
+
+    request.unites_files = !columns.is_empty();
+    if request.from.layout() == Some(FileLayout::Cells)
+        && !request
+            .arguments
+            .from_option
+            .iter()
+            .any(|option| option.starts_with("infer_types="))
+    {
+        request.text_columns = columns;
+    }
+}
+
+fn files_max(request: &CopyRequest) -> usize {
+    request
+        .arguments
+        .from_option
+        .iter()
+        .rev()
+        .find_map(|option| option.strip_prefix("max_files=")?.parse().ok())
+        .unwrap_or(FILES_MAX)
+}
+
+fn check_count(count: usize, request: &CopyRequest) -> Result<(), CommandError> {
+    let source = request.source_label();
+    let limit = files_max(request);
+    if count == 0 {
+        return Err(no_files(&source));
+    }
+    if count > limit {
+        return Err(failed(format!(
+            "{count} files match `{source}`, but `max_files` is {limit}"
+        ))
+        .with_hint("raise it with `--from-option`, or use a narrower pattern"));
+    }
+    Ok(())
 }
 
 /// Refuses a target that the next run would take for one of the source's files.
@@ -136,27 +214,66 @@ fn ensure_target_is_not_read(request: &CopyRequest) -> Result<(), CommandError> 
     };
     let target = request.to.identity();
 
-    if let Some((folder, pattern)) = source.rsplit_once('/')
-        && let Some((target_folder, name)) = target.rsplit_once('/')
+    let literal = source.split(['*', '?']).next().unwrap_or_default();
+    let (folder, pattern) = source.split_at(literal.rfind('/').map_or(0, |slash| slash + 1));
+    if let Some(name) = target.strip_prefix(folder)
         && !request.from.is_database()
-        && folder == target_folder
-        && (pattern.is_empty() || has_wildcard(pattern) && matches_pattern(pattern, name))
+        && (pattern.is_empty() && !name.contains('/')
+            || has_wildcard(pattern) && matches_pattern(pattern, name))
     {
-        return Err(refused(
-            format!("`{}` would be one of the source's own files", request.to),
-            "write to another folder",
-        ));
+        return Err(reads_target(request));
     }
     Ok(())
 }
 
-/// Returns whether a folder's file is copied, and warns if one that may hold rows is not.
-fn is_selected_in_folder(name: &str) -> bool {
-    let is_selected = is_data_file(name);
-    if !is_selected && !name.is_empty() && !name.starts_with(['.', '_']) {
-        tracing::warn!("`{name}` is left out, because its name does not end in a known format");
+fn reads_target(request: &CopyRequest) -> CommandError {
+    refused(
+        format!("`{}` would be one of the source's own files", request.to),
+        "write to another folder",
+    )
+}
+
+/// Refuses objects in subfolders that an earlier run has written, or whose table has its log further up.
+async fn check_objects(
+    folder: &BucketFolder,
+    names: &[String],
+    request: &CopyRequest,
+) -> Result<(), CommandError> {
+    let descends = names.iter().any(|name| name.contains('/'));
+    if let Some(target) = request.to.identity().strip_prefix(&folder.to_string())
+        && descends
+        && !target.is_empty()
+        && names.iter().any(|name| Path::new(name).starts_with(target))
+    {
+        return Err(reads_target(request));
     }
-    is_selected
+    if names
+        .iter()
+        .all(|name| format_extension(Path::new(name)) != "parquet")
+    {
+        return Ok(());
+    }
+
+    let bucket = folder.open()?;
+    for part in Path::new(&folder.prefix).ancestors() {
+        for log in LOG_FOLDERS {
+            let prefix = format!("{}/", part.join(log).display());
+            // The user may not be allowed to list it.
+            let (files, _) = bucket.list(&prefix).await.unwrap_or_default();
+            match files
+                .iter()
+                .find_map(|file| TableFormat::of_file(&format!("{prefix}{file}")))
+            {
+                Some(format) if descends => return Err(format.refusal(folder)),
+                Some(format) => tracing::warn!("{}", format.refusal(folder).message),
+                None => {}
+            }
+        }
+        if !may_be_in_table(part) {
+            break;
+        }
+    }
+    Ok(())
 }
 
 /// Saves standard input under a name that says its format.
@@ -187,113 +304,22 @@ fn save_stdin(directory: &Path, options: &[String]) -> io::Result<PathBuf> {
     Ok(path)
 }
 
-fn has_wildcard(name: &str) -> bool {
-    name.contains(['*', '?'])
-}
-
-/// Returns the folder and the pattern of a path that has wildcards in its last name.
-pub(crate) fn split_pattern(path: &Path) -> Option<(&Path, &str)> {
-    let pattern = path
-        .file_name()?
-        .to_str()
-        .filter(|name| has_wildcard(name) && !path.exists())?;
-    let folder = path
-        .parent()
-        .filter(|folder| !folder.as_os_str().is_empty());
-    Some((folder.unwrap_or(Path::new(".")), pattern))
-}
-
-/// Returns the files that a path or a pattern stands for, in order.
-pub(crate) fn matching_files(path: &Path) -> Vec<PathBuf> {
-    let Some((folder, pattern)) = split_pattern(path) else {
-        return vec![path.to_owned()];
-    };
-
-    let mut files: Vec<_> = fs::read_dir(folder)
-        .into_iter()
-        .flatten()
-        .flatten()
-        .filter(|entry| matches_pattern(pattern, &entry.file_name().to_string_lossy()))
-        .map(|entry| entry.path())
-        .filter(|path| path.is_file())
-        .collect();
-    files.sort();
-    files
-}
-
-fn is_data_file(name: &str) -> bool {
-    let extension = format_extension(Path::new(name));
-    matches_pattern("*", name) && FileLayout::of_source(&extension).is_some()
-}
-
-/// Returns the pattern and the layout of the data files in a folder, which must have one format.
-pub(crate) fn folder_pattern(folder: &Path) -> Result<(PathBuf, FileLayout), CommandError> {
-    let mut endings = BTreeSet::new();
-    for entry in fs::read_dir(folder)
-        .map_err(|error| file_failure(folder, &error))?
-        .flatten()
-    {
-        let name = entry.file_name().to_string_lossy().to_lowercase();
-        if entry.path().is_dir() && !name.starts_with(['.', '_']) {
-            return Err(has_subfolders(&folder.display()));
-        }
-
-        let extension = format_extension(Path::new(&name));
-        if is_selected_in_folder(&name)
-            && let Some(start) = name.rfind(&format!(".{extension}"))
-        {
-            endings.insert(name[start..].to_owned());
-        }
-    }
-
-    let endings: Vec<_> = endings.into_iter().collect();
-    match &endings[..] {
-        [] => Err(no_files(&folder.display())),
-        [ending] => {
-            let pattern = folder.join(format!("*{ending}"));
-            let layout = FileLayout::of_source(&format_extension(&pattern));
-            Ok((pattern, layout.expect("only data files were kept")))
-        }
-        [first, ..] => Err(refused(
-            format!(
-                "`{}` has files that end in {}",
-                folder.display(),
-                endings.join(" and ")
-            ),
-            format!("name a pattern instead, such as '*{first}'"),
-        )),
-    }
-}
-
 /// Returns the text before a pattern's first wildcard, or else the folder's name.
 fn table_name(folder: &Path, pattern: &str) -> Option<String> {
     let start = pattern
         .split(['*', '?'])
         .next()?
         .trim_end_matches(['-', '_', '.', ' ']);
-    let name = match start {
-        "" => folder
+    let name = if start.is_empty() || pattern.contains('/') {
+        folder
             .canonicalize()
             .ok()?
             .file_name()?
             .to_str()?
-            .to_owned(),
-        start => start.to_owned(),
+            .to_owned()
+    } else {
+        start.to_owned()
     };
     // In a target's name, a dot would separate a schema, and braces would be a placeholder.
     Some(name.replace(['.', '{', '}'], "_"))
-}
-
-fn no_files(source: &dyn fmt::Display) -> CommandError {
-    refused(
-        format!("`{source}` has no file to copy"),
-        "check the name; wildcards work only in its last part",
-    )
-}
-
-fn has_subfolders(source: &dyn fmt::Display) -> CommandError {
-    refused(
-        format!("`{source}` has folders in it, whose files would be left out"),
-        "copy one folder at a time with `--append`, or name a pattern such as '*.csv'",
-    )
 }

@@ -3,6 +3,7 @@
 //!
 //! - `endpoint` and `url` parse the two sides, and `request` holds what the user asked for.
 //! - `input` and `export` are the files that take an extra step, such as those in a `bucket`.
+//! - `folder` lists the files of a source, and `file_plan` describes their table.
 //! - `document` turns that into a workflow, and `preflight` connects to both sides.
 //! - `target` finds, counts and deletes the rows that the target has.
 //! - `state` is what a copy keeps between runs, and `attempt` decides from it what to do.
@@ -29,6 +30,8 @@ mod endpoint;
 mod error;
 mod export;
 mod extensions;
+mod file_plan;
+mod folder;
 mod foreign_keys;
 mod guard;
 mod input;
@@ -55,7 +58,8 @@ use hermod_host::{config::NodeConfig, data_dir::staging::StagingDir, error::Comm
 use attempt::CopyAttempt;
 pub use attempt::clean_up;
 pub use document::workflow_document;
-pub use migration::{MigrationOptions, plan_migration};
+pub use file_plan::{FilePlan, plan_files};
+pub use migration::{MigrationFlags, MigrationOptions, plan_migration};
 pub use observer::{CopyEvent, CopyObserver};
 pub use outcome::{CopyOutcome, CopyVerdict, CountComparison, SchemaOutcome, SchemaReport};
 pub use request::{CopyOptions, CopyRequest};

@@ -5,14 +5,18 @@
 
 mod arguments;
 mod cascades;
+mod planning;
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
 
 use hermod_engine::{WorkflowPlan, internal::advance_sequences};
 use hermod_host::{console::progress::count, error::CommandError};
 use hermod_migration::{
-    DatabaseEngine, MigrationPlan, MigrationStage, ObjectName, ObjectRemark, PgDump, StageOutcome,
-    TranslationOptions, apply_stage, compare_schemas, plan_mysql, removal_plan, translate,
+    CreatedDefinitions, DatabaseEngine, MigrationPlan, MigrationStage, ObjectName, ObjectRemark,
+    StageOutcome, apply_stage, compare_schemas, removal_plan, summarize,
 };
 use hermod_sdk::Message;
 
@@ -26,8 +30,8 @@ use super::{
     preflight,
     request::CopyRequest,
 };
-pub use arguments::MigrationOptions;
 pub(crate) use arguments::SchemaRequest;
+pub use arguments::{MigrationFlags, MigrationOptions};
 pub(crate) use cascades::repair_and_cut_over;
 
 /// Minimum interval between the lines that name the object being created.
@@ -38,6 +42,8 @@ pub(crate) struct Migration {
     plan: MigrationPlan,
     /// What the target has refused so far, but can do without.
     pub(crate) refused: Vec<ObjectRemark>,
+    /// What the attempt has created, unless an earlier version began it. Its later plans share this.
+    created: Arc<Mutex<Option<CreatedDefinitions>>>,
 }
 
 /// Reads both sides, and returns what a migration would do. Nothing is changed.
@@ -80,59 +86,55 @@ impl Migration {
         request: &CopyRequest,
         tables: &[Message],
     ) -> Result<Self, CommandError> {
-        let options = request
-            .schema
-            .as_ref()
-            .expect("only a migration plans a schema");
-        let database = match &request.from {
-            CopyEndpoint::Server(url) => url.database(),
-            _ => String::new(),
-        };
-        if engine_of(&request.from) == Some(DatabaseEngine::Mysql)
-            && tables
-                .iter()
-                .any(|table| !table.database.eq_ignore_ascii_case(&database))
-        {
-            let message = format!("`--tables` selects tables outside `{database}`");
-            return Err(refused(message, "migrate one database at a time"));
+        let plan = Box::pin(planning::plan_source(request, tables, true)).await?;
+        if request.flags().strict && !plan.left_out.is_empty() {
+            return Err(refused(
+                "nothing was changed, because `--strict` allows no omission",
+                "follow the advice for each object, or leave out `--strict`",
+            )
+            .with_details(details(summarize(&plan.left_out))));
+        }
+        Self::accept(plan, request)
+    }
+
+    pub(crate) fn created(&self) -> MutexGuard<'_, Option<CreatedDefinitions>> {
+        self.created.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Plans again, and creates the tables that the source has gained while it was followed.
+    async fn catch_up(&self, request: &CopyRequest) -> Result<Self, CommandError> {
+        let plan = Box::pin(planning::plan_source(
+            request,
+            &list_tables(request).await?,
+            false,
+        ))
+        .await?;
+        let mut latest = Self::accept(plan, request)?;
+        latest.created = self.created.clone();
+        latest.prepare_target(request).await?;
+        Ok(latest)
+    }
+
+    /// Creates the source's new partitions, and returns whether there were any.
+    pub(crate) async fn add_partitions(&self, request: &CopyRequest) -> Result<bool, CommandError> {
+        let mut source = catalog::read(request, CopySide::From).await?;
+        source.select(|table| self.plan.has_table(table));
+        if !source.has_partitions_missing_in(&catalog::read(request, CopySide::To).await?) {
+            return Ok(false);
         }
 
-        let mut from = CatalogSession::open(request, CopySide::From).await?;
-        let mut source = from.read_schema().await?;
-        let mut selected = catalog::names_of(tables);
-        if request.arguments.tables.is_empty()
-            || engine_of(&request.from) == Some(DatabaseEngine::Mysql)
-        {
-            selected.extend(source.foreign_tables().cloned());
+        self.catch_up(request).await?;
+        Ok(!source.has_partitions_missing_in(&catalog::read(request, CopySide::To).await?))
+    }
+
+    pub(crate) fn has_partitions(&self) -> bool {
+        self.plan.has_partitions()
+    }
+
+    fn record(&self, plan: &MigrationPlan, outcome: &StageOutcome) {
+        if let Some(created) = &mut *self.created() {
+            created.record(plan, &outcome.created);
         }
-        source.select(|table| selected.contains(table));
-
-        let mut to = CatalogSession::open(request, CopySide::To).await?;
-        let target = to.read_schema().await?;
-        let plan = match (engine_of(&request.from), engine_of(&request.to)) {
-            (Some(DatabaseEngine::Postgres), _) => {
-                // A pool may be too small for more sessions than the following steps need.
-                drop(from);
-                let program = PgDump::find(options.pg_dump.as_deref(), &source).await;
-                let login = catalog::source_login(request).await?;
-                program
-                    .map_err(planning_error)?
-                    .plan(&login, source, &target)
-                    .await
-            }
-            (_, Some(DatabaseEngine::Mysql)) => plan_mysql(&mut from, source, &target).await,
-            _ => {
-                let template = request.target_name.as_deref().unwrap_or("{table}");
-                let options = TranslationOptions {
-                    casts: &options.casts,
-                    replaces_values: arguments::replaces_values(request),
-                    target_of: &|table| arguments::target_of(template, &database, table),
-                };
-                translate((&mut from, &source), (&mut to, &target), &options).await
-            }
-        };
-
-        Self::accept(plan.map_err(planning_error)?, request)
     }
 
     fn accept(mut plan: MigrationPlan, request: &CopyRequest) -> Result<Self, CommandError> {
@@ -140,7 +142,7 @@ impl Migration {
             plan.require_change_log();
         }
         if !plan.obstacles.is_empty() {
-            let obstacles = plan.obstacles.iter().map(ToString::to_string);
+            let obstacles = summarize(&plan.obstacles);
             let hint = "follow the advice for each object, and run the command again";
             return Err(
                 refused("some objects cannot be migrated as requested", hint)
@@ -151,6 +153,7 @@ impl Migration {
         Ok(Self {
             plan,
             refused: Vec::new(),
+            created: Arc::default(),
         })
     }
 
@@ -162,6 +165,7 @@ impl Migration {
         Ok(Self {
             plan: removal.map_err(planning_error)?,
             refused: Vec::new(),
+            created: Arc::default(),
         })
     }
 
@@ -177,6 +181,7 @@ impl Migration {
             &mut self.refused,
         )
         .await?;
+        self.record(&self.plan, &outcome);
         if outcome.failures.is_empty() {
             return Ok(outcome.existing);
         }
@@ -210,9 +215,7 @@ impl Migration {
         // The source's schema and sequences may have changed while it was followed.
         let mut latest = None;
         if request.arguments.follow && !is_complete {
-            let mut migration = Self::plan(request, &list_tables(request).await?).await?;
-            migration.prepare_target(request).await?;
-            latest = Some(migration);
+            latest = Some(self.catch_up(request).await?);
 
             // Only now does the target have the sequences that were created in the meantime.
             if engine_of(&request.from) == Some(DatabaseEngine::Postgres) {
@@ -220,24 +223,50 @@ impl Migration {
                 request.report(CopyEvent::SequencesAdvanced(advanced));
             }
         }
-        let Self { plan, refused } = latest.as_ref().unwrap_or(self);
+        let Self { plan, refused, .. } = latest.as_ref().unwrap_or(self);
 
         let mut refused = refused.clone();
         let mut failures = Vec::new();
         if !is_complete {
-            for stage in [MigrationStage::Indexes, MigrationStage::Constraints] {
-                failures.extend(apply(request, plan, stage, &mut refused).await?.failures);
-            }
-            // It could keep a later run from reading the rows.
-            if failures.is_empty() {
-                let stage = MigrationStage::RowSecurity;
-                failures = apply(request, plan, stage, &mut refused).await?.failures;
+            for stage in [
+                MigrationStage::Indexes,
+                MigrationStage::Constraints,
+                MigrationStage::Final,
+            ] {
+                // The final stage could keep a later run from reading the rows.
+                if stage != MigrationStage::Final || failures.is_empty() {
+                    let outcome = apply(request, plan, stage, &mut refused).await?;
+                    self.record(plan, &outcome);
+                    failures.extend(outcome.failures);
+                }
             }
         }
 
-        let left_out = [&plan.left_out[..], &refused].concat();
+        let mut left_out = [&plan.left_out[..], &refused].concat();
         let target = catalog::read(request, CopySide::To).await?;
-        let comparison = compare_schemas(plan, &target, &left_out);
+        let mut comparison = compare_schemas(plan, &target, &left_out);
+        let flags = request.flags();
+        if engine_of(&request.from) == engine_of(&request.to)
+            && !flags.data_only
+            && failures.is_empty()
+        {
+            let dumped = Box::pin(planning::plan_target(request, plan, &target))
+                .await
+                .inspect_err(|error| {
+                    tracing::warn!(
+                        "the target's views, routines and triggers cannot be read back: {}",
+                        error.message
+                    );
+                });
+            if let Some(created) = &mut *self.created() {
+                created.compare(plan, dumped.as_ref().ok(), &mut comparison, &mut left_out);
+            }
+        }
+
+        if engine_of(&request.from) != engine_of(&request.to) && self.created().is_none() {
+            comparison.accept_earlier_translation(&mut left_out);
+        }
+
         let has_casts = request
             .schema
             .as_ref()
@@ -251,6 +280,7 @@ impl Migration {
             left_out,
             refused,
             changed: plan.changed.clone(),
+            flags,
         })
     }
 }
@@ -281,7 +311,7 @@ async fn apply(
 ) -> Result<StageOutcome, CommandError> {
     match stage {
         _ if plan.count(stage) == 0 => return Ok(StageOutcome::default()),
-        MigrationStage::Tables | MigrationStage::RowSecurity => {}
+        MigrationStage::Tables | MigrationStage::Final => {}
         MigrationStage::Indexes => request.report(CopyEvent::BuildingIndexes),
         MigrationStage::Constraints => request.report(CopyEvent::AddingConstraints),
     }

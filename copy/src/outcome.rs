@@ -9,7 +9,10 @@ use hermod_migration::{ObjectRemark, SchemaComparison, StepFailure};
 use hermod_verify::{Verification, VerificationOutcome};
 use serde::Serialize;
 
-use super::error::{details, failed};
+use super::{
+    MigrationFlags,
+    error::{details, failed},
+};
 
 /// The result of a job that got as far as its rows.
 pub struct CopyOutcome {
@@ -68,12 +71,23 @@ pub struct SchemaReport {
     pub comparison: SchemaComparison,
     pub left_out: Vec<ObjectRemark>,
     pub changed: Vec<ObjectRemark>,
+    pub flags: MigrationFlags,
     pub(crate) failures: Vec<StepFailure>,
     /// Those of `left_out` that only the target's answer has revealed.
     pub(crate) refused: Vec<ObjectRemark>,
 }
 
 impl SchemaReport {
+    pub(crate) fn ensure_strictness(&self) -> Result<(), CommandError> {
+        if self.flags.strict && !self.left_out.is_empty() {
+            return Err(failed(
+                "the rows are copied, but objects were left out, which `--strict` does not allow",
+            )
+            .with_hint("fix the cause of each, and migrate again with `--replace`"));
+        }
+        Ok(())
+    }
+
     /// Fails if a statement is left to run.
     pub(crate) fn ensure_complete(&self) -> Result<(), CommandError> {
         if self.failures.is_empty() {

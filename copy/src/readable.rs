@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout};
 use super::{
     document::{file_source_config, source_of},
     error::failed,
-    input::matching_files,
+    folder::matching_files,
     request::CopyRequest,
     target::{self, OccupiedTable},
 };

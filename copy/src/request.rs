@@ -11,8 +11,9 @@ use super::{
     endpoint::{CopyEndpoint, CopySide, FileLayout},
     error::refused,
     export::ExportTarget,
-    input::{RemoteInput, matching_files, split_pattern},
-    migration::SchemaRequest,
+    folder::{matching_files, split_pattern},
+    input::RemoteInput,
+    migration::{MigrationFlags, SchemaRequest},
     observer::{CopyEvent, CopyObserver},
     url::ServerKind,
 };
@@ -49,6 +50,10 @@ pub struct CopyRequest {
     pub(crate) target_name: Option<String>,
     /// The columns of a source file whose target is text, so that their cells keep their spelling.
     pub(crate) text_columns: Vec<String>,
+    /// Whether the table that a file is loaded into existed before.
+    pub(crate) has_target_table: bool,
+    /// Whether the source's files have different columns.
+    pub(crate) unites_files: bool,
     /// Patterns of the source tables that are left out although `--tables` selects them.
     pub(crate) excluded_tables: Vec<String>,
     /// Whether the target's foreign keys and triggers act on the rows, because they cannot be bypassed.
@@ -95,6 +100,8 @@ impl CopyRequest {
             to,
             target_name: arguments.into.clone(),
             text_columns: Vec::new(),
+            has_target_table: false,
+            unites_files: false,
             excluded_tables: Vec::new(),
             applies_as_client: false,
             schema: None,
@@ -164,6 +171,14 @@ impl CopyRequest {
             .map_or_else(|| self.from.to_string(), ToString::to_string)
     }
 
+    /// Returns the flags of a migration. A copy has none of them set.
+    pub(crate) fn flags(&self) -> MigrationFlags {
+        self.schema
+            .as_ref()
+            .map(|schema| schema.flags)
+            .unwrap_or_default()
+    }
+
     pub(crate) fn is_migration(&self) -> bool {
         self.schema.is_some()
     }
@@ -194,6 +209,7 @@ impl CopyRequest {
 
     /// Returns a hash of what must not change for an earlier run's progress to be valid.
     pub(crate) fn input_version(&self) -> u64 {
+        let flags = self.flags();
         let version = match &self.from {
             CopyEndpoint::File(path, _) if !self.arguments.follow => {
                 let stamp = |path: &std::path::Path| {
@@ -211,6 +227,12 @@ impl CopyRequest {
                     json!([stamps, self.from.identity(), self.arguments.from_option])
                 }
             }
+            _ if flags.data_only || flags.ignore_case || flags.lowercase => json!([
+                self.arguments.follow,
+                flags.data_only,
+                flags.ignore_case,
+                flags.lowercase
+            ]),
             _ => json!(self.arguments.follow),
         };
         fingerprint(version.to_string().as_bytes())

@@ -9,7 +9,7 @@ use hermod_host::{
     data_dir::{DataDir, file_failure, write_line},
     error::CommandError,
 };
-use hermod_migration::ObjectRemark;
+use hermod_migration::{CreatedDefinitions, ObjectRemark};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -44,6 +44,9 @@ pub(crate) struct CopyRecord {
     pub(crate) target_name: Option<String>,
     #[serde(default)]
     pub(crate) text_columns: Vec<String>,
+    /// Whether that table existed before.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_target_table: bool,
     /// Whether the attempt has a claim on each table that it has written. Version 0.3.0 had none.
     #[serde(default)]
     pub(crate) has_claims: bool,
@@ -61,6 +64,9 @@ pub(crate) struct CopyRecord {
     /// The objects that the target of a migration has refused, but can do without.
     #[serde(default)]
     pub(crate) refused: Vec<ObjectRemark>,
+    /// What a migration has created. Versions before 0.5.0 did not record that.
+    #[serde(default)]
+    pub(crate) created: Option<CreatedDefinitions>,
 }
 
 /// The locked directory of one copy.

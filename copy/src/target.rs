@@ -178,6 +178,7 @@ async fn find_row(
 /// How an existing table takes a file.
 #[derive(Default)]
 pub(crate) struct FileFit {
+    pub(crate) exists: bool,
     /// Whether the table has a key, with which rows overwrite each other.
     pub(crate) has_key: bool,
     /// The fields that look like numbers, dates or booleans, but whose column is text.
@@ -232,6 +233,7 @@ pub(crate) async fn check_file_fits(
         }
     }
     Ok(FileFit {
+        exists: true,
         has_key: !existing.key.is_empty(),
         text_columns,
     })
@@ -246,14 +248,20 @@ fn depends_on_notation(kind: ColumnKind) -> bool {
     matches!(kind, Date | DateTime | Instant | Decimal | Float)
 }
 
-/// Deletes all rows of the tables.
+/// Deletes all rows of the tables. They may be referenced by the empty targets of `others`.
 pub(crate) async fn empty(
     plan: &WorkflowPlan,
     tables: &[OccupiedTable],
+    others: &[Message],
 ) -> Result<(), CommandError> {
     let failure =
         |tables: &[OccupiedTable]| failed(format!("cannot delete the rows of {}", names(tables)));
-    let sources: Vec<_> = tables.iter().map(|table| table.source.clone()).collect();
+    let sources: Vec<_> = tables
+        .iter()
+        .map(|table| &table.source)
+        .chain(others)
+        .cloned()
+        .collect();
     let target = tables_of(plan).at_target()?;
     let store = target.claim_store(&plan.id, &plan.sinks[0].id).await;
     if let Err(error) = store.at_target()?.truncate(&sources).await {

@@ -70,7 +70,16 @@ pub(crate) async fn run(
             None => pending().await,
         }
     };
-    let end = tokio::select! {
+    let partitions = async {
+        if let Some((guard, migration)) = guard.zip(check.migration)
+            && check.request.arguments.follow
+            && migration.has_partitions()
+        {
+            guard.keep_partitions(migration, check.request).await;
+        }
+        pending::<std::convert::Infallible>().await
+    };
+    let end = tokio::select! { never = Box::pin(partitions) => match never {},
         end = Box::pin(watch.until_stop(&mut node, &mut signals)) => end,
         never = Box::pin(renewals) => match never {},
     };

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
-use hermod_engine::internal::{QueueError, QueueRequest, QueueResponse};
+use hermod_engine::internal::{QueueError, QueueRequest, QueueResponse, ReceiptUpdate};
 use http_body_util::{BodyExt, Limited};
 use hyper::{
     Method, Request, Response, StatusCode,
@@ -104,7 +104,24 @@ async fn answer(
 
     let response = timeout(RESPONSE_TIMEOUT, call(queues, queue, request)).await;
     match response.unwrap_or(Err(QueueError::Unavailable))? {
-        QueueResponse::Receive(messages) => Ok(output::messages(&messages, &input)),
+        QueueResponse::Receive(messages) => {
+            // I10: the secret may have been replaced while the poll waited.
+            if let Err(error) = authenticate(queues, queue, &credentials).await {
+                let releases = messages.into_iter().map(|message| ReceiptUpdate {
+                    receipt: message.receipt,
+                    visibility: Some(Duration::ZERO),
+                });
+                drop(
+                    timeout(
+                        OWNER_WAIT,
+                        queues.call(queue, QueueRequest::Update(releases.collect())),
+                    )
+                    .await,
+                );
+                return Err(error);
+            }
+            Ok(output::messages(&messages, &input))
+        }
         QueueResponse::Update(results) if action.is_batch() => Ok(output::batch(&results, &input)),
         QueueResponse::Update(results) => {
             results.into_iter().try_for_each(|result| result)?;

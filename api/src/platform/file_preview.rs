@@ -35,7 +35,7 @@ struct FileDialect {
     encoding: String,
     /// The field delimiter.
     delimiter: String,
-    /// `double`, `single` or `none`.
+    /// `double`, `single`, `backslash` or `none`.
     quote: String,
     /// Number of lines above the header.
     skipped_lines: u32,

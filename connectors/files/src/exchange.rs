@@ -9,7 +9,7 @@ use std::path::Path;
 
 use hermod_sdk::{ConnectorError, ErrorKind};
 
-pub use crate::file::{ensure_whole_file, matches_pattern};
+pub use crate::file::{FILES_MAX, PathPattern, ensure_whole_file, matches_pattern, uneven_columns};
 #[cfg(feature = "objects")]
 pub use crate::objects::BucketFiles;
 pub use table_export::TableExport;
@@ -64,6 +64,10 @@ mod unbuilt {
         }
 
         pub async fn list(&self, _: &str) -> Result<(Vec<String>, usize), ConnectorError> {
+            match *self {}
+        }
+
+        pub async fn list_below(&self, _: &str, _: usize) -> Result<Vec<String>, ConnectorError> {
             match *self {}
         }
 

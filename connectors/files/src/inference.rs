@@ -8,11 +8,16 @@
 //! - [`cells`] does that for a block of CSV rows.
 //! - [`mod@column`] narrows down the type of one column, and [`profile`] those of a table.
 //! - [`table`] holds the result, and converts records.
+//! - [`outline`] unites the columns of several files, each in its [`mod@common_type`], and [`data_set`]
+//!   their rows.
 
 mod cells;
 mod column;
 mod column_type;
+mod common_type;
+mod data_set;
 mod number;
+mod outline;
 mod profile;
 mod record;
 mod table;
@@ -22,7 +27,10 @@ mod warning;
 
 pub(crate) use cells::set_block;
 pub use column_type::FileColumnType;
+pub(crate) use data_set::DataSet;
+pub(crate) use outline::{DataSetOutline, FileHeader};
 pub(crate) use profile::{InferenceOptions, TableProfile};
+pub(crate) use record::ColumnNames;
 pub(crate) use table::{InferredTable, excerpt};
 pub use timestamp::DateOrder;
 pub(crate) use warning::InferenceWarning;

@@ -15,6 +15,7 @@ mod file_name;
 mod inference;
 #[cfg(feature = "objects")]
 pub mod objects;
+mod partitions;
 pub mod stdin;
 pub mod stdout;
 mod uneven_row;

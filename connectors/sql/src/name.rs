@@ -41,7 +41,7 @@ pub struct TableNameTemplate {
 }
 
 /// Placeholders that are filled from the message.
-const PLACEHOLDERS: [&str; 3] = ["{database}", "{schema}", "{table}"];
+const PLACEHOLDERS: [&str; 4] = ["{database}", "{schema}", "{table}", "{table:lower}"];
 
 impl TableNameTemplate {
     /// Parses `table` or `schema.table`. Parts that contain dots must be double-quoted.
@@ -97,7 +97,7 @@ impl TableNameTemplate {
     /// Returns whether differently named source tables map to different target tables.
     pub(crate) fn has_table(&self) -> bool {
         let mut parts = self.schema.iter().chain([&self.table]);
-        parts.any(|part| part.contains("{table}"))
+        parts.any(|part| part.contains("{table"))
     }
 
     /// Returns whether tables of different source schemas map to different target tables.
@@ -128,7 +128,12 @@ impl TableNameTemplate {
     /// Renders the table name for a message.
     pub fn render(&self, message: &Message) -> Result<SqlTableName, String> {
         let render = |part: &String| {
-            let values = [&message.database, &message.schema, &message.table];
+            let values = [
+                &*message.database,
+                &*message.schema,
+                &*message.table,
+                &message.table.to_ascii_lowercase(),
+            ];
             let substitutions = PLACEHOLDERS.iter().zip(values);
             substitutions.fold(part.clone(), |part, (placeholder, value)| {
                 part.replace(placeholder, value)

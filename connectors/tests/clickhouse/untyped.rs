@@ -74,3 +74,33 @@ async fn i13_fields_that_an_inferred_table_cannot_take_reject_only_their_message
         assert_eq!(target.query("SELECT sum(a0) FROM $.t"), "1");
     }
 }
+
+#[tokio::test]
+async fn i12_inferred_numbers_compute_and_keep_their_digits() {
+    let target = Target::new(json!({"table": "t", "mapping": "auto", "infer_columns": true}));
+    let mut writer = target.open().await;
+    let values = [
+        "59.9",
+        "0.42857142857142855",
+        "\"\"",
+        "0.0012345678901234567",
+        "120.25",
+    ];
+    for value in values {
+        writer
+            .write(&[Message::new("m", format!(r#"{{"v": {value}}}"#))])
+            .await;
+    }
+    assert_eq!(
+        target.query("SELECT count(v), countIf(v > 100), round(sum(v), 2), max(v * v) FROM $.t"),
+        "4,1,180.58,14460.0625"
+    );
+
+    writer
+        .write(&[event(r#"{"v": 0.12345678901234567890123}"#)])
+        .await;
+    assert_eq!(
+        target.query("SELECT arrayStringConcat(arraySort(groupArray(v)), '|') FROM $.t"),
+        "0.0012345678901234567|0.12345678901234567890123|0.42857142857142855|120.25|59.9"
+    );
+}

@@ -88,6 +88,39 @@ async fn check_row_ids(target: &mut Target<'_>) {
     assert_eq!(rows[3..], [None, None]);
 }
 
+async fn check_inferred_numbers_compute(target: &mut Target<'_>) {
+    target.config["primary_key"] = json!([]);
+    target.reopen().await;
+
+    for payload in [r#"{"v": 9007199254740993}"#, r#"{"v": 0.5}"#] {
+        assert_eq!(target.send("wide", payload).await, "w");
+    }
+    assert!(
+        target
+            .sql("SELECT max(v) FROM wide")
+            .starts_with("9007199254740993")
+    );
+
+    for (table, values) in [
+        ("fractions", ["9.5", "120.25", "\"\"", "30"]),
+        ("integers", ["30", "\"\"", "9.5", "1.2025e2"]),
+    ] {
+        for value in values {
+            assert_eq!(
+                target.send(table, &format!(r#"{{"v": {value}}}"#)).await,
+                "w"
+            );
+        }
+        assert_eq!(
+            target.sql(&format!(
+                "SELECT count(*), count(v), count(CASE WHEN v > 100 THEN 1 END) FROM {table}
+             HAVING sum(v) = 159.75 AND max(v) = 120.25 AND min(v * v) = 90.25"
+            )),
+            "4|3|1"
+        );
+    }
+}
+
 async fn check_inferred_table(target: &mut Target<'_>) {
     let first = untyped(
         "o",
@@ -153,6 +186,7 @@ async fn check(kind: &'static str, mut config: Value, client: &dyn Fn(&str) -> S
     check_altered_table(&mut target).await;
     check_added_and_narrowed_columns(&mut target).await;
     check_inferred_table(&mut target).await;
+    check_inferred_numbers_compute(&mut target).await;
 }
 
 #[tokio::test]

@@ -6,16 +6,19 @@ use crate::{
     plan::{MigrationPlan, MigrationStage, MigrationStep, ObjectName, ObjectRemark, StepNeed},
     schema::DatabaseEngine,
     session::{SchemaSession, StatementError},
+    token::is_word,
 };
 
 /// Makes a statement wait for one that a killed run has left behind. The number is `hermod` in ASCII.
 const POSTGRES_LOCK: &str = "SELECT pg_catalog.pg_advisory_xact_lock(114784920760164);";
 
-/// What a stage did not simply create.
+/// What has become of the objects of a stage.
 #[derive(Debug, Default)]
 pub struct StageOutcome {
     /// The objects that the target already had.
     pub existing: Vec<ObjectName>,
+    /// The objects whose statements have run.
+    pub created: Vec<ObjectName>,
     /// The objects that it could not create.
     pub failures: Vec<StepFailure>,
 }
@@ -63,7 +66,9 @@ pub async fn apply_stage(
                 outcome.existing.push(step.object.clone());
                 Ok(())
             }
-            Ok(false) => run(session, plan.engine, step).await,
+            Ok(false) => run(session, plan, step)
+                .await
+                .inspect(|()| outcome.created.push(step.object.clone())),
             Err(error) => Err(error),
         };
         let Err(error) = result else {
@@ -81,10 +86,18 @@ pub async fn apply_stage(
         }
 
         abandoned = Some(&step.object);
-        let lacks_objects = !left_out.is_empty() || !plan.expected.unselected.is_empty();
+        let lacks_objects = match step.need {
+            StepNeed::Required => names_omission(step, plan, left_out),
+            _ => !left_out.is_empty() || !plan.expected.unselected.is_empty(),
+        };
         if may_leave_out(step.need, refusal, lacks_objects) {
             left_out.retain(|remark| remark.object != object);
-            left_out.push(object.remark(error.message));
+            let remedy = if plan.is_translated && step.need == StepNeed::Portable {
+                "; rewrite it for PostgreSQL"
+            } else {
+                ""
+            };
+            left_out.push(object.remark(error.message + remedy));
             continue;
         }
         outcome.failures.push(StepFailure { object, error });
@@ -107,16 +120,26 @@ async fn is_present(
 
 async fn run(
     session: &mut dyn SchemaSession,
-    engine: DatabaseEngine,
+    plan: &MigrationPlan,
     step: &MigrationStep,
 ) -> Result<(), StatementError> {
-    if engine == DatabaseEngine::Postgres {
-        // I11: nothing outlasts the transaction, which matters behind a connection pooler.
-        let mut sql = POSTGRES_LOCK.to_owned();
-        for setting in &step.settings {
-            sql += &format!(" SET LOCAL {setting};");
-        }
-        return session.run(&format!("{sql}\n{}", step.sql)).await.map(drop);
+    if plan.engine == DatabaseEngine::Postgres {
+        let search_path = &plan.expected.search_path;
+        return match run_in_postgres(session, &step.settings, &step.sql).await {
+            // A dump qualifies its own names, but not those in the functions that it makes run.
+            Err(error)
+                if classify(plan.engine, &step.object, &error) == Refusal::Undefined
+                    && !search_path.is_empty() =>
+            {
+                let settings = [
+                    &step.settings[..],
+                    &[format!("search_path = {search_path}")],
+                ]
+                .concat();
+                run_in_postgres(session, &settings, &step.sql).await
+            }
+            result => result,
+        };
     }
 
     if !step.settings.is_empty() {
@@ -127,10 +150,59 @@ async fn run(
     session.run(&step.sql).await.map(drop)
 }
 
+/// I11: no setting outlasts the transaction, which matters behind a connection pooler.
+async fn run_in_postgres(
+    session: &mut dyn SchemaSession,
+    settings: &[String],
+    sql: &str,
+) -> Result<(), StatementError> {
+    let mut prelude = POSTGRES_LOCK.to_owned();
+    for setting in settings {
+        prelude += &format!(" SET LOCAL {setting};");
+    }
+    if !sql.contains('\\') {
+        return session.run(&format!("{prelude}\n{sql}")).await.map(drop);
+    }
+
+    // The server reads all strings of a query before it runs any of its statements.
+    let mut result = session.run(&format!("BEGIN; {prelude}")).await;
+    if result.is_ok() {
+        result = session.run(sql).await;
+    }
+    // After a failure, this rolls back.
+    let end = session.run("COMMIT").await;
+    result.and(end).map(drop)
+}
+
+/// Returns whether a statement names an object that the target is known to lack.
+fn names_omission(step: &MigrationStep, plan: &MigrationPlan, left_out: &[ObjectRemark]) -> bool {
+    let source = &plan.expected;
+    let mut names: Vec<String> = source.unselected.iter().map(ToString::to_string).collect();
+    for ObjectRemark { object, .. } in left_out {
+        if object.kind() == "extension" {
+            let members = source
+                .extension_members
+                .iter()
+                .filter(|(extension, _)| extension == object.name());
+            names.extend(members.map(|(_, member)| member.replace('"', "")));
+        } else if *object != step.object {
+            names.extend(object.name().split('(').next().map(str::to_owned));
+        }
+    }
+
+    let sql = step.sql.replace('"', "");
+    names.iter().filter(|name| !name.is_empty()).any(|name| {
+        sql.match_indices(name).any(|(at, _)| {
+            !sql[..at].ends_with(is_word) && !sql[at + name.len()..].starts_with(is_word)
+        })
+    })
+}
+
 fn may_leave_out(need: StepNeed, refusal: Refusal, lacks_objects: bool) -> bool {
     match (need, refusal) {
         (StepNeed::Privileged | StepNeed::NamesRoles, Refusal::Denied)
         | (StepNeed::NamesRoles | StepNeed::Portable, Refusal::Undefined)
+        | (StepNeed::NamesRoles, Refusal::Invalid)
         | (StepNeed::Portable, Refusal::Invalid | Refusal::CheckViolated) => true,
         (StepNeed::Required | StepNeed::Privileged, Refusal::Undefined) => lacks_objects,
         _ => false,
@@ -147,7 +219,8 @@ fn classify(engine: DatabaseEngine, object: &ObjectName, error: &StatementError)
             "1005" if error.message.contains("errno: 121") => Refusal::Exists,
             "1022" | "1050" | "1304" | "1359" | "1537" | "1826" => Refusal::Exists,
             "1044" | "1142" | "1227" | "1370" | "1418" | "1419" => Refusal::Denied,
-            "1049" | "1146" | "1305" | "1356" | "1824" => Refusal::Undefined,
+            "1049" | "1133" | "1410" | "1146" | "1305" | "1356" | "1824" => Refusal::Undefined,
+            "1064" if object.kind() == "privileges" => Refusal::Invalid,
             _ => Refusal::Other,
         };
     }

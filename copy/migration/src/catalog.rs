@@ -60,6 +60,7 @@ async fn read_postgres(session: &mut dyn SchemaSession) -> Result<DatabaseSchema
                 let mut schema: DatabaseSchema = serde_json::from_str(document)?;
                 schema.default_schema =
                     Some(first_text(&rows, 0).to_owned()).filter(|it| !it.is_empty());
+                first_text(&rows, 1).clone_into(&mut schema.search_path);
                 return Ok(schema);
             }
         }

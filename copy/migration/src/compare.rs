@@ -24,6 +24,8 @@ pub struct SchemaComparison {
     pub constraints: u64,
     /// Number of sequences and automatic keys compared.
     pub sequences: u64,
+    /// Number of views, routines, triggers and other definitions compared.
+    pub definitions: u64,
     /// Empty if the schemas are equal.
     pub differences: Vec<SchemaDifference>,
 }
@@ -65,8 +67,19 @@ pub fn compare_schemas(
         };
         let mut found = define_table(copy, plan);
         for (object, expected) in define_table(table, plan) {
-            match found.remove(&object) {
-                Some(found) if normalize(&found) == normalize(&expected) => {}
+            let is_equal =
+                |found: &str| words_of(found, plan.engine) == words_of(&expected, plan.engine);
+            // MySQL gives a column's own check another name than MariaDB does.
+            let may_be_renamed = plan.engine == DatabaseEngine::Mysql && object.kind() == "check";
+            let definition = found.remove(&object).or_else(|| {
+                let (name, _) = found
+                    .iter()
+                    .find(|(_, other)| may_be_renamed && is_equal(other))?;
+                found.remove(&name.clone())
+            });
+
+            match definition {
+                Some(found) if is_equal(&found) => {}
                 found => comparison.add(object, Some(expected), found),
             }
         }
@@ -88,7 +101,26 @@ pub fn compare_schemas(
 }
 
 impl SchemaComparison {
-    fn add(&mut self, object: ObjectName, expected: Option<String>, found: Option<String>) {
+    /// Only lists the differences in the kinds of object that 0.4.0 has translated otherwise, or not at all.
+    pub fn accept_earlier_translation(&mut self, left_out: &mut Vec<ObjectRemark>) {
+        let differences = self.differences.extract_if(.., |it| {
+            matches!(
+                it.object.kind(),
+                "index" | "unique index" | "unique key" | "default for" | "check"
+            )
+        });
+        left_out.extend(differences.map(|it| {
+            it.object
+                .remark("it differs, perhaps because an earlier version began this migration")
+        }));
+    }
+
+    pub(crate) fn add(
+        &mut self,
+        object: ObjectName,
+        expected: Option<String>,
+        found: Option<String>,
+    ) {
         self.differences.push(SchemaDifference {
             object,
             expected,
@@ -206,7 +238,15 @@ fn spell<'a>(expression: &'a str, plan: &MigrationPlan) -> &'a str {
 }
 
 fn define_column(column: &SchemaColumn) -> String {
-    let mut text = column.data_type.clone();
+    // MariaDB prints the display width of an integer, and MySQL does not.
+    let mut text = match column.data_type.split(['(', ')']).collect::<Vec<_>>()[..] {
+        [base, _, rest]
+            if (base.ends_with("int") || base == "year") && !rest.contains("zerofill") =>
+        {
+            format!("{base}{rest}")
+        }
+        _ => column.data_type.clone(),
+    };
     if let Some(collation) = &column.collation {
         text += &format!(" COLLATE {collation}");
     }
@@ -295,7 +335,7 @@ fn define_foreign_key(key: &ForeignKey) -> String {
 
 /// Removes what PostgreSQL changes when it reads an expression that it has printed: needless parentheses, and
 /// the place of casts between `varchar` and `text`. MySQL changes the character sets of strings.
-fn normalize(definition: &str) -> Vec<String> {
+pub(crate) fn normalize(definition: &str) -> Vec<String> {
     let plain = definition
         .replace("::text[]", "")
         .replace("::text", "")
@@ -303,6 +343,20 @@ fn normalize(definition: &str) -> Vec<String> {
     let mut tokens = tokenize(&plain, DatabaseEngine::Postgres);
     tokens.retain(|token| !token.is_any(&["_utf8mb4", "_utf8mb3", "_latin1", "_ascii"]));
     without_needless_parentheses(&tokens).0
+}
+
+/// Like [`normalize`], with MySQL's names for the functions that MariaDB prints otherwise.
+fn words_of(definition: &str, engine: DatabaseEngine) -> Vec<String> {
+    if engine != DatabaseEngine::Mysql {
+        return normalize(definition);
+    }
+
+    normalize(
+        &definition
+            .replace("octet_length(", "length(")
+            .replace("lcase(", "lower(")
+            .replace("ucase(", "upper("),
+    )
 }
 
 /// How tightly `AND` binds. It and `OR` mean the same however they are grouped.

@@ -17,15 +17,19 @@
 //! | `plan` | The statements of a migration, by stage, and what it leaves out |
 //! | `native` | Plans within one engine, from `pg_dump` and `SHOW CREATE` |
 //! | `translate` | Plans from MySQL and SQLite to PostgreSQL |
+//! | `data_only` | Plans for tables that the target already has |
 //! | `removal` | Dropping what an earlier migration created |
 //! | `apply` | Running a stage |
 //! | `compare` | The differences between two schemas |
+//! | `definitions` | The differences between two dumps |
 //! | `copy_omissions` | What `hermod copy` leaves out of a schema |
 
 mod apply;
 mod catalog;
 mod compare;
 mod copy_omissions;
+mod data_only;
+mod definitions;
 mod native;
 mod plan;
 mod removal;
@@ -38,8 +42,10 @@ pub use apply::{StageOutcome, StepFailure, apply_stage};
 pub use catalog::read_schema;
 pub use compare::{SchemaComparison, SchemaDifference, compare_schemas};
 pub use copy_omissions::copy_omissions;
+pub use data_only::plan_data_only;
+pub use definitions::CreatedDefinitions;
 pub use native::{PgDump, plan_mysql};
-pub use plan::{MigrationPlan, MigrationStage, ObjectName, ObjectRemark};
+pub use plan::{MigrationPlan, MigrationStage, ObjectName, ObjectRemark, summarize};
 pub use removal::removal_plan;
 pub use schema::{DatabaseEngine, DatabaseSchema, TableName};
 pub use session::{MigrationError, SchemaSession, StatementError, TextRows};

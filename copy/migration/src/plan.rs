@@ -1,6 +1,6 @@
 //! The statements of a migration, by stage, and what it leaves out.
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 use serde::{Deserialize, Serialize};
 
@@ -16,8 +16,9 @@ pub enum MigrationStage {
     Indexes,
     /// After the last change: everything that refuses or changes rows, and the sequences' values.
     Constraints,
-    /// After all else has succeeded: row-level security, which can hide rows even from their owner.
-    RowSecurity,
+    /// After all else has succeeded: row-level security, which can hide rows even from their owner,
+    /// and the database's settings and privileges.
+    Final,
 }
 
 /// The DDL that recreates a schema.
@@ -54,11 +55,11 @@ pub(crate) struct MigrationStep {
 pub(crate) enum StepNeed {
     /// None.
     Essential,
-    /// That it depends on something that was left out.
+    /// That it names something that was left out.
     Required,
-    /// Also that it needs a privilege.
+    /// That it needs a privilege, or may depend on something that was left out.
     Privileged,
-    /// Also that it names a role that the target's server lacks.
+    /// Also that it names a role, a privilege or a value that the target's server lacks.
     NamesRoles,
     /// Any that is about the definition, because the source's engine allows what the target's does not.
     Portable,
@@ -98,7 +99,7 @@ impl MigrationPlan {
             (MigrationStage::Tables, "Before the rows"),
             (MigrationStage::Indexes, "After the rows"),
             (MigrationStage::Constraints, "After the last change"),
-            (MigrationStage::RowSecurity, "At the very end"),
+            (MigrationStage::Final, "At the very end"),
         ] {
             if self.count(stage) > 0 {
                 script += &format!("-- {title}\n\n");
@@ -128,6 +129,22 @@ impl MigrationPlan {
             self.obstacles
                 .push(ObjectName::new("table", &table.name).remark(reason));
         }
+    }
+
+    /// Returns whether the target is to have a table.
+    pub fn has_table(&self, name: &TableName) -> bool {
+        self.expected.table(name).is_some()
+    }
+
+    /// Returns whether a table has partitions, and may thus get more.
+    pub fn has_partitions(&self) -> bool {
+        self.engine == DatabaseEngine::Postgres
+            && self
+                .expected
+                .tables
+                .iter()
+                .flat_map(|table| &table.traits)
+                .any(|property| property.starts_with("partition"))
     }
 
     /// Returns whether the user has selected only some of the source's tables.
@@ -215,6 +232,10 @@ impl ObjectName {
         }
     }
 
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
     pub(crate) fn kind(&self) -> &str {
         &self.kind
     }
@@ -230,6 +251,42 @@ impl ObjectName {
             reason: reason.into(),
         }
     }
+}
+
+/// Returns a line for each remark, except that many with the same reason share one.
+pub fn summarize(remarks: &[ObjectRemark]) -> Vec<String> {
+    const SEPARATE_MAX: usize = 10;
+    const EXAMPLES: usize = 3;
+
+    let mut groups: BTreeMap<_, Vec<&ObjectName>> = BTreeMap::new();
+    for remark in remarks {
+        groups
+            .entry((&remark.object.kind, &remark.reason))
+            .or_default()
+            .push(&remark.object);
+    }
+    groups.retain(|_, objects| objects.len() > SEPARATE_MAX);
+
+    let grouped = groups.iter().map(|((_, reason), objects)| {
+        let examples: Vec<_> = objects[..EXAMPLES]
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        let line = format!(
+            "{}, and {} more (`--output json` lists all)",
+            examples.join(", "),
+            objects.len() - EXAMPLES
+        );
+        if reason.is_empty() {
+            line
+        } else {
+            format!("{line}: {reason}")
+        }
+    });
+    let separate = remarks
+        .iter()
+        .filter(|remark| !groups.contains_key(&(&remark.object.kind, &remark.reason)));
+    grouped.chain(separate.map(ToString::to_string)).collect()
 }
 
 impl fmt::Display for ObjectName {
@@ -251,5 +308,24 @@ impl fmt::Display for ObjectRemark {
             "" => write!(f, "{}", self.object),
             reason => write!(f, "{}: {reason}", self.object),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeated_remarks_do_not_hide_the_others() {
+        let remarks: Vec<_> = (0..175)
+            .map(|number| {
+                ObjectName::new(if number < 4 { "trigger" } else { "UNSIGNED" }, number)
+                    .remark("why")
+            })
+            .collect();
+
+        let lines = summarize(&remarks);
+        assert!(lines[0].contains("and 168 more"), "{lines:?}");
+        assert_eq!(lines[4..], ["trigger `3`: why"]);
     }
 }

@@ -28,6 +28,12 @@ pub struct DatabaseSchema {
     pub(crate) version: u32,
     /// The schema in which PostgreSQL creates tables, or MySQL's database.
     pub(crate) default_schema: Option<String>,
+    pub(crate) is_mariadb: bool,
+    pub(crate) database: DatabaseProperties,
+    /// The schemas in which PostgreSQL looks for a name, as a quoted list.
+    pub(crate) search_path: String,
+    /// The extension and the qualified name of each object that belongs to one.
+    pub(crate) extension_members: Vec<(String, String)>,
     pub(crate) tables: Vec<SchemaTable>,
     pub(crate) sequences: Vec<SchemaSequence>,
     pub(crate) objects: Vec<SchemaObject>,
@@ -37,6 +43,8 @@ pub struct DatabaseSchema {
     pub(crate) types: Vec<ObjectDefinition>,
     /// The PostgreSQL tablespaces that the user may create objects in.
     pub(crate) tablespaces: Vec<String>,
+    /// The kind and name of each PostgreSQL object that runs as its owner, who may see less than the tables' owner.
+    pub(crate) owner_dependent: Vec<(String, TableName)>,
     /// The kinds of object that MySQL does not show to the user, each with the missing privilege.
     #[serde(skip)]
     pub(crate) hidden: Vec<(&'static str, &'static str)>,
@@ -45,6 +53,25 @@ pub struct DatabaseSchema {
     /// The tables that [`select`](Self::select) has removed.
     #[serde(skip)]
     pub(crate) unselected: Vec<TableName>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct DatabaseProperties {
+    pub(crate) name: String,
+    pub(crate) collation: String,
+    /// PostgreSQL's `NAME=VALUE` defaults for sessions.
+    pub(crate) settings: Vec<String>,
+    /// Each privilege on a PostgreSQL database, with its quoted grantee. The owner's are left out.
+    pub(crate) privileges: Vec<(String, String)>,
+}
+
+/// Where the rows of a partition go while it does not exist.
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct DefaultPartition {
+    pub(crate) table: TableName,
+    /// Selects those rows.
+    pub(crate) condition: String,
 }
 
 /// The name of a table. Only PostgreSQL has a schema.
@@ -70,6 +97,7 @@ pub(crate) struct SchemaTable {
     pub(crate) traits: Vec<String>,
     /// The tables that this one is a partition of, at any depth.
     pub(crate) partition_of: Vec<TableName>,
+    pub(crate) default_partition: Option<DefaultPartition>,
     /// Whether its rows are on another server, or in other tables of MySQL.
     pub(crate) is_foreign: bool,
     /// Whether PostgreSQL keeps its changes out of the WAL.
@@ -258,6 +286,19 @@ impl DatabaseSchema {
             .iter()
             .filter(|table| table.is_foreign)
             .map(|table| &table.name)
+    }
+
+    /// Returns whether a table that the target has lacks one of its partitions there.
+    pub fn has_partitions_missing_in(&self, target: &Self) -> bool {
+        self.tables.iter().any(|table| {
+            table
+                .partition_of
+                .iter()
+                .any(|parent| target.table(parent).is_some())
+                && target
+                    .table(&table.name)
+                    .is_none_or(|copy| copy.partition_of.is_empty())
+        })
     }
 
     pub(crate) fn table(&self, name: &TableName) -> Option<&SchemaTable> {

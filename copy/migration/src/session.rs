@@ -34,7 +34,7 @@ pub enum MigrationError {
     Catalog(#[from] serde_json::Error),
     #[error("`pg_dump` was not found {place}; it must be of version {needed} or later")]
     DumpMissing { place: String, needed: u32 },
-    #[error("`{path}` is too old: it is of version {found}, and the source of version {needed}")]
+    #[error("`{path}` is too old: it is of version {found}, and the server of version {needed}")]
     DumpTooOld {
         path: PathBuf,
         found: u32,

@@ -9,8 +9,11 @@ mod column_type;
 mod constraint;
 mod ddl;
 mod expression;
+mod generated;
+mod letter_case;
 mod name;
 mod nullable_key;
+mod unfit_values;
 mod zero_date;
 
 use std::collections::BTreeSet;
@@ -24,11 +27,18 @@ pub use cast::TypeCast;
 use name::NameRegistry;
 
 /// The user's choices for a translation.
+#[expect(clippy::struct_excessive_bools, reason = "independent choices")]
 pub struct TranslationOptions<'a> {
     /// The types that replace the usual ones.
     pub casts: &'a [TypeCast],
     /// Whether the rows get NULL for a value that PostgreSQL cannot hold.
     pub replaces_values: bool,
+    /// Whether to search the source for such values first.
+    pub checks_values: bool,
+    /// Whether keys that ignore case go on doing so.
+    pub ignores_case: bool,
+    /// Whether the names of columns, indexes and constraints become lower case.
+    pub folds_names: bool,
     /// Returns the target of a table. An empty schema stands for the default one.
     pub target_of: &'a (dyn Fn(&str) -> TableName + Sync),
 }
@@ -52,6 +62,9 @@ pub async fn translate(
 ) -> Result<MigrationPlan, MigrationError> {
     let mut plan = MigrationPlan::default();
     let mut loadable = plan.leave_out_links(source.clone());
+    if options.folds_names {
+        letter_case::fold_names(&mut loadable);
+    }
     nullable_key::make_unique_keys(source_session, &mut loadable, &mut plan).await?;
     let source = &loadable;
 
@@ -70,16 +83,7 @@ pub async fn translate(
         plan,
     };
 
-    let mut tables = Vec::new();
-    for table in &source.tables {
-        let name = translation.target_of(&table.name)?;
-        translation.names.reserve(&name.name)?;
-        tables.push(SchemaTable {
-            name,
-            comment: table.comment.clone(),
-            ..SchemaTable::default()
-        });
-    }
+    let mut tables = translation.name_tables()?;
     translation.create_schemas(&tables);
 
     let mut types = Vec::new();
@@ -91,6 +95,11 @@ pub async fn translate(
         );
     }
     column_type::align_with_parents(source, &mut types);
+    let lengths = if options.ignores_case {
+        translation.use_citext(target_session, &mut types).await?
+    } else {
+        Vec::new()
+    };
 
     for ((original, table), types) in source.tables.iter().zip(&mut tables).zip(types) {
         let replaces_values = options.replaces_values && source.engine == DatabaseEngine::Mysql;
@@ -99,6 +108,16 @@ pub async fn translate(
         translation.add_columns(original, table, types, &nullable)?;
         translation.add_indexes(original, table);
         translation.add_checks(original, table);
+        translation.add_generated_columns(original, table);
+        translation.list_case_sensitive_keys(original, table);
+        if options.checks_values && !options.replaces_values {
+            translation
+                .find_unfit_values(source_session, original, table)
+                .await?;
+        }
+    }
+    for (table, column, length) in lengths {
+        translation.limit_length(&mut tables[table], &column, &length);
     }
     for (original, table) in source.tables.iter().zip(&mut tables) {
         translation.add_foreign_keys(original, table)?;
@@ -114,6 +133,29 @@ pub async fn translate(
 }
 
 impl Translation<'_> {
+    /// Returns the target's tables, which have no columns yet.
+    fn name_tables(&mut self) -> Result<Vec<SchemaTable>, MigrationError> {
+        let mut taken = BTreeSet::new();
+        let mut tables = Vec::new();
+        for table in &self.source.tables {
+            let name = self.target_of(&table.name)?;
+            self.names.reserve(&name.name)?;
+            if !taken.insert(name.clone()) {
+                self.plan
+                    .obstacles
+                    .push(ObjectName::new("table", &table.name).remark(format!(
+                        "another table also becomes `{name}`; rename one, or leave it out"
+                    )));
+            }
+            tables.push(SchemaTable {
+                name,
+                comment: table.comment.clone(),
+                ..SchemaTable::default()
+            });
+        }
+        Ok(tables)
+    }
+
     fn target_of(&self, table: &TableName) -> Result<TableName, MigrationError> {
         let mut name = (self.options.target_of)(&table.name);
         if name.schema.is_empty() {
@@ -156,7 +198,11 @@ impl Translation<'_> {
                 .filter(|collation| collation.ends_with("_ci"))
                 .collect();
             for collation in collations {
-                let reason = "PostgreSQL tells upper from lower case, also in unique keys";
+                let reason = if self.options.ignores_case {
+                    "only the columns of keys and indexes ignore case, and none ignores accents"
+                } else {
+                    "PostgreSQL tells upper from lower case, also in unique keys"
+                };
                 self.leave_out(ObjectName::new("collation", collation), reason);
             }
         }

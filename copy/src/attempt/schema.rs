@@ -19,7 +19,9 @@ impl CopyAttempt {
     /// Plans to drop the target's tables, if a migration is to replace them.
     pub(super) async fn plan_removal(&self) -> Result<Option<Migration>, CommandError> {
         match &self.migration {
-            Some(migration) if self.request.arguments.replace => {
+            Some(migration)
+                if self.request.arguments.replace && !self.request.flags().data_only =>
+            {
                 Box::pin(migration.plan_removal(&self.request))
                     .await
                     .map(Some)
@@ -34,13 +36,17 @@ impl CopyAttempt {
         let Some(migration) = &mut self.migration else {
             return Ok(());
         };
-        if self.record.is_complete {
+        migration.created().clone_from(&self.record.created);
+        if self.record.is_complete || self.request.flags().data_only {
             migration.refused.clone_from(&self.record.refused);
             return Ok(());
         }
 
         self.request.report(CopyEvent::CreatingTables);
-        let existing = migration.prepare_target(&self.request).await?;
+        let prepared = migration.prepare_target(&self.request).await;
+        self.record.created.clone_from(&migration.created());
+        self.state.write(&self.record)?;
+        let existing = prepared?;
         if is_first_run {
             migration::warn_of_existing(&existing);
         }
@@ -61,6 +67,10 @@ impl CopyAttempt {
     pub(super) fn completed_record(&self) -> CopyRecord {
         CopyRecord {
             is_complete: true,
+            created: self
+                .migration
+                .as_ref()
+                .and_then(|migration| migration.created().clone()),
             ..self.record.clone()
         }
     }
@@ -72,7 +82,7 @@ impl CopyAttempt {
         end: Result<RunEnd, CommandError>,
         verdict: Option<CopyVerdict>,
     ) -> CopyOutcome {
-        if self.migration.is_some() {
+        if self.migration.is_some() && !self.request.flags().data_only {
             self.request.report(CopyEvent::ConstraintsPending);
         }
         CopyOutcome {
@@ -98,6 +108,7 @@ impl CopyAttempt {
         let schema = match transfer::until_interrupted(finishing).await? {
             Ok(schema) => schema,
             Err(signal) => {
+                self.state.write(&self.completed_record())?;
                 return Ok(CopyOutcome {
                     summary,
                     end: Ok(RunEnd::Interrupted(signal)),
@@ -120,7 +131,7 @@ impl CopyAttempt {
 
         Ok(CopyOutcome {
             summary,
-            end,
+            end: end.and_then(|end| schema.ensure_strictness().map(|()| end)),
             verdict,
             schema: SchemaOutcome::Migrated(Box::new(schema)),
         })

@@ -28,6 +28,17 @@ const RESHAPING_OPTIONS: [&str; 8] = [
 pub struct MigrationOptions {
     pub casts: Vec<String>,
     pub pg_dump: Option<PathBuf>,
+    pub flags: MigrationFlags,
+}
+
+#[derive(Clone, Copy, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
+pub struct MigrationFlags {
+    pub data_only: bool,
+    pub grants: bool,
+    pub strict: bool,
+    pub ignore_case: bool,
+    pub lowercase: bool,
 }
 
 /// The parsed form of [`MigrationOptions`].
@@ -35,6 +46,7 @@ pub(crate) struct SchemaRequest {
     pub(super) casts: Vec<TypeCast>,
 
     pub(super) pg_dump: Option<PathBuf>,
+    pub(crate) flags: MigrationFlags,
 }
 
 impl CopyRequest {
@@ -66,6 +78,20 @@ impl CopyRequest {
                 "rename or alter the tables afterward, or use `hermod copy`",
             ));
         }
+        let flags = migration.flags;
+        if is_native && (flags.ignore_case || flags.lowercase) {
+            return Err(refused(
+                "`--ignore-case` and `--lowercase` are for a translation to PostgreSQL",
+                "leave them out; within one engine, names and collations stay as they are",
+            ));
+        }
+        if flags.grants && !is_native {
+            return Err(refused(
+                "`--grants` works only within one engine",
+                "grant the privileges in PostgreSQL yourself",
+            ));
+        }
+
         let mut options = arguments.from_option.iter().chain(&arguments.to_option);
         if let Some(key) =
             options.find_map(|it| RESHAPING_OPTIONS.iter().find(|key| it.starts_with(**key)))
@@ -80,6 +106,7 @@ impl CopyRequest {
             casts: casts.map_err(planning_error)?,
 
             pg_dump: migration.pg_dump,
+            flags,
         });
         Ok(request)
     }
@@ -94,13 +121,20 @@ pub(super) fn replaces_values(request: &CopyRequest) -> bool {
 }
 
 /// Returns the table that `--into` names for a source table of `database`.
-pub(super) fn target_of(template: &str, database: &str, table: &str) -> TableName {
+pub(super) fn target_of(request: &CopyRequest, database: &str, table: &str) -> TableName {
+    let template = request.target_name.as_deref().unwrap_or("{table}");
+    let table = if request.flags().lowercase {
+        table.to_ascii_lowercase()
+    } else {
+        table.to_owned()
+    };
+
     let (schema, name) = template.split_once('.').unwrap_or(("", template));
     let fill = |part: &str| {
         part.trim_matches('"')
             .replace("{schema}", "")
             .replace("{database}", database)
-            .replace("{table}", table)
+            .replace("{table}", &table)
     };
     (fill(schema), fill(name)).into()
 }

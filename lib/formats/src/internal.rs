@@ -7,9 +7,10 @@ use std::io::{self, Read, Seek};
 use hermod_sdk::{MessageMetadata, RowMetadata};
 
 pub use crate::postgres::{block, value_json};
+pub use crate::records::backslash::{EscapeEvidence, has_escapes};
 use crate::records::{
-    columns::CsvColumns, pieces::StreamingRecordReader, reading::RecordParser,
-    unpack::StreamDecompressor, workbook,
+    columns::CsvColumns, csv::CsvScanner, detected::DetectedFormat, pieces::StreamingRecordReader,
+    reading::RecordParser, unpack::StreamDecompressor, workbook,
 };
 
 /// Returns the number of fields in a table's header, including unnamed ones.
@@ -25,6 +26,16 @@ pub fn column_names(parser: &RecordParser) -> impl Iterator<Item = &str> {
 /// Appends a row as a line of COPY text, unless it needs [`RecordParser::payload`]. Returns whether it did.
 pub fn push_cells(parser: &mut RecordParser, record: &[u8], out: &mut Vec<u8>) -> bool {
     parser.push_cells(record, out)
+}
+
+/// Reads the following rows of a table with backslash escapes.
+pub fn use_backslash_escapes(parser: &mut RecordParser) {
+    parser.use_backslash_escapes();
+}
+
+/// Returns a scanner for the rows of a table.
+pub fn row_scanner(format: &DetectedFormat) -> CsvScanner {
+    format.row_scanner()
 }
 
 /// Records how steps must read the text of the last record.

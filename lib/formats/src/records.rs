@@ -9,6 +9,7 @@
 //!   chunks.
 //! - [`formula`]: protects against CSV formula injection.
 
+pub(crate) mod backslash;
 pub mod columns;
 pub(crate) mod container;
 pub mod csv;

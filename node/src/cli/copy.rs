@@ -1,13 +1,15 @@
 //! `hermod copy` and `hermod migrate`: their arguments and their output.
 
 mod arguments;
+mod file_plan;
 mod migrate_arguments;
 mod outcome;
 mod progress;
 
 use clap::Arg;
 use hermod_copy::{
-    CopyJob, CopyRequest, MigrationOptions, clean_up, plan_migration, workflow_document,
+    CopyJob, CopyRequest, MigrationFlags, MigrationOptions, clean_up, plan_files, plan_migration,
+    workflow_document,
 };
 use hermod_host::{
     bundle,
@@ -36,9 +38,16 @@ pub(super) fn migrate(
     let options = MigrationOptions {
         casts: arguments.cast,
         pg_dump: arguments.pg_dump,
+        flags: MigrationFlags {
+            data_only: arguments.data_only,
+            grants: arguments.grants,
+            strict: arguments.strict,
+            ignore_case: arguments.ignore_case,
+            lowercase: arguments.lowercase,
+        },
     };
     let request = arguments.copy.request(Some(options))?;
-    if !arguments.dry_run {
+    if !arguments.copy.dry_run {
         return node::block_on(Box::pin(carry_out(config, &arguments.copy, request)));
     }
 
@@ -60,6 +69,10 @@ async fn carry_out(
         return Ok(ProcessExit::Success);
     }
 
+    if arguments.dry_run {
+        file_plan::print(format, &Box::pin(plan_files(&config, request)).await?);
+        return Ok(ProcessExit::Success);
+    }
     if arguments.print {
         let document = workflow_document(&request)?;
         match format {

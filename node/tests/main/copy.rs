@@ -4,6 +4,7 @@ mod background;
 mod clickhouse;
 mod constraints;
 mod cutover;
+mod data_sets;
 mod distance;
 mod existing_tables;
 mod files;

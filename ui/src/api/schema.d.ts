@@ -4527,7 +4527,7 @@ export interface components {
             encoding: string;
             /** @description The field delimiter. */
             delimiter: string;
-            /** @description `double`, `single` or `none`. */
+            /** @description `double`, `single`, `backslash` or `none`. */
             quote: string;
             /**
              * Format: uint32

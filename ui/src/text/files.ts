@@ -34,7 +34,7 @@ export const fileText = {
   },
   detected: (label: string | undefined) => (label === undefined ? "Automatic" : `${label} (detected)`),
   delimiters: { ",": "Comma", ";": "Semicolon", "\t": "Tab", "|": "Pipe" },
-  quotes: { double: "Double", single: "Single", none: "None" },
+  quotes: { double: "Double", single: "Single", backslash: "Double, with backslashes", none: "None" },
   decimalMarks: { false: "1,234.56", true: "1.234,56" },
   dateOrders: { day_first: "Day first", month_first: "Month first" },
   headerLine: (line: number) => `Line ${line}`,

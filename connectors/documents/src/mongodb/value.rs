@@ -312,7 +312,8 @@ impl JsonToBsonConverter {
             .then_some(Value::Null);
         match (policy, error) {
             (Some(UnsupportedValuePolicy::SetNull), _) => null,
-            (Some(UnsupportedValuePolicy::Coerce), _) | (None, ConversionError::FineTimestamp) => {
+            (Some(UnsupportedValuePolicy::Coerce | UnsupportedValuePolicy::DropNul), _)
+            | (None, ConversionError::FineTimestamp) => {
                 let mut rounded = value.clone();
                 round(&mut rounded, column, policy.is_some());
                 if policy.is_none() || self.convert_field(&rounded, column).is_ok() {

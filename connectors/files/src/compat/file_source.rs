@@ -120,6 +120,7 @@ impl From<FileSourceConfig> for LocalFilesConfig {
     /// Disables format detection, so that files are read exactly as configured.
     fn from(config: FileSourceConfig) -> Self {
         Self {
+            create_empty: false,
             local_path: config.local_path,
             pattern: config.pattern,
             format: config.format,

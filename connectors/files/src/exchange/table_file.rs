@@ -30,6 +30,19 @@ pub enum ExportFormat {
 }
 
 impl ExportFormat {
+    /// Returns the first line of a file with these columns, if the format has one.
+    pub fn header(&self, columns: &[hermod_sdk::Column]) -> Vec<u8> {
+        self.csv_encoder(
+            columns
+                .iter()
+                .map(|column| column.name.to_string())
+                .collect(),
+        )
+        .filter(|_| !columns.is_empty())
+        .map(|csv| csv.header_line())
+        .unwrap_or_default()
+    }
+
     fn csv_encoder(&self, columns: Vec<String>) -> Option<CsvRecordEncoder> {
         let Self::Csv {
             delimiter,
@@ -164,10 +177,8 @@ impl TableFile {
             .take()
             .map(|schema| schema.columns().to_vec());
         let announced = announced.unwrap_or_default();
-        if !self.has_rows && !announced.is_empty() {
-            let names = announced.iter().map(|column| column.name.to_string());
-            let header = self.format.csv_encoder(names.collect());
-            self.pending = header.map(|csv| csv.header_line()).unwrap_or_default();
+        if !self.has_rows {
+            self.pending = self.format.header(&announced);
         }
         self.flush()?;
 

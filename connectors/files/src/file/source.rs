@@ -8,7 +8,7 @@
 //! - [`identity`]: file identity and fingerprints.
 //! - [`discovery`]: file discovery and rotation order, across renames; [`compressed`]: files that
 //!   were compressed after rotation.
-//! - [`pattern`] and [`natural`]: file name matching and ordering.
+//! - [`pattern`], [`path_pattern`] and [`natural`]: file name matching and ordering.
 //! - [`lookup`]: keyed lookups of a file's records, for workflow steps.
 //! - [`detect`]: format detection from the start of a file. The detection rules, record splitting
 //!   and payload conversion are in [`hermod_formats::records`].
@@ -19,6 +19,7 @@
 //!   everything together.
 //! - [`typed`]: the records as rows of a table with inferred types; [`profile_scan`]: the pass
 //!   that infers them; [`preview`]: a dry run of that.
+//! - [`outline`]: the files' headers and footers, which are read before their rows.
 //! - [`completeness`]: whether a file is a whole file of its format.
 
 use schemars::JsonSchema;
@@ -36,8 +37,10 @@ mod local_files;
 mod lookup;
 mod natural;
 mod open_file;
+mod outline;
 #[cfg(feature = "parquet")]
 mod parquet_text;
+mod path_pattern;
 mod pattern;
 mod position;
 mod preview;
@@ -52,7 +55,8 @@ mod window;
 pub use checkpoints::FileCheckpoints;
 pub use completeness::ensure_whole_file;
 pub use local_files::{LocalFilesConfig, LocalFilesSource};
-pub use pattern::{files_to_check, matches_pattern};
+pub use outline::{FILES_MAX, uneven_columns};
+pub use path_pattern::{PathPattern, files_to_check, matches_pattern};
 pub use position::FilePosition;
 pub use preview::TablePreview;
 

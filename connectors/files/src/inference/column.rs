@@ -22,6 +22,8 @@ pub(super) struct ColumnProfile {
     exceptions: u64,
     /// The 1-based record and the value of the first of those.
     first_exception: Option<(u64, String)>,
+    /// Number of empty strings in JSON, which a column of numbers or times reads as NULL.
+    pub(super) empty_strings: u64,
     /// The type that the user has set.
     pub(super) assigned: Option<ColumnKind>,
     /// What holds the values that can be read with a decimal point, and with a decimal comma.
@@ -40,6 +42,11 @@ impl ColumnProfile {
     /// Adds a value, given as normalized JSON.
     pub(super) fn add(&mut self, json: &str, null_values: &[String], is_cell: bool, record: u64) {
         let value = FieldValue::read(json, null_values);
+        if !is_cell && matches!(&value, FieldValue::Text(text) if text.is_empty()) {
+            self.empty_strings += 1;
+            return;
+        }
+
         self.add_value(&value, is_cell, || {
             (record, parse_json(json.as_bytes()).unwrap_or_default())
         });
@@ -97,6 +104,7 @@ impl ColumnProfile {
         self.point_range = self.point_range.union(later.point_range);
         self.comma_range = self.comma_range.union(later.comma_range);
         self.measures += later.measures;
+        self.empty_strings += later.empty_strings;
         self.exceptions += later.exceptions;
         if let Some((record, value)) = later.first_exception {
             self.first_exception

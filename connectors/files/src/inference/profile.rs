@@ -35,6 +35,8 @@ pub(crate) struct InferenceOptions {
     pub(crate) date_order: Option<DateOrder>,
     pub(crate) text_columns: Vec<String>,
     pub(crate) float_decimals: bool,
+    /// Columns that the options may name although no record has them.
+    pub(crate) other_columns: Vec<String>,
 }
 
 /// A summary of the records seen so far. Its size depends only on the number of columns.
@@ -42,6 +44,8 @@ pub(crate) struct InferenceOptions {
 pub(crate) struct TableProfile {
     /// The field delimiter if values are untyped cells, and `None` for JSON.
     pub(crate) delimiter: Option<u8>,
+    /// Whether the files differ in that, and thus perhaps in their decimal marks.
+    pub(crate) mixes_delimiters: bool,
     names: ColumnNames,
     /// One for each name.
     columns: Vec<ColumnProfile>,
@@ -64,6 +68,29 @@ impl TableProfile {
             column_types,
             ..Self::default()
         }
+    }
+
+    /// Starts a new profile with the columns of the files' headers.
+    pub(crate) fn with_names(mut self, names: ColumnNames) -> Result<Self, ConnectorError> {
+        self.column_types = self
+            .column_types
+            .iter()
+            .map(|(name, assigned)| (names.spelling_of(name).unwrap_or(name).clone(), *assigned))
+            .collect();
+
+        for name in names.iter() {
+            self.column_index(name)?;
+        }
+        self.names = names;
+        Ok(self)
+    }
+
+    pub(super) fn names(&self) -> &ColumnNames {
+        &self.names
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rows == 0
     }
 
     /// Adds the profile of the records that follow those of this one.
@@ -132,11 +159,7 @@ impl TableProfile {
         if let Some(index) = self.names.index_of(name) {
             return Ok(index);
         }
-        if self.columns.len() == COLUMNS_MAX {
-            let message =
-                format!("the records have over {COLUMNS_MAX} fields, too many for a table");
-            return Err(ConnectorError::new(ErrorKind::Corrupt, message));
-        }
+        check_column_count(self.columns.len() + 1)?;
 
         let assigned = self.column_types.get(name).copied();
         self.columns
@@ -150,11 +173,23 @@ impl TableProfile {
         &self,
         options: &InferenceOptions,
     ) -> Result<InferredTable, ConnectorError> {
-        self.ensure_columns_exist("text_columns", options.text_columns.iter())?;
-        self.ensure_columns_exist("column_types", self.column_types.keys())?;
+        let is_own = |name: &&String| !options.other_columns.contains(name);
+        self.ensure_columns_exist("text_columns", options.text_columns.iter().filter(is_own))?;
+        self.ensure_columns_exist("column_types", self.column_types.keys().filter(is_own))?;
+        self.choose_types(options)
+    }
 
+    pub(super) fn choose_types(
+        &self,
+        options: &InferenceOptions,
+    ) -> Result<InferredTable, ConnectorError> {
         let mut columns = Vec::new();
         let mut notations = Vec::new();
+        let text_columns: Vec<_> = options
+            .text_columns
+            .iter()
+            .filter_map(|name| self.names.spelling_of(name))
+            .collect();
         let mut warnings: Vec<_> = self.header_warning().into_iter().collect();
         for (name, profile) in self.names.iter().zip(&self.columns) {
             let readings = profile.readings;
@@ -168,13 +203,20 @@ impl TableProfile {
                         let message = format!("column `{name}` cannot be converted: {cause}");
                         ConnectorError::new(ErrorKind::Corrupt, message)
                     })?;
-            } else if let Some(readings) = readings.filter(|_| !options.text_columns.contains(name))
-            {
+            } else if let Some(readings) = readings.filter(|_| !text_columns.contains(&name)) {
                 match self.choose_type(&mut column, &readings, options) {
                     Ok(chosen) => notation = chosen,
                     Err(setting) => warnings.push(InferenceWarning::Ambiguous {
                         column: name.clone(),
                         setting,
+                    }),
+                }
+                match (profile.empty_strings, column.kind) {
+                    (0, _) | (_, ColumnKind::Text | ColumnKind::Json) => {}
+                    (_, ColumnKind::Boolean) => column.kind = ColumnKind::Text,
+                    (count, _) => warnings.push(InferenceWarning::EmptyStrings {
+                        column: name.clone(),
+                        count,
                     }),
                 }
                 if let (ColumnKind::Text, Some((record, value))) = (column.kind, profile.outlier())
@@ -212,6 +254,7 @@ impl TableProfile {
         mut names: impl Iterator<Item = &'a String>,
     ) -> Result<(), ConnectorError> {
         if !self.columns.is_empty()
+            && !self.is_empty()
             && let Some(name) = names.find(|name| !self.names.contains(name))
         {
             let message = format!("`{option}` names `{name}`, but the file has no such column");
@@ -362,6 +405,16 @@ impl TableProfile {
             }
             _ => return Err(Ambiguity::DecimalMark),
         };
+
+        // I12: what separates thousands in one file may be the decimal mark of another.
+        let range = if mark == Point {
+            readings.with_point
+        } else {
+            readings.with_comma
+        };
+        if self.mixes_delimiters && range.is_some_and(|range| range.is_grouped) {
+            return Err(Ambiguity::DecimalMark);
+        }
         Ok(Some(mark))
     }
 
@@ -374,6 +427,14 @@ impl TableProfile {
         let first = proofs.next()?;
         proofs.all(|other| other == first).then_some(first)
     }
+}
+
+pub(super) fn check_column_count(count: usize) -> Result<(), ConnectorError> {
+    if count > COLUMNS_MAX {
+        let message = format!("the records have over {COLUMNS_MAX} fields, too many for a table");
+        return Err(ConnectorError::new(ErrorKind::Corrupt, message));
+    }
+    Ok(())
 }
 
 /// Gives a column a numeric type that holds its values exactly, if there is one.

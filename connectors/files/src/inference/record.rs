@@ -8,7 +8,7 @@ use serde_json::Value;
 
 /// The names of a table's columns, in order of appearance.
 #[derive(Clone, Default)]
-pub(super) struct ColumnNames {
+pub(crate) struct ColumnNames {
     names: Vec<String>,
     indexes: HashMap<String, usize>,
 }
@@ -47,6 +47,16 @@ impl ColumnNames {
     pub(super) fn push(&mut self, name: String) {
         self.indexes.insert(name.clone(), self.names.len());
         self.names.push(name);
+    }
+
+    /// Makes another name stand for an existing column.
+    pub(super) fn add_alias(&mut self, alias: String, name: &str) {
+        self.indexes.insert(alias, self.indexes[name]);
+    }
+
+    /// Returns the name of the column that a name or an alias stands for.
+    pub(super) fn spelling_of(&self, name: &str) -> Option<&String> {
+        self.names.get(self.index_of(name)?)
     }
 
     /// Splits a record, or returns `None` if it is not a JSON object. Of several fields with one
@@ -127,4 +137,18 @@ fn normalize(json: &str) -> Option<Cow<'_, str>> {
 
     let value = parse_json(bytes).ok()?;
     serde_json::to_string(&value).ok().map(Cow::Owned)
+}
+
+/// Returns whether a record's first error is `NaN` or `Infinity`, which Python writes by default.
+pub(super) fn has_non_finite(record: &[u8]) -> bool {
+    let record = strip_bom(record);
+    let Err(error) = serde_json::from_slice::<serde::de::IgnoredAny>(record) else {
+        return false;
+    };
+
+    record
+        .split(|byte| *byte == b'\n')
+        .nth(error.line().saturating_sub(1))
+        .and_then(|line| line.get(error.column().saturating_sub(1)..))
+        .is_some_and(|rest| rest.starts_with(b"NaN") || rest.starts_with(b"Infinity"))
 }

@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::{
     cells,
     number::{DecimalMark, ParsedNumber},
-    record::{ColumnNames, FieldValue},
+    record::{ColumnNames, FieldValue, has_non_finite},
     timestamp::DateOrder,
     typed_cell::{Notation, TypedCell},
     warning::InferenceWarning,
@@ -43,6 +43,8 @@ pub(crate) struct InferredTable {
 enum RowError {
     #[error("the record is not a JSON object")]
     NotAnObject,
+    #[error("the record has `NaN` or `Infinity`, which JSON does not allow; write `null` instead")]
+    NonFinite,
     #[error("field `{0}` was not in the file when its columns were inferred")]
     NewField(String),
     #[error(
@@ -178,7 +180,7 @@ impl InferredTable {
     pub(crate) fn rejecting_column(&self, record: &[u8]) -> Option<String> {
         match self.row(record).err()? {
             RowError::OtherType(column) | RowError::NotAssignedType(column) => Some(column),
-            RowError::NotAnObject | RowError::NewField(_) => None,
+            RowError::NotAnObject | RowError::NonFinite | RowError::NewField(_) => None,
         }
     }
 
@@ -200,7 +202,13 @@ impl InferredTable {
 
     /// Returns a record as a JSON object with a typed value for each column.
     fn row(&self, record: &[u8]) -> Result<String, RowError> {
-        let fields = self.names.split(record).ok_or(RowError::NotAnObject)?;
+        let fields = self.names.split(record).ok_or_else(|| {
+            if has_non_finite(record) {
+                RowError::NonFinite
+            } else {
+                RowError::NotAnObject
+            }
+        })?;
 
         // Typed cells lose their quotes, so most rows are no longer than their records.
         let mut row = String::with_capacity(record.len());
@@ -252,7 +260,12 @@ impl InferredTable {
             (_, FieldValue::Number(json)) => {
                 TypedCell::number(ParsedNumber::from_json(json)?, column)?.push_json(row);
             }
-            (_, FieldValue::Text(text)) if notation.is_cell => {
+            (_, FieldValue::Text(text))
+                if notation.is_cell
+                    || (text.is_empty()
+                        && column.kind != ColumnKind::Boolean
+                        && !notation.is_assigned) =>
+            {
                 TypedCell::parse(text.trim(), column, notation)?.push_json(row);
             }
             (_, FieldValue::Text(text)) => {

@@ -11,6 +11,12 @@ pub(crate) enum InferenceWarning {
          `false`, or its first row is left out"
     )]
     Header { column: String },
+    #[error("column `{column}` has numbers or times, so its empty strings become NULL: {count}")]
+    EmptyStrings { column: String, count: u64 },
+    #[error("column `{column}` is spelled `{other}` in some files; both are read as one")]
+    Spelling { column: String, other: String },
+    #[error("column `{column}` has unrelated types in different files, so it becomes text")]
+    MixedTypes { column: String },
     #[error("column `{column}` stays text: {setting}")]
     Ambiguous { column: String, setting: Ambiguity },
     #[error(
@@ -23,6 +29,16 @@ pub(crate) enum InferenceWarning {
         /// For previews only, because payloads are never logged.
         value: String,
     },
+}
+
+impl InferenceWarning {
+    /// Returns whether an option settles it, which a preview can ask for.
+    pub(crate) fn is_question(&self) -> bool {
+        matches!(
+            self,
+            Self::Header { .. } | Self::Ambiguous { .. } | Self::Outlier { .. }
+        )
+    }
 }
 
 /// Why the values of a column can be read in two ways, serialized as the option that settles it.

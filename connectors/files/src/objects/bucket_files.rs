@@ -53,6 +53,43 @@ impl BucketFiles {
         Ok((names.collect(), listing.common_prefixes.len()))
     }
 
+    /// Returns the paths of the objects in and below a folder.
+    ///
+    /// # Errors
+    /// Fails if the bucket cannot be listed, or if there are more than `count_max`.
+    pub async fn list_below(
+        &self,
+        folder: &str,
+        count_max: usize,
+    ) -> Result<Vec<String>, ConnectorError> {
+        let prefix = folder
+            .strip_suffix('/')
+            .map(ObjectBucket::path)
+            .transpose()?;
+        let mut objects = self.0.store.list(prefix.as_ref());
+        let mut paths = Vec::new();
+
+        while let Some(object) = objects
+            .try_next()
+            .await
+            .map_err(|error| self.0.error("listing objects", &error))?
+        {
+            if paths.len() == count_max {
+                return Err(invalid(format!(
+                    "the folder has more than {count_max} objects; raise `max_files`, or copy its subfolders one by one"
+                )));
+            }
+            paths.extend(
+                object
+                    .location
+                    .as_ref()
+                    .strip_prefix(folder)
+                    .map(str::to_owned),
+            );
+        }
+        Ok(paths)
+    }
+
     /// Saves an object as a file with the object's modification time.
     ///
     /// # Errors

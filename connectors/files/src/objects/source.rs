@@ -14,6 +14,6 @@ mod fetch;
 mod listing;
 #[cfg(feature = "parquet")]
 mod parquet;
-mod partitions;
+
 pub(super) mod position;
 mod reader;

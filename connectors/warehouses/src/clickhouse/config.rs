@@ -206,7 +206,7 @@ impl ClickHouseSinkConfig {
 
     /// Returns whether each source table is meant to have a target of its own.
     pub(super) fn separates_tables(&self) -> bool {
-        self.table.contains("{table}") && !self.merge_tables
+        self.table.contains("{table") && !self.merge_tables
     }
 }
 

@@ -160,6 +160,33 @@ impl DataType {
         matches!(self, Self::Nullable(_))
     }
 
+    /// Returns whether this is the type with which a decimal without a declared size starts.
+    pub(super) fn is_initial_decimal(&self) -> bool {
+        matches!(
+            self.base(),
+            Self::Decimal {
+                precision: DECIMAL_DIGITS_MAX,
+                scale: INITIAL_SCALE
+            }
+        )
+    }
+
+    /// Returns whether a field is an empty string that stands for a missing number or time.
+    pub(super) fn reads_as_null(&self, field: &Column) -> bool {
+        field.dynamic
+            && field.kind == ColumnKind::Text
+            && field.size == Some(0)
+            && self.is_nullable()
+            && matches!(
+                self.base(),
+                Self::Integer { .. }
+                    | Self::Float64
+                    | Self::Decimal { .. }
+                    | Self::Date32
+                    | Self::DateTime64(_)
+            )
+    }
+
     /// Returns whether the type is or contains a `JSON`.
     pub(super) fn has_json(&self) -> bool {
         match self {
@@ -326,6 +353,11 @@ pub(super) fn type_like(column: &Column, existing: &DataType, is_nullable: bool)
     array_type_name(column)
         .filter(|_| matches!(existing, DataType::Array(_)))
         .unwrap_or_else(|| type_name(column, is_nullable))
+}
+
+/// Returns whether a field is a JSON number with a fraction, to which its sender has given no type.
+pub(super) fn is_inferred_fraction(field: &Column) -> bool {
+    field.dynamic && field.kind == ColumnKind::Decimal && field.native.is_empty()
 }
 
 /// Gives a decimal column without a declared size the wide scale, if that is what a value needs.

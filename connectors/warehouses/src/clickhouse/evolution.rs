@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::{
     client::ClickHouseClient,
     config::ClickHouseSinkConfig,
-    data_type::{DataType, WIDE_SCALE, sized_for, type_like, with_scale},
+    data_type::{DataType, WIDE_SCALE, is_inferred_fraction, sized_for, type_like, with_scale},
     deferred_truncate,
     definition::{DEDUPLICATION_SETTING, TableDefinition, column_definition},
     design::TableDesign,
@@ -143,24 +143,73 @@ impl TableEditor<'_> {
         }
 
         let existing = &self.table.columns[index].data_type;
+        if existing.reads_as_null(column)
+            || (*existing.base() == DataType::Float64 && is_inferred_fraction(column))
+        {
+            return Ok(());
+        }
         let column = &with_scale(column.clone(), existing.scale());
         let is_key = self.table.key.contains(&index);
         let wanted = DataType::parse(&type_like(column, existing, false));
-        let wider =
-            if existing.base().widens_to(&wanted) || self.can_rescale(index, &wanted).await? {
-                type_like(column, existing, existing.is_nullable())
-            } else if column.dynamic
-                && self.table.is_own
-                && !is_key
-                && let Some(common) = self.common_type(index, column).await?
-            {
-                format!("Nullable({common})")
-            } else {
-                return Ok(());
-            };
+        let wider = if existing.base().widens_to(&wanted)
+            || self.can_rescale(index, &wanted).await?
+        {
+            type_like(column, existing, existing.is_nullable())
+        } else if column.dynamic
+            && self.table.is_own
+            && !is_key
+            && let Some(common) = self.common_type(index, column).await?
+        {
+            if common == "String" {
+                let detail = format!(
+                    "column `{}` of table `{}` has a value of another type, so it becomes text, and then compares and sorts as text",
+                    column.name, self.table.name
+                );
+                self.notices.warn(self.source, &detail);
+            }
+            format!("Nullable({common})")
+        } else {
+            return Ok(());
+        };
 
         let change = format!("widen column `{}` to `{wider}`", column.name);
         self.change_type(&change, index, wider).await
+    }
+
+    /// Makes an inferred decimal column `Float64`, if that reproduces each stored value. With more
+    /// decimal places instead, its products would overflow.
+    pub(super) async fn make_float(&mut self, index: usize) -> Result<(), TableError> {
+        let name = self.table.columns[index].name.clone();
+        if self.design.chosen_type(&name).is_some() || self.table.key.contains(&index) {
+            return Ok(());
+        }
+
+        // The server converts a long decimal exactly only by way of its text.
+        for route in [&["Float64"][..], &["String", "Float64"]] {
+            let stored = identifier(&name);
+            let converted = route.iter().fold(stored.clone(), |value, to| {
+                format!("CAST({value}, 'Nullable({to})')")
+            });
+            let sql = format!(
+                "SELECT count({stored}) - countIf(toDecimal256OrNull(toString({converted}), {}) = {stored}) FROM {}",
+                self.table.columns[index].data_type.scale(),
+                self.table.name.quoted()
+            );
+            if self.client.scan_value::<u64>(&sql).await? > 0 {
+                continue;
+            }
+
+            for to in route {
+                self.change_type(
+                    &format!("change column `{name}` to `{to}`"),
+                    index,
+                    format!("Nullable({to})"),
+                )
+                .await?;
+            }
+            break;
+        }
+        Ok(())
     }
 
     async fn change_type(
@@ -456,6 +505,18 @@ impl TableEditor<'_> {
             }
             _ => Ok(true),
         }
+    }
+
+    pub(super) fn warn_if_unsuitable(
+        &mut self,
+        result: Result<(), TableError>,
+    ) -> Result<(), ConnectorError> {
+        match result {
+            Ok(()) => {}
+            Err(TableError::Unsuitable { reason }) => self.notices.warn(self.source, &reason),
+            Err(TableError::Sink(error)) => return Err(error),
+        }
+        Ok(())
     }
 
     fn paused(&self, change: &str, cause: &str) -> TableError {

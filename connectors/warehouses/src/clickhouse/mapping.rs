@@ -17,7 +17,7 @@ use hermod_sdk::{
 
 use super::{
     config::{ClickHouseSinkConfig, ClickHouseUnsupportedValue},
-    data_type::{DataType, sized_for},
+    data_type::{DataType, is_inferred_fraction, sized_for},
     design::TableDesign,
     structured::StructuredWriter,
     table::TargetTable,
@@ -69,6 +69,8 @@ pub(super) enum RowError {
 pub(super) struct MappingFindings {
     /// Columns that would have to be added or widened.
     pub(super) needed: Vec<Column>,
+    /// For each inferred decimal column that is too narrow, whether doubles reproduce those values.
+    pub(super) fits_float: BTreeMap<usize, bool>,
     /// Fields that were left out.
     pub(super) unknown: BTreeSet<String>,
     /// The number of replaced values, by what has happened to them.
@@ -440,6 +442,22 @@ impl RowMapping {
         findings: &mut MappingFindings,
     ) -> Result<Option<ExactValue<'a>>, RowError> {
         let source = &self.sources[index];
+        let column = &self.table.columns[index];
+        let field = self.source_column(&column.name, json);
+        if field
+            .as_ref()
+            .is_some_and(|field| column.data_type.reads_as_null(field))
+        {
+            *findings
+                .replaced
+                .entry(format!(
+                    "column `{}` has numbers or times, so an empty string was replaced with NULL",
+                    column.name
+                ))
+                .or_default() += 1;
+            return Ok(None);
+        }
+
         // Changing a key could make one row replace another.
         let is_key = self.table.merges_rows() && self.table.key.contains(&index);
         let replacement = source
@@ -451,8 +469,16 @@ impl RowMapping {
         let needs_null =
             source.may_allow_null && (json == "null" || replacement == Some(Replacement::Null));
         if (needs_null || misfit != Misfit::Null)
-            && let Some(mut needed) = self.source_column(&self.table.columns[index].name, json)
+            && let Some(mut needed) = field
         {
+            if needed.dynamic && needed.native.is_empty() && self.table.is_own_event_table() {
+                if column.data_type.is_initial_decimal() && is_inferred_fraction(&needed) {
+                    *findings.fits_float.entry(index).or_insert(true) &=
+                        hermod_sdk::exact_double(json).is_some();
+                } else if *column.data_type.base() == DataType::Float64 && misfit != Misfit::Null {
+                    needed.kind = ColumnKind::Text;
+                }
+            }
             needed.nullable |= needs_null;
             findings.need(needed);
         }

@@ -11,7 +11,7 @@ use super::{
     catalog::{Catalog, MappingKey},
     data_type::WIDE_SCALE,
     encoder::{EncodedRows, PlannedRow},
-    error::{RequestError, TableError},
+    error::RequestError,
     insert::Insert,
     keyless,
     ledger::Ledger,
@@ -152,12 +152,13 @@ impl<'a> Routes<'a> {
             }
 
             let mut editor = catalog.editor(ledger, message, TargetTable::clone(&mapping.table));
+            for (column, _) in findings.fits_float.iter().filter(|(_, fits)| **fits) {
+                let result = editor.make_float(*column).await;
+                editor.warn_if_unsuitable(result)?;
+            }
             for column in &findings.needed {
-                match editor.accommodate(column).await {
-                    Ok(()) => {}
-                    Err(TableError::Unsuitable { reason }) => editor.notices.warn(message, &reason),
-                    Err(TableError::Sink(error)) => return Err(error),
-                }
+                let result = editor.accommodate(column).await;
+                editor.warn_if_unsuitable(result)?;
             }
             let edited = editor.table;
             catalog.remember(edited);

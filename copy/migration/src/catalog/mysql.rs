@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use super::parse_default;
 use crate::{
     schema::{
-        CheckConstraint, ColumnCounter, ColumnDefault, DatabaseEngine, DatabaseSchema, ForeignKey,
-        IndexMethod, IndexPart, IndexRole, SchemaColumn, SchemaIndex, SchemaObject, SchemaTable,
-        TableName,
+        CheckConstraint, ColumnCounter, ColumnDefault, DatabaseEngine, DatabaseProperties,
+        DatabaseSchema, ForeignKey, IndexMethod, IndexPart, IndexRole, SchemaColumn, SchemaIndex,
+        SchemaObject, SchemaTable, TableName,
     },
     session::{MigrationError, SchemaSession, first_text, text},
     token::{backquote, tokenize},
@@ -48,7 +48,9 @@ type Tables = BTreeMap<String, SchemaTable>;
 pub(super) async fn read(
     session: &mut dyn SchemaSession,
 ) -> Result<DatabaseSchema, MigrationError> {
-    let server = session.run("SELECT version(), database()").await?;
+    let server = session
+        .run("SELECT version(), database(), @@collation_database")
+        .await?;
     let is_mariadb = first_text(&server, 0).contains("MariaDB");
     if !is_mariadb {
         // Otherwise a table's counter may be a day old.
@@ -59,6 +61,12 @@ pub(super) async fn read(
 
     let mut schema = DatabaseSchema {
         default_schema: Some(first_text(&server, 1).to_owned()),
+        database: DatabaseProperties {
+            name: first_text(&server, 1).to_owned(),
+            collation: first_text(&server, 2).to_owned(),
+            ..DatabaseProperties::default()
+        },
+        is_mariadb,
         ..DatabaseSchema::default()
     };
     let mut tables = Tables::new();

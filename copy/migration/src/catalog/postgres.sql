@@ -1,5 +1,5 @@
--- Returns the default schema, and then a `DatabaseSchema` as JSON.
-SELECT current_schema();
+-- Returns the default schema and the search path, and then a `DatabaseSchema` as JSON.
+SELECT current_schema(), array_to_string(ARRAY(SELECT quote_ident(name) FROM unnest(current_schemas(false)) name), ', ');
 -- Every name is then printed with its schema.
 SET LOCAL search_path = '';
 SET LOCAL standard_conforming_strings = on;
@@ -28,6 +28,9 @@ WITH spaces AS (
 ), tables AS (
     SELECT t.name, obj_description(t.oid, 'pg_class') AS comment, t.relkind = 'f' AS is_foreign, t.relpersistence = 'u' AS is_unlogged,
         ARRAY(SELECT to_json(p.name) FROM pg_partition_ancestors(t.oid) a JOIN relations p ON p.oid = a.relid WHERE p.oid <> t.oid) AS partition_of,
+        (SELECT json_build_object('table', d.name, 'condition', pg_get_partition_constraintdef(t.oid))
+            FROM pg_inherits JOIN pg_partitioned_table ON partrelid = inhparent JOIN relations d ON d.oid = partdefid
+            WHERE inhrelid = t.oid AND d.oid <> t.oid) AS default_partition,
         array_remove(ARRAY[
             'partitioning by ' || pg_get_partkeydef(t.oid),
             (SELECT CASE WHEN t.relispartition THEN 'partition of ' ELSE 'inheritance from ' END
@@ -135,6 +138,23 @@ WITH spaces AS (
 )
 SELECT json_build_object(
     'version', current_setting('server_version_num')::int / 10000,
+    'database', (SELECT json_build_object(
+        'name', datname,
+        'collation', concat_ws(', ', pg_encoding_to_char(encoding), datcollate, nullif(datctype, datcollate),
+            to_json(d) ->> 'daticulocale', to_json(d) ->> 'datlocale'),
+        'settings', ARRAY(SELECT unnest(setconfig) FROM pg_db_role_setting WHERE setrole = 0 AND setdatabase = d.oid),
+        'privileges', ARRAY(SELECT json_build_array(privilege_type, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END)
+            FROM aclexplode(coalesce(datacl, acldefault('d', datdba))) WHERE grantee <> datdba))
+        FROM pg_database d WHERE datname = current_database()),
+    'extension_members', ARRAY(SELECT DISTINCT jsonb_build_array(extname,
+            split_part(split_part((pg_identify_object(classid, objid, 0)).identity, '(', 1), ' USING ', 1))
+        FROM pg_depend JOIN pg_extension e ON e.oid = refobjid WHERE deptype = 'e' AND extname <> 'plpgsql'),
+    'owner_dependent', ARRAY(
+        SELECT jsonb_build_array('view', v.name) FROM own v JOIN pg_rewrite w ON ev_class = v.oid
+            JOIN pg_depend ON classid = w.tableoid AND objid = w.oid AND refclassid = 'pg_class'::regclass
+            JOIN pg_class t ON t.oid = refobjid AND t.relrowsecurity AND t.relowner <> v.relowner
+        UNION SELECT jsonb_build_array('function', ARRAY[nspname, proname]) FROM pg_proc p JOIN spaces n ON n.oid = pronamespace
+            WHERE prosecdef AND (p.tableoid, p.oid) NOT IN (SELECT * FROM members) AND EXISTS (SELECT FROM own WHERE relowner <> proowner)),
     'tablespaces', ARRAY(SELECT spcname FROM pg_tablespace WHERE has_tablespace_privilege(oid, 'CREATE')),
     'tables', ARRAY(SELECT to_json(t) FROM tables t),
     'sequences', ARRAY(SELECT to_json(s) FROM sequences s),

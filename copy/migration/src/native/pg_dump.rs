@@ -9,18 +9,20 @@ use std::{
 
 use tokio::process::Command;
 
-use super::dump_script::{DumpEntry, split_entries};
+use super::{
+    dump_script::{DumpEntry, split_entries},
+    privileges,
+};
 use crate::{
     catalog::OFFSET_TABLE,
     plan::{MigrationPlan, MigrationStage, MigrationStep, ObjectName, StepNeed},
-    schema::{DatabaseSchema, IndexRole, TableName},
+    schema::{DatabaseSchema, IndexRole, SchemaTable, TableName},
     session::MigrationError,
     token::quote_name,
 };
 
-const ARGUMENTS: [&str; 8] = [
+const ARGUMENTS: [&str; 7] = [
     "--no-owner",
-    "--no-privileges",
     "--no-publications",
     "--no-subscriptions",
     "--no-blobs",
@@ -30,12 +32,10 @@ const ARGUMENTS: [&str; 8] = [
 ];
 
 /// The kinds of object that are never carried over, with the reason.
-const NEVER_CARRIED: [(&str, &str); 6] = [
+const NEVER_CARRIED: [(&str, &str); 4] = [
     ("publication", "replication is not migrated"),
     ("subscription", "replication is not migrated"),
     ("user mapping", "it may hold a password"),
-    ("privileges", "grant them to the target's roles"),
-    ("database setting", "set it with `ALTER DATABASE`"),
     ("large objects", "copy them with `pg_dump --large-objects`"),
 ];
 
@@ -91,6 +91,7 @@ impl PgDump {
         login: &[(&str, String)],
         source: DatabaseSchema,
         target: &DatabaseSchema,
+        has_grants: bool,
     ) -> Result<MigrationPlan, MigrationError> {
         let mut arguments: Vec<_> = ARGUMENTS.map(str::to_owned).into();
         arguments.push(format!("--exclude-table=*.{OFFSET_TABLE}"));
@@ -110,10 +111,22 @@ impl PgDump {
         ] {
             let arguments = [&arguments[..], &[section.to_owned()]].concat();
             for entry in split_entries(&self.run(&arguments, login).await?) {
-                add_entry(&mut plan, entry, stage, &known, target);
+                if entry.kind.ends_with("ACL") {
+                    privileges::add_postgres_acl(&mut plan, &entry, has_grants);
+                } else {
+                    add_entry(&mut plan, entry, stage, &known, target);
+                }
             }
         }
 
+        privileges::add_postgres_database(
+            &mut plan,
+            &source.database,
+            &target.database,
+            has_grants,
+        );
+        privileges::list_owners(&mut plan, &source);
+        fill_new_partitions(&mut plan, &source, target);
         for object in &source.objects {
             if let Some((_, reason)) = NEVER_CARRIED.iter().find(|(kind, _)| *kind == object.kind) {
                 plan.left_out.push(ObjectName::of(object).remark(*reason));
@@ -126,6 +139,9 @@ impl PgDump {
             plan.push(MigrationStage::Indexes, object, StepNeed::Required, sql);
         }
         plan.expected = source;
+        if plan.is_partial() && !has_grants {
+            privileges::list_schema_revocations(&mut plan);
+        }
         Ok(plan)
     }
 
@@ -171,6 +187,94 @@ impl PgDump {
         }
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
+}
+
+/// Moves the rows of a new partition out of the default one, where they went while it was followed.
+fn fill_new_partitions(plan: &mut MigrationPlan, source: &DatabaseSchema, target: &DatabaseSchema) {
+    let is_attached = |name: &TableName| {
+        target
+            .table(name)
+            .is_some_and(|table| !table.partition_of.is_empty())
+    };
+
+    for table in source
+        .tables
+        .iter()
+        .filter(|table| !is_attached(&table.name))
+    {
+        let attachment = ObjectName::new("table attach", &table.name);
+        let Some(default) = table
+            .default_partition
+            .as_ref()
+            .filter(|default| is_attached(&default.table))
+        else {
+            continue;
+        };
+        let Some(index) = plan.steps.iter().position(|step| step.object == attachment) else {
+            continue;
+        };
+
+        let columns: Vec<_> = table
+            .columns
+            .iter()
+            .filter(|column| column.generated.is_none())
+            .map(|column| quote_name(&column.name))
+            .collect();
+        let mut step = plan.steps[index].clone();
+        step.object = ObjectName::new("table", &table.name);
+        step.need = StepNeed::Essential;
+        if reacts_to_deletes(target, table, &default.table) {
+            step.settings
+                .push("session_replication_role = replica".to_owned());
+        }
+        step.settings
+            .push("standard_conforming_strings = on".to_owned());
+        // The attachment is in the same transaction, so that the rows never leave their table.
+        step.sql = format!(
+            "WITH moved AS (DELETE FROM {} WHERE {} RETURNING {3})\nINSERT INTO {} ({3}) OVERRIDING SYSTEM VALUE TABLE moved;\n{4}",
+            default.table.quoted(),
+            default.condition,
+            table.name.quoted(),
+            columns.join(", "),
+            step.sql
+        );
+
+        // Its own partitions must be attached before it can take rows.
+        let inner: Vec<_> = source
+            .tables
+            .iter()
+            .filter(|it| it.partition_of.contains(&table.name))
+            .map(|it| ObjectName::new("table attach", &it.name))
+            .collect();
+        let mut steps: Vec<_> = plan
+            .steps
+            .extract_if(index.., |step| inner.contains(&step.object))
+            .collect();
+        steps.push(step);
+        plan.steps.splice(index..index, steps);
+    }
+}
+
+/// Returns whether moving rows to a partition would set off a foreign key or a trigger.
+fn reacts_to_deletes(
+    target: &DatabaseSchema,
+    partition: &SchemaTable,
+    default: &TableName,
+) -> bool {
+    let referenced = target
+        .tables
+        .iter()
+        .flat_map(|table| &table.foreign_keys)
+        .map(|key| &key.parent);
+    let with_triggers = target
+        .objects
+        .iter()
+        .filter(|object| object.kind == "trigger")
+        .filter_map(|object| object.table.as_ref());
+
+    referenced
+        .chain(with_triggers)
+        .any(|table| table == default || partition.partition_of.contains(table))
 }
 
 fn known_entries(source: &DatabaseSchema) -> KnownEntries {
@@ -245,7 +349,7 @@ fn add_entry(
             StepNeed::Required
         }
         "ROW SECURITY" => {
-            stage = MigrationStage::RowSecurity;
+            stage = MigrationStage::Final;
             StepNeed::Privileged
         }
         "POLICY" => StepNeed::NamesRoles,

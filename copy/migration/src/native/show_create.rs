@@ -3,7 +3,9 @@
 use super::{
     database_rename::DatabaseRename,
     plain_table::as_plain_table,
+    privileges,
     stored_program::{StoredProgram, mark_dynamic_programs},
+    vocabulary::TargetVocabulary,
 };
 use crate::{
     plan::{MigrationPlan, MigrationStage, MigrationStep, ObjectName, StepNeed},
@@ -29,7 +31,9 @@ const PROGRAM_KINDS: [&str; 7] = [
 pub async fn plan_mysql(
     session: &mut dyn SchemaSession,
     source: DatabaseSchema,
+    target_session: &mut dyn SchemaSession,
     target: &DatabaseSchema,
+    has_grants: bool,
 ) -> Result<MigrationPlan, MigrationError> {
     let mut plan = MigrationPlan {
         engine: ENGINE,
@@ -46,21 +50,20 @@ pub async fn plan_mysql(
         rename,
         session,
         source: &source,
+        vocabulary: TargetVocabulary::new(target_session),
         plan,
     };
-    let of_kind = |kind: &'static str| {
-        source
-            .objects
-            .iter()
-            .filter(move |object| object.kind == kind)
-    };
-
-    for sequence in of_kind("sequence") {
+    for sequence in source
+        .objects
+        .iter()
+        .filter(|object| object.kind == "sequence")
+    {
         planner.add_sequence(sequence).await?;
     }
     let mut tables = source.tables.clone();
     for table in &mut tables {
         planner.add_table(table).await?;
+        planner.vocabulary.table(table, target.is_mariadb).await?;
     }
     // A foreign key may reference a unique key of a later table.
     planner
@@ -68,32 +71,30 @@ pub async fn plan_mysql(
         .steps
         .sort_by_key(|step| step.object.kind() == "foreign key");
 
-    let mut programs = Vec::new();
-    for kind in PROGRAM_KINDS {
-        for object in of_kind(kind) {
-            programs.extend(planner.read_program(object).await?);
-        }
-    }
-    mark_dynamic_programs(&mut programs);
+    planner.add_programs().await?;
 
-    for kind in PROGRAM_KINDS {
-        let start = planner.plan.steps.len();
-        let mut names = Vec::new();
-        for program in &programs {
-            if program.object.kind == kind && planner.add_program(program) {
-                names.push(&*program.object.name.name);
-            }
-        }
-        if kind == "view" {
-            let views = planner.plan.steps.split_off(start);
-            planner.plan.steps.extend(in_dependency_order(
-                names.into_iter().zip(views).collect(),
-                planner.rename.target,
-            ));
-        }
-    }
-
+    let mut database = source.database.clone();
+    database.collation = planner.vocabulary.collation(&database.collation).await?;
     let mut plan = planner.plan;
+    plan.changed.extend(planner.vocabulary.into_remarks());
+    if has_grants && database.collation != target.database.collation {
+        let sql = format!("ALTER DATABASE COLLATE {}", backquote(&database.collation));
+        plan.push(
+            MigrationStage::Tables,
+            ObjectName::new("database collation", &database.collation),
+            StepNeed::Privileged,
+            sql,
+        );
+    } else {
+        privileges::list_collation(
+            &mut plan,
+            &database,
+            &target.database,
+            "new tables and the parameters of routines get that; add `--grants`",
+        );
+    }
+    privileges::add_mysql_grants(session, &mut plan, target, has_grants).await?;
+
     plan.list_hidden(&source);
     plan.expected = DatabaseSchema { tables, ..source };
     Ok(plan)
@@ -103,10 +104,44 @@ struct MysqlPlanner<'a> {
     session: &'a mut dyn SchemaSession,
     source: &'a DatabaseSchema,
     rename: DatabaseRename<'a>,
+    vocabulary: TargetVocabulary<'a>,
     plan: MigrationPlan,
 }
 
 impl MysqlPlanner<'_> {
+    async fn add_programs(&mut self) -> Result<(), MigrationError> {
+        let mut programs = Vec::new();
+        for kind in PROGRAM_KINDS {
+            for object in self
+                .source
+                .objects
+                .iter()
+                .filter(|object| object.kind == kind)
+            {
+                programs.extend(self.read_program(object).await?);
+            }
+        }
+        mark_dynamic_programs(&mut programs);
+
+        for kind in PROGRAM_KINDS {
+            let start = self.plan.steps.len();
+            let mut names = Vec::new();
+            for program in &programs {
+                if program.object.kind == kind && self.add_program(program).await? {
+                    names.push(&*program.object.name.name);
+                }
+            }
+            if kind == "view" {
+                let views = self.plan.steps.split_off(start);
+                self.plan.steps.extend(in_dependency_order(
+                    names.into_iter().zip(views).collect(),
+                    self.rename.target,
+                ));
+            }
+        }
+        Ok(())
+    }
+
     async fn add_sequence(&mut self, sequence: &SchemaObject) -> Result<(), MigrationError> {
         let name = backquote(&sequence.name.name);
         let definition = self
@@ -144,7 +179,11 @@ impl MysqlPlanner<'_> {
             .run(&format!("SHOW CREATE TABLE {name}"))
             .await?;
         let printed = self.rename.apply(first_text(&rows, 1), ENGINE.into());
-        let mut sql = as_plain_table(&printed, table, &mut self.plan);
+        let mut sql = as_plain_table(
+            &self.vocabulary.statement(&printed).await?,
+            table,
+            &mut self.plan,
+        );
 
         let tokens = tokenize(&sql, ENGINE);
         let open = tokens.iter().position(|token| token.is("(")).unwrap_or(0);
@@ -228,30 +267,41 @@ impl MysqlPlanner<'_> {
     }
 
     /// Returns whether the program can be migrated.
-    fn add_program(&mut self, program: &StoredProgram<'_>) -> bool {
+    async fn add_program(&mut self, program: &StoredProgram<'_>) -> Result<bool, MigrationError> {
         let object = ObjectName::of(program.object);
         let sql = match program.statement(&self.rename) {
-            Ok(sql) => sql,
+            Ok(sql) => self.vocabulary.statement(&sql).await?,
             Err(reason) => {
                 self.plan.left_out.push(object.remark(reason.to_string()));
-                return false;
+                return Ok(false);
             }
         };
 
-        self.push(
-            MigrationStage::Constraints,
-            object,
-            StepNeed::Privileged,
-            &program.sql_mode,
-            sql,
+        let mut settings = vec![
+            format!(
+                "sql_mode = '{}'",
+                self.vocabulary.sql_mode(&program.sql_mode).await?
+            ),
+            format!(
+                "collation_connection = '{}'",
+                self.vocabulary.collation(&program.collation).await?
+            ),
+        ];
+        settings.extend(
+            program
+                .time_zone
+                .iter()
+                .map(|zone| format!("time_zone = '{}'", zone.replace('\'', "''"))),
         );
-        if let Some(zone) = &program.time_zone
-            && let Some(step) = self.plan.steps.last_mut()
-        {
-            step.settings
-                .push(format!("time_zone = '{}'", zone.replace('\'', "''")));
-        }
-        true
+        self.plan.steps.push(MigrationStep {
+            stage: MigrationStage::Constraints,
+            object,
+            need: StepNeed::Privileged,
+            settings,
+            existence_query: None,
+            sql,
+        });
+        Ok(true)
     }
 
     fn push(

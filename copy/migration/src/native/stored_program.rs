@@ -13,6 +13,8 @@ pub(super) struct StoredProgram<'a> {
     pub(super) sql_mode: String,
     /// Set for an event.
     pub(super) time_zone: Option<String>,
+    /// That of its strings.
+    pub(super) collation: String,
     client_charset: String,
     sql: String,
     tokens: Vec<SqlToken>,
@@ -54,6 +56,7 @@ impl<'a> StoredProgram<'a> {
             sql_mode: sql_mode.to_owned(),
             time_zone: (object.kind == "event").then(|| first_text(rows, 2).to_owned()),
             client_charset: first_text(rows, sql_column + 1).to_owned(),
+            collation: first_text(rows, sql_column + 2).to_owned(),
             sql: sql.to_owned(),
             tokens,
             is_dynamic,

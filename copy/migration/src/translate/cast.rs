@@ -59,11 +59,14 @@ impl TypeCast {
             rest.rsplit(')').next().unwrap_or_default()
         ));
 
+        let is_named = |name: &str, table: &str| {
+            name.strip_prefix(&format!("{table}."))
+                .is_some_and(|name| name.eq_ignore_ascii_case(&column.name))
+        };
+
         match &self.subject {
-            CastSubject::Column(name) if *name == format!("{}.{}", table.name, column.name) => {
-                Some(4)
-            }
-            CastSubject::Column(name) if *name == format!("*.{}", column.name) => Some(3),
+            CastSubject::Column(name) if is_named(name, &table.name.name) => Some(4),
+            CastSubject::Column(name) if is_named(name, "*") => Some(3),
             CastSubject::Type(name) if *name == compact(&declared) => Some(2),
             CastSubject::Type(name) if *name == without_size => Some(1),
             CastSubject::Type(name) if Some(&**name) == base.split(' ').next() => Some(0),

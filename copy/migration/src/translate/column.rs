@@ -1,6 +1,9 @@
 //! Translates a table's columns.
 
-use super::{Translation, column_type::TargetType, name::ensure_fits, zero_date::is_zero};
+use super::{
+    Translation, column_type::TargetType, expression, letter_case::is_citext, name::ensure_fits,
+    zero_date::is_zero,
+};
 use crate::{
     plan::{MigrationStage, ObjectName, StepNeed},
     schema::{
@@ -24,6 +27,13 @@ impl Translation<'_> {
         for (source, target_type) in original.columns.iter().zip(types) {
             ensure_fits(&source.name)?;
             let is_key = key.iter().any(|part| part.text == source.name);
+            let implicit_default = match &target_type {
+                // MySQL takes the first label, even in strict mode.
+                TargetType::Enum(labels) if source.is_not_null => {
+                    labels.first().cloned().map(ColumnDefault::Constant)
+                }
+                _ => None,
+            };
             let mut column = SchemaColumn {
                 name: source.name.clone(),
                 data_type: match target_type {
@@ -32,7 +42,7 @@ impl Translation<'_> {
                         self.create_enum(&table.name, &source.name, &labels)
                     }
                 },
-                // Nothing fills a column that was generated.
+                // Nothing may fill a column that was generated.
                 is_not_null: is_key || (source.is_not_null && source.generated.is_none()),
                 comment: source.comment.clone(),
                 ..SchemaColumn::default()
@@ -48,11 +58,19 @@ impl Translation<'_> {
             } else if source.counter.is_some() {
                 self.leave_out(object("automatic key"), "its type is not an integer");
             }
-            if let Some(default) = source.default.as_ref().filter(|_| source.counter.is_none()) {
-                column.default =
-                    translate_default(default, &column.data_type).map(ColumnDefault::Expression);
+            if let Some(default) = source
+                .default
+                .as_ref()
+                .or(implicit_default.as_ref())
+                .filter(|_| source.counter.is_none())
+            {
+                column.default = translate_default(default, &column.data_type, self.source.engine)
+                    .map(ColumnDefault::Expression);
                 if column.default.is_none() {
-                    self.leave_out(object("default for"), default.to_string());
+                    self.leave_out(
+                        object("default for"),
+                        format!("{default}; set one with `ALTER TABLE … SET DEFAULT`"),
+                    );
                 }
             }
             self.remark_on_column(original, source, &column.data_type);
@@ -82,13 +100,10 @@ impl Translation<'_> {
         let object = |kind| ObjectName::within(&table.name, kind, &column.name);
         let declared = &column.data_type;
 
-        if let Some(expression) = &column.generated {
-            let reason =
-                format!("the column keeps its values, but is no longer computed as {expression}");
-            self.leave_out(object("expression for"), reason);
-        }
         if self.source.engine == DatabaseEngine::Sqlite {
-            if let Some(collation) = &column.collation {
+            if let Some(collation) = &column.collation
+                && !is_citext(data_type)
+            {
                 self.leave_out(object("collation for"), collation);
             }
         } else if (data_type == "text"
@@ -136,8 +151,12 @@ impl Translation<'_> {
 }
 
 /// Returns a default as PostgreSQL's SQL, if it has the same meaning there.
-fn translate_default(default: &ColumnDefault, data_type: &str) -> Option<String> {
-    let is_text = data_type == "text" || data_type.starts_with("character");
+fn translate_default(
+    default: &ColumnDefault,
+    data_type: &str,
+    engine: DatabaseEngine,
+) -> Option<String> {
+    let is_text = data_type == "text" || data_type.starts_with("character") || is_citext(data_type);
     let is_time = data_type.starts_with("time") || data_type == "date";
     let hex = |digits: &str| quote_string(&format!("\\x{digits}"));
 
@@ -151,6 +170,8 @@ fn translate_default(default: &ColumnDefault, data_type: &str) -> Option<String>
             Some(hex(&digits.concat()))
         }
         ColumnDefault::Constant(text) => (!text.contains('\0')).then(|| quote_string(text)),
+        ColumnDefault::Expression(sql) => expression::translate_default(sql, engine)
+            .map(|value| format!("CAST({value} AS {data_type})")),
         ColumnDefault::Hex(digits) if data_type == "bytea" => Some(hex(digits)),
         ColumnDefault::Now { part, is_utc } if is_time || is_text => {
             translate_clock(*part, *is_utc, data_type)

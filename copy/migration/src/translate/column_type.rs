@@ -117,18 +117,7 @@ impl Translation<'_> {
             candidates.push(options);
         }
 
-        let mut has_misfit = Vec::new();
-        for probes in probes.chunks(PROBES_MAX) {
-            let query = format!(
-                "SELECT {} FROM {}",
-                probes.join(", "),
-                backquote(&table.name.name)
-            );
-            let rows = session.run(&query).await?;
-            has_misfit.extend((0..probes.len()).map(|at| first_text(&rows, at) == "1"));
-        }
-
-        let mut has_misfit = has_misfit.into_iter();
+        let mut has_misfit = probe(session, table, &probes).await?.into_iter();
         let mut types = Vec::new();
         for (column, mut options) in table.columns.iter().zip(candidates) {
             let usual = options[0].0.clone();
@@ -248,6 +237,26 @@ impl Translation<'_> {
         }
         candidates
     }
+}
+
+/// Returns whether each aggregate over a table is 1.
+pub(super) async fn probe(
+    session: &mut dyn SchemaSession,
+    table: &SchemaTable,
+    probes: &[String],
+) -> Result<Vec<bool>, MigrationError> {
+    let mut results = Vec::new();
+    for probes in probes.chunks(PROBES_MAX) {
+        let rows = session
+            .run(&format!(
+                "SELECT {} FROM {}",
+                probes.join(", "),
+                backquote(&table.name.name)
+            ))
+            .await?;
+        results.extend((0..probes.len()).map(|at| first_text(&rows, at) == "1"));
+    }
+    Ok(results)
 }
 
 /// Returns the column of a check that only asks for valid JSON, which is how MariaDB and Django

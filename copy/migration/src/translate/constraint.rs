@@ -1,6 +1,8 @@
 //! Translates a table's keys, indexes and checks.
 
-use super::{Translation, column_type::json_column, expression, name::NameRegistry};
+use super::{
+    Translation, column_type::json_column, expression, letter_case::is_citext, name::NameRegistry,
+};
 use crate::{
     plan::{MigrationStage, ObjectName},
     schema::{
@@ -25,17 +27,24 @@ impl Translation<'_> {
             };
 
             let has_prefix = source.parts.iter().any(|part| part.prefix.is_some());
+            let is_shortened =
+                !identifies_rows(original, source) && shorten_long_parts(&mut index, source, table);
+            let is_folded = self.options.ignores_case
+                && !identifies_rows(original, source)
+                && fold_nocase_parts(&mut index, source);
             if source.method == IndexMethod::FullText {
                 self.note_change(
                     object(),
                     "it is a GIN index; rewrite the queries that use MATCH",
                 );
+            } else if is_shortened {
+                self.note_change(object(), "it takes values of any length, but may not serve the same queries; check their plans");
             } else if has_prefix {
                 self.note_change(
                     object(),
                     "it covers whole values, of at most about 2,700 bytes",
                 );
-            } else if !source.clauses.is_empty() {
+            } else if !source.clauses.is_empty() && !is_folded {
                 self.note_change(object(), format!("it lacks {}", source.clauses.join(", ")));
             }
 
@@ -107,13 +116,7 @@ impl Translation<'_> {
             .parts
             .iter()
             .filter(|part| !part.is_expression)
-            .map(|part| match part.prefix {
-                Some(length) => IndexPart::expression(format!(
-                    "substr({}, 1, {length})",
-                    quote_name(&part.text)
-                )),
-                None => IndexPart::column(&part.text),
-            });
+            .map(|part| bounded_part(part, table));
         let index = SchemaIndex {
             name: self
                 .names
@@ -142,6 +145,13 @@ impl Translation<'_> {
                 self.leave_out(object, &source.expression);
                 continue;
             };
+            if self.may_differ_later(&source.expression, original, table) {
+                self.note_change(
+                    ObjectName::within(&original.name, "check", &source.name),
+                    "it may judge new rows differently, for example by their case; review it",
+                );
+            }
+
             let check = CheckConstraint {
                 name: constraint_name(table, &source.name),
                 expression,
@@ -201,6 +211,100 @@ impl Translation<'_> {
     }
 }
 
+/// An entry of a B-tree has at most about 2,700 bytes, and a character up to four.
+const INDEXED_CHARS_MAX: u32 = 670;
+
+/// Returns whether a part of a MySQL index can have values that are too long for a B-tree.
+fn is_long(part: &IndexPart, table: &SchemaTable) -> bool {
+    let data_type = table
+        .column(&part.text)
+        .map_or("", |column| &column.data_type);
+    let length = data_type
+        .strip_prefix("character varying(")
+        .and_then(|rest| rest.trim_end_matches(')').parse().ok());
+    let is_unlimited = matches!(data_type, "text" | "bytea") || is_citext(data_type);
+    part.prefix.is_some() && (is_unlimited || length > Some(INDEXED_CHARS_MAX))
+}
+
+/// Returns what MySQL indexes of a column.
+fn bounded_part(part: &IndexPart, table: &SchemaTable) -> IndexPart {
+    let Some(length) = part.prefix else {
+        return IndexPart::column(&part.text);
+    };
+
+    let prefix = format!("substr({}, 1, {length})", quote_name(&part.text));
+    let ignores_case = table
+        .column(&part.text)
+        .is_some_and(|column| is_citext(&column.data_type));
+    IndexPart::expression(if ignores_case {
+        format!("lower({prefix})")
+    } else {
+        prefix
+    })
+}
+
+/// Makes an index on a prefix take long values, and returns whether that was needed. It is then not unique.
+fn shorten_long_parts(index: &mut SchemaIndex, source: &SchemaIndex, table: &SchemaTable) -> bool {
+    if !source.parts.iter().any(|part| is_long(part, table)) {
+        return false;
+    }
+
+    index.role = IndexRole::Plain;
+    if let [only] = &mut index.parts[..]
+        && let Some(method) = unlimited_method(only, source.role, table)
+    {
+        only.is_descending = false;
+        index.method = IndexMethod::Other(method.to_owned());
+        return true;
+    }
+
+    for (part, original) in index.parts.iter_mut().zip(&source.parts) {
+        if is_long(original, table) {
+            *part = bounded_part(original, table);
+        }
+    }
+    true
+}
+
+/// Returns an index method for values of any length. A hash index is very slow with many equal ones.
+fn unlimited_method(
+    part: &IndexPart,
+    role: IndexRole,
+    table: &SchemaTable,
+) -> Option<&'static str> {
+    if role != IndexRole::Plain {
+        return Some("hash");
+    }
+
+    let data_type = &table.column(&part.text)?.data_type;
+    (data_type != "bytea" && !is_citext(data_type)).then_some("spgist")
+}
+
+/// Makes an index ignore case if SQLite's has `COLLATE NOCASE` for each part, and returns whether it has.
+fn fold_nocase_parts(index: &mut SchemaIndex, source: &SchemaIndex) -> bool {
+    let count = source
+        .clauses
+        .iter()
+        .filter(|clause| clause.eq_ignore_ascii_case("COLLATE NOCASE"))
+        .count();
+    if count < source.parts.len() {
+        return false;
+    }
+
+    for part in &mut index.parts {
+        let value = if part.is_expression {
+            part.text.clone()
+        } else {
+            quote_name(&part.text)
+        };
+        *part = IndexPart::expression(format!("lower({value})"));
+    }
+    if index.role == IndexRole::UniqueConstraint {
+        index.role = IndexRole::UniqueIndex;
+    }
+    true
+}
+
 /// Without a primary key, a source identifies rows by a unique key whose columns are never NULL.
 fn identifies_rows(table: &SchemaTable, index: &SchemaIndex) -> bool {
     let is_required = |part: &IndexPart| table.column(&part.text).is_some_and(|it| it.is_not_null);
@@ -211,7 +315,7 @@ fn identifies_rows(table: &SchemaTable, index: &SchemaIndex) -> bool {
 }
 
 /// Returns a name that no other constraint of the table has.
-fn constraint_name(table: &SchemaTable, wanted: &str) -> String {
+pub(super) fn constraint_name(table: &SchemaTable, wanted: &str) -> String {
     let mut names = NameRegistry::default();
     let indexes = table
         .indexes

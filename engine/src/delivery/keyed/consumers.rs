@@ -345,7 +345,7 @@ impl ConsumerQueue {
                 "reading may pause until more messages are deleted ({refusal})"
             ));
         }
-        if self.polls.is_empty() || queues.ready().next().is_some() {
+        if queues.ready().next().is_some() {
             return None;
         }
 

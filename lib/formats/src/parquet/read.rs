@@ -13,7 +13,7 @@ use std::{
 
 use bytes::Bytes;
 use hermod_sdk::{Message, RowMetadata, RowOrigin, RowSchema};
-use parquet::{errors::Result, file::reader::FileReader};
+use parquet::{basic::LogicalType, errors::Result, file::reader::FileReader};
 
 use assembly::RowPart;
 use cursor::ColumnCursor;
@@ -71,6 +71,21 @@ impl ParquetRows {
     /// Returns the columns of the rows.
     pub fn row_schema(&self) -> &Arc<RowSchema> {
         &self.row_schema
+    }
+
+    /// Returns the names of the columns that have no type, because they hold only nulls.
+    pub fn untyped_columns(&self) -> Vec<String> {
+        self.reader
+            .metadata()
+            .file_metadata()
+            .schema()
+            .get_fields()
+            .iter()
+            .filter(|field| {
+                field.get_basic_info().logical_type_ref() == Some(&LogicalType::Unknown)
+            })
+            .map(|field| field.name().to_owned())
+            .collect()
     }
 
     /// Returns the next row, as a message without an ID.

@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 
 use hermod_sdk::ConfigProblems;
-use memchr::{memchr, memchr2};
+use memchr::{memchr, memchr2, memchr3};
 use serde_json::Value;
 
 use super::formula;
@@ -67,6 +67,8 @@ enum ScanState {
     // After a quote inside a quoted field: either the first half of an escaped quote or the closing
     // quote.
     Closing,
+    // After a backslash that escapes the next byte of a quoted field.
+    Escaped,
 }
 
 /// Incrementally finds record boundaries in CSV data.
@@ -76,6 +78,8 @@ pub struct CsvScanner {
     state: ScanState,
     scanned: usize,
     quote: QuotedSpan,
+    /// Whether a backslash escapes the next byte within quotes.
+    pub(super) has_escapes: bool,
 }
 
 /// The position of a quoted field, in bytes from the start of its record.
@@ -105,7 +109,16 @@ impl CsvScanner {
             state: ScanState::Start,
             scanned: 0,
             quote: QuotedSpan::default(),
+            has_escapes: false,
         }
+    }
+
+    /// Returns to the start of a record.
+    pub(super) fn reset(&mut self) {
+        *self = Self {
+            has_escapes: self.has_escapes,
+            ..Self::new(self.dialect)
+        };
     }
 
     /// Scans `bytes` to the end of the next record and returns the number of bytes consumed,
@@ -128,7 +141,7 @@ impl CsvScanner {
 
     /// Returns the quoted field that the scanner is currently inside, if any.
     pub fn within(&self) -> Option<QuotedSpan> {
-        (self.state == ScanState::Quoted).then_some(self.quote)
+        matches!(self.state, ScanState::Quoted | ScanState::Escaped).then_some(self.quote)
     }
 
     /// Scans `bytes` up to the next event. The scanner resets itself at the end of a record.
@@ -143,7 +156,7 @@ impl CsvScanner {
         while offset < bytes.len() {
             let rest = &bytes[offset..];
             match self.state {
-                ScanState::Quoted => {
+                ScanState::Quoted | ScanState::Escaped => {
                     let Some(length) = self.scan_quoted(rest) else {
                         break;
                     };
@@ -204,7 +217,7 @@ impl CsvScanner {
     }
 
     fn finish_record(&mut self, length: usize) -> ScanEvent {
-        *self = Self::new(self.dialect);
+        self.reset();
         ScanEvent::End(length)
     }
 
@@ -220,13 +233,22 @@ impl CsvScanner {
     /// did not change.
     fn scan_quoted(&mut self, rest: &[u8]) -> Option<usize> {
         let quote = self.dialect.quote?;
-        let offset = if self.quote.is_multiline {
+        if self.state == ScanState::Escaped {
+            self.state = ScanState::Quoted;
+            return Some(1);
+        }
+
+        let offset = if self.has_escapes {
+            memchr3(quote, self.dialect.line_end, b'\\', rest)?
+        } else if self.quote.is_multiline {
             memchr(quote, rest)?
         } else {
             memchr2(quote, self.dialect.line_end, rest)?
         };
         if rest[offset] == quote {
             self.state = ScanState::Closing;
+        } else if rest[offset] == b'\\' {
+            self.state = ScanState::Escaped;
         } else {
             self.quote.is_multiline = true;
         }

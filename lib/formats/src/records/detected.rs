@@ -6,7 +6,12 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{csv::CsvDialect, encoding, options::RecordOptions};
+use super::{
+    backslash,
+    csv::{CsvDialect, CsvScanner},
+    encoding,
+    options::RecordOptions,
+};
 #[doc(hidden)]
 pub use crate::compat::records_manner::*;
 
@@ -90,6 +95,8 @@ impl DetectedFormat {
             Some((ch, spaced)) => ((ch != ',').then_some(ch), spaced),
             None => (self.separator, self.spaced),
         };
+        let is_csv =
+            options.format == super::RecordFormat::Csv && self.compression != Compression::Workbook;
         let encoding = match options.encoding {
             // Plain `utf-16` leaves the byte order to the byte order mark.
             Some(encoding) if encoding == UTF_16LE && self.encoding == Some(UTF_16BE) => {
@@ -103,7 +110,10 @@ impl DetectedFormat {
             separator,
             spaced,
             line_end: options.line_end.unwrap_or(self.line_end),
-            quote: options.quote.unwrap_or(self.quote),
+            quote: options
+                .quote
+                .filter(|quote| *quote != Quote::Backslash || is_csv)
+                .unwrap_or(self.quote),
             decimal_comma: options.decimal_comma.or(self.decimal_comma),
             above: options.header_line.map_or(self.above, |line| line - 1),
             layout: options.json_layout.unwrap_or(self.layout),
@@ -121,8 +131,22 @@ impl DetectedFormat {
         }
     }
 
-    /// Converts a record to UTF-8.
+    pub(crate) fn row_scanner(&self) -> CsvScanner {
+        let mut scanner = CsvScanner::new(self.dialect());
+        scanner.has_escapes = self.quote == Quote::Backslash;
+        scanner
+    }
+
+    /// Converts a record to UTF-8, and its backslash escapes to those of RFC 4180.
     pub fn text<'a>(&self, record: &'a [u8]) -> Cow<'a, [u8]> {
+        let text = self.utf8(record);
+        if self.quote == Quote::Backslash && text.contains(&b'\\') {
+            return backslash::to_standard(&text, self.dialect()).into();
+        }
+        text
+    }
+
+    fn utf8<'a>(&self, record: &'a [u8]) -> Cow<'a, [u8]> {
         match self.encoding {
             // UTF-16 was already converted before it was split into records.
             None => Cow::Borrowed(record),
@@ -197,6 +221,8 @@ pub enum Quote {
     Single,
     /// No quoting. Quotes are ordinary characters.
     None,
+    /// `"`, with a backslash before each quote and backslash within a field.
+    Backslash,
 }
 
 /// The layout of JSON values in a file.
@@ -227,7 +253,7 @@ impl Quote {
     /// Returns the quote character, if any.
     pub fn byte(self) -> Option<u8> {
         match self {
-            Self::Double => Some(b'"'),
+            Self::Double | Self::Backslash => Some(b'"'),
             Self::Single => Some(b'\''),
             Self::None => None,
         }

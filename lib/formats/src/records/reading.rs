@@ -8,7 +8,7 @@ use super::{
     RecordFormat,
     columns::{CsvColumns, FieldCountMismatch},
     decimal_mark::DecimalMarkEvidence,
-    detected::{Compression, DetectedFormat},
+    detected::{Compression, DetectedFormat, Quote},
     options::RecordOptions,
     record::{QuoteLookahead, RecordSplitter, TextRecordKind, UTF8_BOM, line_end},
 };
@@ -64,7 +64,7 @@ impl RecordParser {
         let kind = TextRecordKind::of(options.format, &detected);
         let has_configured_columns = matches!(kind, TextRecordKind::Row(_)) && !options.has_header;
         Self {
-            splitter: RecordSplitter::new(kind, detected.line_end.byte(), false),
+            splitter: RecordSplitter::for_format(kind, &detected, false),
             columns: has_configured_columns.then(|| CsvColumns::configured(&options)),
             above: detected.above,
             options,
@@ -75,6 +75,11 @@ impl RecordParser {
             decimal_evidence: DecimalMarkEvidence::default(),
             has_empty_field: false,
         }
+    }
+
+    pub(crate) fn use_backslash_escapes(&mut self) {
+        self.manner.quote = Quote::Backslash;
+        self.splitter = RecordSplitter::for_format(self.kind, &self.manner, true);
     }
 
     /// Returns whether the next record is the header.
@@ -127,7 +132,7 @@ impl RecordParser {
             }
         }
         self.above = 0;
-        self.splitter = RecordSplitter::new(self.kind, end_byte, true);
+        self.splitter = RecordSplitter::for_format(self.kind, &self.manner, true);
         Ok(())
     }
 

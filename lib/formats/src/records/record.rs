@@ -114,6 +114,19 @@ impl RecordSplitter {
         }
     }
 
+    /// Like [`Self::new`], for the line ends and escapes of a file.
+    pub(super) fn for_format(
+        kind: TextRecordKind,
+        format: &DetectedFormat,
+        is_behind_record: bool,
+    ) -> Self {
+        let mut splitter = Self::new(kind, format.line_end.byte(), is_behind_record);
+        if let SplitterState::Rows { scanner, .. } = &mut splitter.kind {
+            *scanner = format.row_scanner();
+        }
+        splitter
+    }
+
     /// Returns the first complete record in `unread`, which must start at the same position until
     /// [`RecordSplitter::reset`] is called. `width` is the number of fields per row, if known.
     pub fn next(&mut self, unread: &[u8], width: Option<usize>) -> Option<RecordSpan> {
@@ -184,7 +197,7 @@ impl RecordSplitter {
         self.cached_span = None;
         match &mut self.kind {
             SplitterState::Lines { scanned } => *scanned = 0,
-            SplitterState::Rows { dialect, scanner } => *scanner = CsvScanner::new(*dialect),
+            SplitterState::Rows { scanner, .. } => scanner.reset(),
             SplitterState::Json(values) => values.reset(),
         }
     }

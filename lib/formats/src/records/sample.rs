@@ -5,8 +5,9 @@ use serde::de::IgnoredAny;
 use serde_json::error::Category;
 
 use super::{
-    RecordFormat,
-    detected::{Compression, DetectedFormat, JsonLayout, LineEnd},
+    RecordFormat, backslash,
+    csv::CsvDialect,
+    detected::{Compression, DetectedFormat, JsonLayout, LineEnd, Quote},
     encoding::{self, EncodingVerdict},
     fence, json,
     options::RecordOptions,
@@ -193,7 +194,16 @@ pub fn detect_format(
             return Ok(layout.map(|_| detected));
         }
     }
-    let table = detect_table(text, end_byte, sample, options)?;
+    let mut table = detect_table(text, end_byte, sample, options)?;
+    if let Some(layout) = table.filter(|_| !is_workbook)
+        && let Some(standard) = unescape(text, layout, end_byte, sample, options)
+    {
+        table =
+            detect_table(&standard, end_byte, sample, options)?.map(|layout| table::CsvLayout {
+                quote: Quote::Backslash,
+                ..layout
+            });
+    }
     Ok(table.map(|table| DetectedFormat {
         separator: (table.separator != b',').then_some(char::from(table.separator)),
         spaced: table.spaced,
@@ -203,6 +213,35 @@ pub fn detect_format(
         unnamed: table.unnamed,
         ..detected
     }))
+}
+
+/// Returns the sampled text without its backslash escapes, if it has them.
+fn unescape(
+    text: &[u8],
+    layout: table::CsvLayout,
+    line_end: u8,
+    sample: &InputSample,
+    options: &RecordOptions,
+) -> Option<Vec<u8>> {
+    if layout.quote.byte() != Some(b'"') || !backslash::has_escapes(text) {
+        return None;
+    }
+
+    let dialect = CsvDialect {
+        spaced: layout.spaced,
+        line_end,
+        ..layout.separator.into()
+    };
+    let mut evidence = backslash::EscapeEvidence::new(dialect);
+    evidence.add(text);
+
+    let is_complete = sample.is_all && (sample.bytes.len() as u64) < SAMPLE_BYTES;
+    options
+        .quote
+        .map_or(evidence.proves_escapes(is_complete), |quote| {
+            quote == Quote::Backslash
+        })
+        .then(|| backslash::to_standard(text, dialect))
 }
 
 /// Detects the layout of a table. A full sample may end inside a row, so its last row counts only
@@ -230,6 +269,12 @@ pub fn encoding(
     options: &RecordOptions,
 ) -> Result<Option<&'static Encoding>, RecordFormatError> {
     let bytes = &sample.bytes;
+    if options.format != RecordFormat::Raw && is_encrypted(bytes) {
+        return Err(RecordFormatError::other(
+            None,
+            "the input is encrypted; decrypt it first",
+        ));
+    }
     if let Some(encoding) = options.encoding_of(bytes) {
         return Ok(Some(encoding));
     }
@@ -278,6 +323,20 @@ pub fn encoding(
             Err(RecordFormatError::other(None, message))
         }
     }
+}
+
+/// Recognizes the output of common encryption tools, and Parquet's modular encryption, in which a
+/// page header starts with its length.
+fn is_encrypted(bytes: &[u8]) -> bool {
+    const SIGNATURES: [&[u8]; 4] = [
+        b"-----BEGIN PGP MESSAGE-----",
+        b"-----BEGIN AGE ENCRYPTED FILE-----",
+        b"age-encryption.org/",
+        b"Salted__",
+    ];
+
+    matches!(bytes, [b'P', b'A', b'R', b'E' | b'1', length, _, 0, 0, ..] if *length != 0x15)
+        || SIGNATURES.iter().any(|start| bytes.starts_with(start))
 }
 
 /// Returns the word around offset `offset` for an error message, with non-ASCII bytes escaped.
@@ -382,6 +441,9 @@ impl DetectedFormat {
                 &format!("fields separated by {separator}{spaces}"),
                 "delimiter",
             );
+        }
+        if self.quote == Quote::Backslash {
+            describe("backslashes before quotes", "quote");
         }
         if self.decimal_comma == Some(true) {
             describe("numbers with a decimal comma", "decimal_comma");

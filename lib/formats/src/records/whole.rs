@@ -4,9 +4,10 @@ use std::io;
 
 use encoding_rs::{UTF_8, UTF_16BE, UTF_16LE};
 
+use super::detected::DetectedFormat;
 use super::{
     RecordFormat,
-    csv::{CsvDialect, CsvFields, CsvScanner, ScanEvent as RowEnd},
+    csv::{CsvDialect, CsvFields, ScanEvent as RowEnd},
     cursor::{ParsedRecord, RecordCursor},
     detected::Compression,
     encoding, fence,
@@ -68,7 +69,7 @@ impl BufferedRecordReader {
             None => sample.bytes,
         };
         if is_table {
-            check_rows(&text, parser.manner.dialect())?;
+            check_rows(&text, &parser.manner)?;
             parser.find_decimal_mark(&text);
         }
         Ok(Self(RecordCursor::new(text, line, parser)))
@@ -108,9 +109,10 @@ fn check_delimiters(text: &[u8], options: &RecordOptions) -> Result<(), RecordFo
 }
 
 /// Rejects a table with a row that is too wide, because a name is allocated for each field.
-fn check_rows(mut text: &[u8], dialect: CsvDialect) -> Result<(), RecordFormatError> {
+fn check_rows(mut text: &[u8], format: &DetectedFormat) -> Result<(), RecordFormatError> {
+    let dialect = format.dialect();
     while text.len() >= FIELDS_MAX {
-        let mut scanner = CsvScanner::new(dialect);
+        let mut scanner = format.row_scanner();
         let (length, dialect) = match scanner.find(text) {
             Some(RowEnd::End(length)) => (length, dialect),
             None if scanner.within().is_none() => (text.len(), dialect),
@@ -122,7 +124,11 @@ fn check_rows(mut text: &[u8], dialect: CsvDialect) -> Result<(), RecordFormatEr
             }
         };
         let (row, rest) = text.split_at(length);
-        if row.len() >= FIELDS_MAX && CsvFields::of(row, dialect).nth(FIELDS_MAX).is_some() {
+        if row.len() >= FIELDS_MAX
+            && CsvFields::of(&format.text(row), dialect)
+                .nth(FIELDS_MAX)
+                .is_some()
+        {
             let message = format!("a row has more than {FIELDS_MAX} fields");
             return Err(RecordFormatError::other(None, message));
         }

@@ -152,6 +152,8 @@ fn read_bytes(mut book: impl Read + Seek) -> io::Result<WorkbookBytes> {
 }
 
 fn open(bytes: WorkbookBytes, limit: MemoryLimit) -> io::Result<Sheets<WorkbookBytes>> {
+    const ENCRYPTED: &str = "is encrypted; save it without its password";
+
     let corrupt = |error: &dyn std::fmt::Display| {
         invalid_data(format!("is a workbook that cannot be read: {error}"))
     };
@@ -159,9 +161,10 @@ fn open(bytes: WorkbookBytes, limit: MemoryLimit) -> io::Result<Sheets<WorkbookB
         limit.check_xls(bytes.get_ref())?;
         return match Xls::new(bytes.clone()) {
             Ok(book) => Ok(Sheets::Xls(book)),
+            Err(calamine::XlsError::Password) => Err(invalid_data(ENCRYPTED)),
             // Password-protected modern workbooks use the legacy container format.
             Err(error) => match Xlsx::new(bytes) {
-                Err(calamine::XlsxError::Password) => Err(corrupt(&calamine::XlsxError::Password)),
+                Err(calamine::XlsxError::Password) => Err(invalid_data(ENCRYPTED)),
                 _ => Err(corrupt(&error)),
             },
         };
@@ -169,6 +172,12 @@ fn open(bytes: WorkbookBytes, limit: MemoryLimit) -> io::Result<Sheets<WorkbookB
     let mut archive = ZipArchive::new(bytes.clone()).map_err(|error| corrupt(&error))?;
     let (mut decompressed_bytes, max) = (0, DECOMPRESSED_BYTES_MAX.min(limit.bytes()));
     for index in 0..archive.len() {
+        if archive
+            .by_index_raw(index)
+            .is_ok_and(|part| part.encrypted())
+        {
+            return Err(invalid_data(ENCRYPTED));
+        }
         let part = archive.by_index(index).map_err(|error| corrupt(&error))?;
         // The size that a part declares cannot be trusted.
         decompressed_bytes += io::copy(&mut part.take(max), &mut io::sink())?;

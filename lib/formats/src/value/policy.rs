@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     domain::Domain,
     exact::{self, ExactValue},
+    misfit::Misfit,
     source::{Conversion, SourceType, SourceValue},
 };
 
@@ -24,6 +25,8 @@ pub enum UnsupportedValuePolicy {
     SetNull,
     /// Round a value that has too many digits, and write NULL for any other.
     Coerce,
+    /// Like `coerce`, but remove NUL characters from text that cannot have them.
+    DropNul,
 }
 
 /// What is written in place of a value.
@@ -56,13 +59,32 @@ impl Domain {
         match policy {
             UnsupportedValuePolicy::Reject => None,
             UnsupportedValuePolicy::SetNull => Some(Replacement::Null),
-            UnsupportedValuePolicy::Coerce => {
+            UnsupportedValuePolicy::DropNul
+                if self.admit(SourceValue::Json(json), source) == Err(Misfit::Nul) =>
+            {
+                Some(self.without_nul(json, source))
+            }
+            UnsupportedValuePolicy::Coerce | UnsupportedValuePolicy::DropNul => {
                 let rounded = self.admit(
                     SourceValue::Json(json),
                     source.with_conversion(Conversion::Rounding),
                 );
                 Some(rounded.map_or(Replacement::Null, Replacement::Rounded))
             }
+        }
+    }
+
+    fn without_nul(&self, json: &str, source: SourceType) -> Replacement<'static> {
+        // An escaped backslash does not begin another escape.
+        let parts: Vec<_> = json
+            .split(r"\\")
+            .map(|part| part.replace(r"\u0000", ""))
+            .collect();
+        match self.admit(SourceValue::Json(&parts.join(r"\\")), source) {
+            Ok(ExactValue::Text(text)) => {
+                Replacement::Rounded(ExactValue::Text(text.into_owned().into()))
+            }
+            _ => Replacement::Null,
         }
     }
 

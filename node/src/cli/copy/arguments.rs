@@ -72,6 +72,9 @@ pub(in crate::cli) struct CopyArgs {
     /// The edition whose defaults the source and the sink get [default: 1]
     #[arg(long, value_name = "EDITION")]
     edition: Option<Edition>,
+    /// Read the source's files, print the columns and types of their table, and change nothing
+    #[arg(long, conflicts_with_all = ["print", "clean_up"])]
+    pub(super) dry_run: bool,
     /// Print the workflow instead of running it
     #[arg(long)]
     pub(super) print: bool,
@@ -101,7 +104,7 @@ impl CopyArgs {
             to_option: self.to_option.clone(),
             edition: self.edition,
             is_document_only: self.print,
-            reserves_stdout: format == CliOutputFormat::Json && !self.print,
+            reserves_stdout: format == CliOutputFormat::Json && !self.print && !self.dry_run,
         };
 
         let observer = Arc::new(TerminalObserver(format));

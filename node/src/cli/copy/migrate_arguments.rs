@@ -11,7 +11,8 @@ const ABOUT: &str = "Move a database with its schema, and verify the result";
 const AFTER_HELP: &str = "Examples:\n  \
  hermod migrate postgres://ann@old/shop postgres://ann@new/shop --follow\n  \
  hermod migrate mysql://ann@old/shop postgres://ann@new/shop --dry-run\n  \
- hermod migrate shop.db postgres://ann@new/shop --cast orders.token=uuid\n\n\
+ hermod migrate app.db postgres://ann@new/app --data-only --replace\n  \
+    hermod migrate shop.db postgres://ann@new/shop --cast orders.token=uuid\n\n\
  Creates the tables, loads and verifies the rows, builds the indexes, adds the constraints,\n\
  advances the sequences, and compares the schemas. To resume, run the command again.\n\
  The target database must exist. Whatever cannot be carried over is listed.\n\n\
@@ -26,15 +27,29 @@ const AFTER_HELP: &str = "Examples:\n  \
  130  interrupted (143: by SIGTERM)";
 
 #[derive(Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(in crate::cli) struct MigrateArgs {
     #[command(flatten)]
     pub(super) copy: CopyArgs,
+    /// Load the rows into tables that the application has created, and change none of them
+    #[arg(long, conflicts_with_all = ["cast", "grants", "ignore_case"])]
+    pub(super) data_only: bool,
+    /// Within one engine, also carry over privileges and the database's settings
+    #[arg(long)]
+    pub(super) grants: bool,
+    /// Fail if any object is left out
+    #[arg(long)]
+    pub(super) strict: bool,
+    /// Let keys that ignore case go on doing so in PostgreSQL, with the type citext
+    #[arg(long)]
+    pub(super) ignore_case: bool,
+    /// Give tables, columns and indexes lowercase names in PostgreSQL
+    #[arg(long)]
+    pub(super) lowercase: bool,
     /// Give a type or a column another type in PostgreSQL, as in datetime=timestamptz or users.token=uuid; can be repeated
     #[arg(long, value_name = "TYPE_OR_COLUMN=TYPE")]
     pub(super) cast: Vec<String>,
-    /// Print the DDL and what cannot be carried over, and change nothing
-    #[arg(long, conflicts_with_all = ["print", "clean_up"])]
-    pub(super) dry_run: bool,
+
     /// The pg_dump program, or its directory [default: found on the PATH]
     #[arg(long, value_name = "PATH", value_hint = clap::ValueHint::AnyPath)]
     pub(super) pg_dump: Option<PathBuf>,
@@ -48,7 +63,8 @@ pub(in crate::cli) fn describe(command: Command) -> Command {
             "to" => "A PostgreSQL URL, or a MySQL or MariaDB URL if FROM is one",
             "into" => "Name of the target tables in another engine, such as app.{table} [default: the same name]",
             "follow" => "Keep copying changes until Ctrl-C, which catches up and adds the constraints and triggers",
-            "replace" => "Start over: drop the target's tables and create them again",
+            "replace" => "Start over: drop the target's tables and create them again; with --data-only, delete their rows",
+            "dry_run" => "Print the DDL and what cannot be carried over, and change nothing",
             "verify" | "append" => return argument.hide(true),
             _ => return argument,
         };

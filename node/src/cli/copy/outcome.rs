@@ -9,7 +9,7 @@ use hermod_host::{
     error::{CommandError, ProcessExit},
     single_workflow::RunEnd,
 };
-use hermod_migration::{MigrationPlan, ObjectRemark};
+use hermod_migration::{MigrationPlan, ObjectRemark, summarize};
 use serde_json::{Value, json};
 
 use crate::cli::verify;
@@ -78,6 +78,9 @@ fn to_json(outcome: &CopyOutcome) -> Value {
     match &outcome.schema {
         SchemaOutcome::Omitted(objects) => document["left_out"] = json!(objects),
         SchemaOutcome::Interrupted(_) => {}
+        SchemaOutcome::Migrated(schema) if schema.flags.data_only => {
+            document["left_out"] = json!(schema.left_out);
+        }
         SchemaOutcome::Migrated(schema) => {
             let is_equal = schema.comparison.differences.is_empty();
             document["schema"] = json!(schema.comparison);
@@ -130,13 +133,19 @@ fn print_schema(schema: &SchemaReport) {
         output::line(format!("schema difference: {difference}"));
     }
     output::line(match comparison.differences.len() as u64 {
-        0 => format!(
-            "schema equal: {}, {}, {}; keys, indexes and constraints: {}",
-            count(comparison.tables, "table"),
-            count(comparison.columns, "column"),
-            count(comparison.sequences, "sequence"),
-            comparison.constraints
-        ),
+        0 if schema.flags.data_only => "schema unchanged: only the rows were migrated".to_owned(),
+        0 => {
+            format!(
+                "schema equal: {}, {}, {}; keys, indexes and constraints: {}",
+                count(comparison.tables, "table"),
+                count(comparison.columns, "column"),
+                count(comparison.sequences, "sequence"),
+                comparison.constraints
+            ) + &match comparison.definitions {
+                0 => String::new(),
+                number => format!("; other definitions: {number}"),
+            }
+        }
         number => format!("schema different: {}", count(number, "difference")),
     });
 }
@@ -157,9 +166,11 @@ pub(super) fn print_plan(format: CliOutputFormat, plan: &MigrationPlan) {
 }
 
 fn remarks(left_out: &[ObjectRemark], changed: &[ObjectRemark]) -> Vec<String> {
-    let changed = changed.iter().map(|remark| format!("changed: {remark}"));
-    let left_out = left_out
-        .iter()
+    let changed = summarize(changed)
+        .into_iter()
+        .map(|remark| format!("changed: {remark}"));
+    let left_out = summarize(left_out)
+        .into_iter()
         .map(|remark| format!("not migrated: {remark}"));
     changed.chain(left_out).collect()
 }

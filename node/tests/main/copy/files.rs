@@ -41,7 +41,7 @@ fn i12_parquet_from_duckdb_keeps_its_values_and_types() {
         "9001|1"
     );
 
-    sql("COPY (SELECT 'text' id) TO 'in-other.parquet'");
+    sql("COPY (SELECT 'text'::BLOB id) TO 'in-other.parquet'");
     directory.copy("in*.parquet both.parquet --replace", 1, "was not replaced");
     assert_eq!(sql("SELECT count(*) FROM 'both.parquet'"), "9001");
 

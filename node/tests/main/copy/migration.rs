@@ -1,5 +1,6 @@
 //! `hermod migrate`: the target has the source's schema, and an application runs on it.
 
+mod fidelity;
 mod source_safety;
 mod stages;
 mod zabbix;
@@ -327,10 +328,7 @@ fn sqlite_becomes_a_postgres_schema_that_behaves_alike() {
     let names: Vec<_> = left_out
         .map(|object| object["name"].as_str().unwrap())
         .collect();
-    assert_eq!(
-        names,
-        ["nick", "lucky", "shout", "by_key", "logged", "totals"]
-    );
+    assert_eq!(names, ["nick", "lucky", "by_key", "logged", "totals"]);
 
     assert_eq!(
         target.sql(

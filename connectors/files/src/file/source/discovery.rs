@@ -3,8 +3,10 @@
 
 use std::{
     cmp::Reverse,
+    collections::HashMap,
     fs::{self, File},
     io,
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
 };
 
@@ -24,7 +26,7 @@ use super::{
         verify_checkpoint,
     },
     natural,
-    pattern::FileNamePattern,
+    path_pattern::PathPattern,
 };
 
 /// The directory and names of the files to read.
@@ -36,10 +38,7 @@ pub(super) struct SourceDirectory {
 
 enum FileSelector {
     Single(Text),
-    Pattern {
-        text: String,
-        pattern: FileNamePattern,
-    },
+    Pattern { text: String, pattern: PathPattern },
 }
 
 /// A file in the directory.
@@ -57,7 +56,7 @@ impl SourceDirectory {
                 own_output: config.own_output.clone(),
                 selector: FileSelector::Pattern {
                     text: text.clone(),
-                    pattern: FileNamePattern::new(text),
+                    pattern: PathPattern::new(text),
                 },
             };
         }
@@ -117,6 +116,11 @@ impl SourceDirectory {
         self.directory.join(name)
     }
 
+    /// Returns a path relative to the directory, which is the name of its file.
+    pub(super) fn name_of<'a>(&self, path: &'a Path) -> Option<&'a str> {
+        path.strip_prefix(&self.directory).ok()?.to_str()
+    }
+
     /// Returns the configured path or pattern for display.
     pub(super) fn display_path(&self) -> String {
         let name: &str = match &self.selector {
@@ -137,8 +141,15 @@ impl SourceDirectory {
     /// Returns the matching files in arbitrary order.
     pub(super) fn files(&self) -> Result<Vec<(Text, SourceFileIdentity)>, ConnectorError> {
         let mut files = Vec::new();
+        let mut moved_ns = HashMap::new();
         for path in self.entries(|name| self.matches_pattern(name))? {
-            if let (Some(name), Some(identity)) = (file_name(&path), identity_at(&path)?) {
+            if let (Some(name), Some(mut identity)) = (self.name_of(&path), identity_at(&path)?) {
+                for (end, _) in name.match_indices('/') {
+                    let moved = moved_ns
+                        .entry(name[..end].to_owned())
+                        .or_insert_with_key(|folder| move_time_ns(&self.path(folder)));
+                    identity.ctime_ns = identity.ctime_ns.max(*moved);
+                }
                 files.push((name.into(), identity));
             }
         }
@@ -331,8 +342,9 @@ impl SourceDirectory {
             // newer too, but has not been written to since.
             let not_older = identity.created_ns >= previous.created_ns || identity.created_ns == 0;
             let not_older = not_older && identity.modified_ns >= previous.modified_ns;
-            let is_matched =
-                file_name(&candidate.path).is_some_and(|name| self.matches_pattern(&name));
+            let is_matched = self
+                .name_of(&candidate.path)
+                .is_some_and(|name| self.matches_pattern(name));
             not_older && !identity.is_same_file(&previous) && !is_matched
         });
         sort_oldest_first(&mut later);
@@ -358,8 +370,9 @@ impl SourceDirectory {
             later.extend(self.compressed_candidates(name)?);
         }
         later.retain(|candidate| {
-            let is_matched =
-                file_name(&candidate.path).is_some_and(|name| self.matches_pattern(&name));
+            let is_matched = self
+                .name_of(&candidate.path)
+                .is_some_and(|name| self.matches_pattern(name));
             candidate.identity.modified_ns > previous.modified_ns && !is_matched
         });
         later.sort_by_key(|candidate| candidate.identity.modified_ns);
@@ -418,23 +431,25 @@ impl SourceDirectory {
     }
 
     fn entries(&self, predicate: impl Fn(&str) -> bool) -> Result<Vec<PathBuf>, ConnectorError> {
-        let list_error = |source| disk::error("list", &self.directory, source);
-        let mut paths = Vec::new();
-        let entries = match fs::read_dir(&self.directory) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(paths),
-            entries => entries.map_err(list_error)?,
+        let pattern = match &self.selector {
+            FileSelector::Pattern { pattern, .. } => pattern,
+            FileSelector::Single(_) => &PathPattern::new("*"),
         };
-        for entry in entries {
-            let entry = entry.map_err(list_error)?;
-            let name = entry.file_name();
-            match name.to_str() {
-                Some(name) if predicate(name) && !self.is_own_output(name) => {
-                    paths.push(entry.path());
+
+        let mut paths = Vec::new();
+        pattern
+            .walk(&self.directory, |name, entry| {
+                if !predicate(name) || self.is_own_output(name) {
+                    return;
                 }
-                None if predicate(&name.to_string_lossy()) => warn_of_invalid_name(&entry.path()),
-                _ => {}
-            }
-        }
+                let path = entry.path();
+                if self.name_of(&path).is_some() {
+                    paths.push(path);
+                } else {
+                    warn_of_invalid_name(&path);
+                }
+            })
+            .map_err(|source| disk::error("list", &self.directory, source))?;
         Ok(paths)
     }
 
@@ -499,6 +514,16 @@ fn sort_oldest_first(candidates: &mut [CandidateFile]) {
         |candidate: &CandidateFile| file_name(&candidate.path).map(|name| natural::sort_key(&name));
     candidates
         .sort_by_cached_key(|candidate| (candidate.identity.age(), Reverse(name_key(candidate))));
+}
+
+/// Returns when a folder was moved, which changes it without modifying it, or else 0.
+fn move_time_ns(folder: &Path) -> i128 {
+    fs::metadata(folder)
+        .ok()
+        .filter(|times| (times.ctime(), times.ctime_nsec()) != (times.mtime(), times.mtime_nsec()))
+        .map_or(0, |times| {
+            i128::from(times.ctime()) * 1_000_000_000 + i128::from(times.ctime_nsec())
+        })
 }
 
 fn identity_at(path: &Path) -> Result<Option<SourceFileIdentity>, ConnectorError> {

@@ -30,6 +30,7 @@ use super::{
     typed::TypedRows,
 };
 use crate::inference::{DateOrder, FileColumnType};
+use crate::partitions::HivePartitions;
 
 /// Configuration for the `file` source.
 ///
@@ -49,7 +50,8 @@ pub struct LocalFilesConfig {
     pub local_path: String,
     /// Glob that selects the files to read in the directory: `*` matches any sequence of characters
     /// and `?` matches one. Files discovered in the same scan are read in name order, and each is
-    /// read for as long as it grows.
+    /// read for as long as it grows. In `**/*.csv`, `**` matches any number of folders, and a folder
+    /// such as `year=2025` becomes a field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"orders-*.ndjson")]
     #[schemars(extend("x-role" = ["destination"]))]
@@ -144,6 +146,10 @@ pub struct LocalFilesConfig {
     #[serde(default)]
     #[schemars(extend("x-group" = "Types"))]
     pub float_decimals: bool,
+    /// With `infer_types` and `mode: once`: whether files that have columns but no rows still create their table.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("x-group" = "Types"))]
+    pub create_empty: bool,
     /// NDJSON: how JSON values are laid out in the file. Detected if unset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub json_layout: Option<JsonLayout>,
@@ -237,6 +243,7 @@ impl LocalFilesConfig {
             null_values: Vec::new(),
             date_order: None,
             float_decimals: false,
+            create_empty: false,
             json_layout: None,
             compression: None,
             encoding: None,
@@ -296,6 +303,7 @@ impl LocalFilesConfig {
             ("/null_values", !self.null_values.is_empty()),
             ("/date_order", self.date_order.is_some()),
             ("/float_decimals", self.float_decimals),
+            ("/create_empty", self.create_empty),
         ] {
             if is_set && !self.infer_types {
                 problems.add(pointer, "only applies with `infer_types: true`");
@@ -332,10 +340,14 @@ impl ConnectorConfig for LocalFilesConfig {
                 "is a directory; set `pattern` to select the files to read",
             );
         }
-        if self.pattern.as_ref().is_some_and(|text| text.contains('/')) {
+        if self
+            .pattern
+            .as_ref()
+            .is_some_and(|text| text.split('/').any(|part| matches!(part, "" | "." | "..")))
+        {
             problems.add(
                 "/pattern",
-                "must not contain `/`; it matches file names in a single directory",
+                "must be a path below `local_path`, such as `*.csv` or `**/*.csv`",
             );
         }
         self.check_csv(problems);
@@ -379,6 +391,10 @@ pub struct LocalFilesSource {
     wait_max: Duration,
     // Whether every message needs a position, or only the last one of each read.
     position_per_message: bool,
+    // Whether untyped records get the values of their folders.
+    adds_partitions: bool,
+    // The position at which to announce the table, as long as it has had no rows.
+    empty_position: Option<Position>,
 }
 
 impl LocalFilesSource {
@@ -390,6 +406,23 @@ impl LocalFilesSource {
         } else {
             PollUnit::Records
         }
+    }
+
+    async fn announce_empty_table(&mut self) -> Result<Option<SourceBatch>, ConnectorError> {
+        let (Some(rows), Some(_)) = (&mut self.rows, &self.empty_position) else {
+            return Ok(None);
+        };
+
+        let event = rows.announcement().await?;
+        Ok(event
+            .zip(self.empty_position.take())
+            .map(|(mut event, position)| {
+                event.position = Some(position.clone());
+                SourceBatch {
+                    messages: vec![event],
+                    position,
+                }
+            }))
     }
 
     fn set_table_phase(&mut self, phase: TablePhase) {
@@ -424,11 +457,20 @@ impl Source for LocalFilesSource {
             }
 
             match outcome {
-                PollOutcome::Batch(batch) => {
+                PollOutcome::Batch(mut batch) => {
+                    self.empty_position = None;
+                    if self.adds_partitions {
+                        for message in &mut batch.messages {
+                            HivePartitions::of(&message.table).add_to_payload(message);
+                        }
+                    }
                     self.wait = POLL_INTERVAL_MIN.min(self.wait_max);
                     self.pending = Some(batch);
                 }
                 PollOutcome::End => {
+                    if let Some(batch) = self.announce_empty_table().await? {
+                        return Ok(ReadOutcome::Batch(batch));
+                    }
                     self.progress.phase = "finished".into();
                     self.set_table_phase(TablePhase::Copied);
                     return Ok(ReadOutcome::End);
@@ -510,6 +552,14 @@ impl SourceConnector for LocalFilesSource {
         Ok(Self {
             rows: config.infer_types.then(|| TypedRows::new(&config)),
             pending: None,
+            adds_partitions: !config.infer_types
+                && config.format != RecordFormat::Raw
+                && config
+                    .pattern
+                    .as_ref()
+                    .is_some_and(|pattern| pattern.contains('/')),
+            empty_position: (config.create_empty && position.is_none())
+                .then(|| Position::encode(cx.generation, &FileCheckpoints::default())),
             progress,
             reader: BlockingState::new(BlockingFileReader::new(config, position, cx.generation)),
             wait: POLL_INTERVAL_MIN.min(wait_max),

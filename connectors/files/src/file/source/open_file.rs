@@ -38,6 +38,7 @@ use crate::uneven_row;
 use oversized::SkippedRecord;
 
 mod cells;
+mod escapes;
 mod oversized;
 
 /// The longest message ID: 24 hexadecimal digits, two hyphens and a 64-bit offset.
@@ -68,6 +69,7 @@ pub(super) struct OpenSourceFile {
     has_read_ahead: bool,
     /// The columns of its blocks of cells.
     header: Option<Arc<RowSchema>>,
+    escapes: escapes::EscapeCheck,
 }
 
 /// How a file was truncated.
@@ -139,6 +141,7 @@ impl OpenSourceFile {
             last_record: None,
             has_read_ahead: false,
             header: None,
+            escapes: escapes::EscapeCheck::default(),
         })
     }
 
@@ -182,6 +185,7 @@ impl OpenSourceFile {
             last_record: None,
             has_read_ahead: false,
             header: None,
+            escapes: escapes::EscapeCheck::default(),
         })
     }
 
@@ -283,6 +287,7 @@ impl OpenSourceFile {
         // Preallocated zeros that were already scanned may have been overwritten with text.
         let ends_in_zeros = self.text.window.is_idle() && self.text.unread().last() == Some(&0);
         let filled = self.text.fill();
+        self.escapes.has_searched_buffer = false;
         if ends_in_zeros && let Some(parser) = &mut self.parser {
             parser.splitter.reset();
         }
@@ -304,6 +309,8 @@ impl OpenSourceFile {
         if !self.skip_bom() || !self.skip_hole(config) || !self.skip_preamble() {
             return Ok(None);
         }
+        self.check_escapes(config)
+            .map_err(|error| read_error(&self.path, error))?;
         let span = match self.split_record(config)? {
             Some(NextRecord::Record(span)) => span,
             Some(NextRecord::TooLong) => return Ok(Some(PeekedRecord::EMPTY)),
@@ -334,6 +341,16 @@ impl OpenSourceFile {
     /// Returns whether the file ends inside a quoted field or a JSON value of the next record.
     pub(super) fn is_record_unclosed(&self) -> bool {
         self.last_record == Some(LastRecord::Unclosed)
+    }
+
+    /// Returns the columns that the file declares, once its header has been read.
+    pub(super) fn declared_schema(&self) -> Option<Arc<RowSchema>> {
+        Some(self.text.row()?.shape().clone())
+    }
+
+    /// Returns the declared columns that have no type.
+    pub(super) fn untyped_columns(&self) -> &[String] {
+        self.text.untyped_columns()
     }
 
     /// Returns the parser, once the format has been detected.

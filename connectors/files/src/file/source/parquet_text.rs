@@ -21,6 +21,7 @@ pub(super) struct ParquetText {
     /// The mutex is never locked. It only keeps the source `Sync`, which the library's reader is not.
     rows: Mutex<ParquetRows>,
     plain_row: RowMetadata,
+    pub(super) untyped_columns: Vec<String>,
     /// The length of the text so far.
     length: u64,
     /// The rows that have JSON nulls, which the text cannot tell from SQL NULL, by their offsets.
@@ -39,6 +40,7 @@ impl ParquetText {
         let rows = ParquetRows::from_file(file.try_clone()?).map_err(|error| invalid(&error))?;
         Ok(Self {
             plain_row: RowMetadata::new(rows.row_schema().clone()),
+            untyped_columns: rows.untyped_columns(),
             rows: Mutex::new(rows),
             length: 0,
             with_json_nulls: VecDeque::new(),

@@ -20,36 +20,6 @@ const LOCK_FILE_PREFIXES: [&str; 2] = ["~$", "#"];
 #[derive(Clone, Debug)]
 pub(super) struct FileNamePattern(Vec<char>);
 
-/// Maximum number of regular files to vet per directory. They share the location of their
-/// directory, so only a few names can matter.
-const VETTED_FILES_MAX: usize = 1_000;
-
-/// Lists the current matches of a pattern for the permission check: all symbolic links and a
-/// limited number of regular files.
-pub fn files_to_check(directory: &std::path::Path, pattern: &str) -> Vec<std::path::PathBuf> {
-    let pattern = FileNamePattern::new(pattern);
-    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut regular_files = 0;
-    let vetted = entries.filter(|entry| {
-        if !entry
-            .file_name()
-            .to_str()
-            .is_some_and(|name| pattern.matches(name))
-        {
-            return false;
-        }
-        let is_link = entry.file_type().is_ok_and(|kind| kind.is_symlink());
-        regular_files += usize::from(!is_link);
-        is_link || regular_files <= VETTED_FILES_MAX
-    });
-    vetted.map(|entry| entry.path()).collect()
-}
-
-/// Returns whether a `pattern` selects a file's name.
-pub fn matches_pattern(pattern: &str, name: &str) -> bool {
-    FileNamePattern::new(pattern).matches(name)
-}
-
 impl FileNamePattern {
     pub(super) fn new(text: &str) -> Self {
         Self(lowercase_chars(text))

@@ -98,7 +98,8 @@ fn read_sheets(config: &LocalFilesConfig) -> Option<(Vec<String>, Option<String>
 }
 
 async fn read_table(config: &LocalFilesConfig) -> Result<TablePreview, ConnectorError> {
-    let mut table = TypedRows::new(config).infer().await?;
+    let mut table = TypedRows::new(config).infer().await?.table;
+    table.warnings.retain(InferenceWarning::is_question);
     let columns = table.schema.columns().iter().map(|column| PreviewColumn {
         name: column.name.to_string(),
         kind: column.kind,

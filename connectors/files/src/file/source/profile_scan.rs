@@ -1,6 +1,6 @@
 //! The first pass over a source's files, which infers their types on several cores.
 
-use std::{num::NonZeroUsize, panic::resume_unwind, sync::mpsc, thread};
+use std::{collections::BTreeMap, num::NonZeroUsize, panic::resume_unwind, sync::mpsc, thread};
 
 use hermod_formats::records::record::TextRecordKind;
 use hermod_sdk::{ConnectorError, Message, ReadLimit};
@@ -8,9 +8,10 @@ use tracing::subscriber::{NoSubscriber, with_default};
 
 use super::{
     FileCheckpoints, LocalFilesConfig, ReadMode,
+    outline::OutlineScan,
     reader::{BlockingFileReader, PollOutcome, PollUnit},
 };
-use crate::inference::{InferenceOptions, InferredTable, TableProfile};
+use crate::inference::{ColumnNames, DataSet, DataSetOutline, InferenceOptions, TableProfile};
 
 pub(super) const SCAN_LIMIT: ReadLimit = ReadLimit {
     messages: 4096,
@@ -42,6 +43,9 @@ pub(super) struct ProfileScan {
     config: LocalFilesConfig,
     reader: BlockingFileReader,
     profile: TableProfile,
+    headers: Option<OutlineScan>,
+    /// The columns that the headers name, once all are read.
+    names: Option<ColumnNames>,
 }
 
 impl ProfileScan {
@@ -50,23 +54,54 @@ impl ProfileScan {
         Self {
             reader: BlockingFileReader::new(config.clone(), None, 0),
             profile: empty_profile(&config),
+            headers: None,
+            names: None,
             config,
         }
     }
 
     /// Reads some records, and returns the table after the last.
-    pub(super) fn advance(&mut self) -> Result<Option<InferredTable>, ConnectorError> {
+    pub(super) fn advance(&mut self) -> Result<Option<DataSet>, ConnectorError> {
+        if self.config.pattern.is_some() && !self.read_header()? {
+            return Ok(None);
+        }
         if thread::scope(|scope| self.profile_round(scope))? {
             return Ok(None);
         }
+        // The rows of a single file show its columns, if it has any.
+        while self.profile.is_empty() && !self.read_header()? {}
 
         let options = InferenceOptions {
             decimal_comma: self.config.decimal_comma,
             date_order: self.config.date_order,
             text_columns: self.config.text_columns.clone(),
             float_decimals: self.config.float_decimals,
+            other_columns: Vec::new(),
         };
-        self.profile.finish(&options).map(Some)
+        let outline = match &self.headers {
+            Some(headers) => &headers.outline,
+            None => &DataSetOutline::new(BTreeMap::new()),
+        };
+        self.profile.mixes_delimiters = self
+            .headers
+            .as_ref()
+            .is_some_and(|headers| headers.delimiters.len() > 1);
+        outline.finish(&self.profile, &options).map(Some)
+    }
+
+    /// Reads the next file's header. Returns whether all have been read.
+    fn read_header(&mut self) -> Result<bool, ConnectorError> {
+        let headers = match &mut self.headers {
+            Some(headers) => headers,
+            unlisted @ None => unlisted.insert(OutlineScan::new(&self.config)?),
+        };
+
+        if self.names.is_none() && !headers.advance(&self.config)? {
+            let names = headers.outline.undeclared_names();
+            self.profile = empty_profile(&self.config).with_names(names.clone())?;
+            self.names = Some(names);
+        }
+        Ok(self.names.is_some())
     }
 
     /// Deals some reads out to threads, and adds their profiles in order. Returns whether more follow.
@@ -136,7 +171,8 @@ impl ProfileScan {
             }
         }
 
-        let mut profile = empty_profile(&self.config);
+        let mut profile =
+            empty_profile(&self.config).with_names(self.names.clone().unwrap_or_default())?;
         profile.delimiter = self.profile.delimiter;
         Ok(Some(ScanPart {
             records: batch.messages,

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_sdk::{ConnectorError, ErrorKind, Text};
+use hermod_sdk::{ConnectorError, Text};
 
 use super::{
     ReadMode,
@@ -19,8 +19,6 @@ use super::{
 
 mod reconcile;
 
-/// The default of `max_files` (I9).
-const FILES_MAX: usize = 100_000;
 /// Maximum number of idle files that are kept open.
 const OPEN_MAX: usize = 16;
 /// Extra delay between scans for each file beyond the first thousand.
@@ -253,15 +251,7 @@ impl FileScheduler {
             std::thread::sleep(TIMESTAMP_GRANULARITY);
             (started_ns, scanned) = (now_ns(), context.directory.files()?);
         }
-        let files_max = context.config.max_files.unwrap_or(FILES_MAX);
-        if scanned.len() > files_max {
-            let (count, pattern) = (scanned.len(), context.directory.display_path());
-            let message = format!(
-                "{count} files match `{pattern}`, but `max_files` is {files_max}; raise it, move \
-                 files that are no longer needed, or use a narrower pattern"
-            );
-            return Err(ConnectorError::new(ErrorKind::Corrupt, message));
-        }
+        super::outline::check_file_count(scanned.len(), &context.config)?;
         let order = self.reconcile(context, &mut scanned)?;
         self.enqueue(context, &scanned, &order, started_ns);
         Ok(())

@@ -408,7 +408,7 @@ fn validates_config_across_fields() {
     let schema = SourceEntry::of::<crate::file::LocalFilesSource>().schema();
     for (config, pointer) in [
         (json!({"local_path": "a/"}), "/local_path"),
-        (json!({"local_path": "a", "pattern": "b/*"}), "/pattern"),
+        (json!({"local_path": "a", "pattern": "../*"}), "/pattern"),
         (json!({"local_path": "a", "columns": ["x"]}), "/columns"),
         (json!({"local_path": "a", "delimiter": "\n"}), "/delimiter"),
         (

@@ -145,6 +145,14 @@ impl FileText {
         }
     }
 
+    pub(super) fn untyped_columns(&self) -> &[String] {
+        match self.transcoded.as_deref().map(|text| &text.decompression) {
+            #[cfg(feature = "parquet")]
+            Some(DecompressionState::Parquet(text)) => &text.untyped_columns,
+            _ => &[],
+        }
+    }
+
     /// Returns whether any unconsumed text remains or may remain.
     pub(super) fn has_remaining(&self) -> bool {
         let is_mid_stream = match self

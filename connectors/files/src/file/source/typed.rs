@@ -5,12 +5,12 @@ use std::path::Path;
 use hermod_connectors_kit::connection::offload::BlockingState;
 
 use hermod_sdk::{
-    ConnectorError, Dataset, FindingSeverity, Operation, PreflightFinding, SourceBatch, TablePhase,
-    TableReport, Text,
+    ConnectorError, Dataset, FindingSeverity, Message, Operation, PreflightFinding, SourceBatch,
+    TableDefinition, TableEvent, TablePhase, TableReport, Text,
 };
 
 use super::{LocalFilesConfig, ReadMode, profile_scan::ProfileScan};
-use crate::inference::InferredTable;
+use crate::inference::DataSet;
 
 /// A sink commits wherever blocks and rows alternate. In a read with more messages than this, only a
 /// large block stays one.
@@ -19,8 +19,8 @@ const FRAGMENT_ROWS_MIN: usize = 2048;
 
 /// Turns the source's messages into rows.
 pub(super) struct TypedRows {
-    scan: BlockingState<ProfileScan, Result<Option<InferredTable>, ConnectorError>>,
-    table: Option<InferredTable>,
+    scan: BlockingState<ProfileScan, Result<Option<DataSet>, ConnectorError>>,
+    data_set: Option<DataSet>,
     pub(super) report: TableReport,
     /// Whether the engine takes blocks.
     pub(super) allows_blocks: bool,
@@ -33,7 +33,7 @@ impl TypedRows {
         Self {
             report: TableReport::new(table_name(config), TablePhase::Pending),
             scan: BlockingState::new(ProfileScan::new(config.clone())),
-            table: None,
+            data_set: None,
             allows_blocks: false,
             fits_blocks: config.mode == ReadMode::Once && config.key_field.is_none(),
         }
@@ -45,11 +45,12 @@ impl TypedRows {
 
     /// Reads the files to their end, and describes their table.
     pub(super) async fn describe(mut self) -> Result<Dataset, ConnectorError> {
-        let table = self.infer().await?;
+        let inferred = self.infer().await?;
         let mut dataset = Dataset::new("table", "", self.report.name);
-        dataset.rows = Some(table.rows);
-        dataset.shape = Some(table.schema);
-        dataset.findings = table
+        dataset.rows = Some(inferred.table.rows);
+        dataset.shape = Some(inferred.schema().clone());
+        dataset.findings = inferred
+            .table
             .warnings
             .into_iter()
             .map(|warning| PreflightFinding::new(FindingSeverity::Warning, warning.to_string()))
@@ -57,37 +58,59 @@ impl TypedRows {
         Ok(dataset)
     }
 
+    /// Returns the event that creates the table, if it has columns.
+    pub(super) async fn announcement(&mut self) -> Result<Option<Message>, ConnectorError> {
+        let schema = self.infer().await?.schema().clone();
+        let event =
+            TableEvent::schema_change_with(&schema, Vec::new(), Some(TableDefinition::default()));
+        let message = Message::of_table(format!("{:016x}", schema.layout_id()), event)
+            .with_table(self.report.name.clone());
+        Ok((!schema.columns().is_empty()).then_some(message))
+    }
+
     /// Converts a batch. The first call infers the types.
     ///
     /// # Cancel safety
     /// The batch is unchanged, and the next call continues the first pass.
     pub(super) async fn convert(&mut self, batch: &mut SourceBatch) -> Result<(), ConnectorError> {
-        let table = if let Some(table) = &self.table {
-            table
+        let data_set @ DataSet { table, union } = if let Some(known) = &self.data_set {
+            known
         } else {
-            let table = self.infer().await?;
-            for warning in &table.warnings {
+            let inferred = self.infer().await?;
+            for warning in &inferred.table.warnings {
                 tracing::warn!(table = %self.report.name, "{warning}");
             }
-            self.report.rows_estimated = Some(table.rows);
-            &*self.table.insert(table)
+            self.report.rows_estimated = Some(inferred.table.rows);
+            &*self.data_set.insert(inferred)
         };
 
         let is_fragmented = batch.messages.len() > FRAGMENTS_MAX;
         for mut message in std::mem::take(&mut batch.messages) {
-            message.table = self.report.name.clone();
             message.operation = Operation::Snapshot;
             self.report.rows_copied += message.row_count() as u64;
             if message.block().is_some() {
                 let is_fragment = is_fragmented && message.row_count() < FRAGMENT_ROWS_MIN;
-                batch
-                    .messages
-                    .extend(table.convert_cells(&message, self.allows_blocks && !is_fragment)?);
+                batch.messages.extend(table.convert_cells(
+                    &message,
+                    self.allows_blocks && !is_fragment && union.is_none(),
+                )?);
             } else {
                 table.convert(&mut message);
                 batch.messages.push(message);
             }
         }
+
+        // Until now, a message's table is the name of its file.
+        for rows in batch
+            .messages
+            .chunk_by_mut(|one, other| one.table == other.table)
+        {
+            data_set.complete(&rows[0].table.clone(), rows);
+        }
+        for message in &mut batch.messages {
+            message.table = self.report.name.clone();
+        }
+
         if self.report.phase == TablePhase::Pending {
             self.report.phase = TablePhase::Snapshotting;
         }
@@ -95,7 +118,7 @@ impl TypedRows {
     }
 
     /// Reads the files to their end, and chooses the types.
-    pub(super) async fn infer(&mut self) -> Result<InferredTable, ConnectorError> {
+    pub(super) async fn infer(&mut self) -> Result<DataSet, ConnectorError> {
         loop {
             if let Some(table) = self.scan.resume_or(ProfileScan::advance).await?? {
                 return Ok(table);

@@ -11,10 +11,8 @@ use hermod_formats::{
 };
 use hermod_sdk::{ConnectorError, ErrorKind, Message, Payload};
 
-use super::{
-    config::ObjectSourceSettings, encoded::EncodedObject, listing::ListedObject,
-    partitions::HivePartitions,
-};
+use super::{config::ObjectSourceSettings, encoded::EncodedObject, listing::ListedObject};
+use crate::partitions::HivePartitions;
 use crate::uneven_row;
 
 #[cfg(feature = "parquet")]

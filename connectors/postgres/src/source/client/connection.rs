@@ -311,8 +311,8 @@ impl PgWireConnection {
     ) -> Result<(), PgWireError> {
         self.send_query(sql).await?;
         let mut frame = self.read_response(phase).await?;
-        // The responses to the settings come first.
-        while self.is_pooled() && matches!(frame.tag, b'C' | b'S') {
+        // The responses to any settings come first.
+        while matches!(frame.tag, b'C' | b'S' | b'T') {
             frame = self.read_response(phase).await?;
         }
         if frame.tag == tag {

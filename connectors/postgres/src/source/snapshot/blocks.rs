@@ -79,6 +79,30 @@ pub(super) fn copy_of(query: &str, encoding: BlockEncoding) -> String {
     format!("COPY ({query}) TO STDOUT{options}")
 }
 
+/// Returns a statement that lets the transaction plan queries on a table whose indexes call functions.
+///
+/// The planner inlines those, and they may name others without their schema. A table with a column
+/// such as `regclass` keeps the usual path, on which the text of its values depends.
+pub(super) fn index_search_path(table: u32) -> String {
+    format!(
+        "SELECT FROM (SELECT concat_ws(', ', 'pg_catalog', p.pronamespace::regnamespace, 'public', \
+           (SELECT string_agg(extnamespace::regnamespace::text, ', ') FROM pg_extension)) AS path \
+         FROM pg_index i JOIN pg_depend d ON d.classid = 'pg_class'::regclass AND d.objid = i.indexrelid \
+         JOIN pg_proc p ON d.refclassid = 'pg_proc'::regclass AND p.oid = d.refobjid \
+         WHERE i.indrelid = {table} AND NOT EXISTS (SELECT FROM pg_attribute a \
+           WHERE a.attrelid = {table} AND a.atttypid::regtype::text ~ '^reg[a-z]+[][]*$') LIMIT 1) needed \
+         WHERE set_config('search_path', path, true) IS NULL; "
+    )
+}
+
+/// Returns statements without rows that lock a table, and have the session load its indexes.
+pub(super) fn open_table(table: u32, from: &str) -> String {
+    format!(
+        "{}SELECT FROM {from} LIMIT 0; SET LOCAL search_path = pg_catalog;",
+        index_search_path(table)
+    )
+}
+
 /// Returns the row in a `CopyData` message, if it has one.
 pub(super) fn row_of(copy_data: &[u8]) -> Option<&[u8]> {
     let row = copy_data.strip_prefix(BINARY_HEADER).unwrap_or(copy_data);

@@ -195,7 +195,10 @@ impl SnapshotReader for PgCopyReader {
         Ok(self
             .session
             .connection()
-            .copy_out(&blocks::copy_of(&table.query(after), encoding))
+            .copy_out(
+                &(blocks::index_search_path(table.schema().id)
+                    + &blocks::copy_of(&table.query(after), encoding)),
+            )
             .await?)
     }
 

@@ -14,7 +14,10 @@ use hermod_sdk::{
     temporal,
 };
 
-use crate::sink::schema::fit::infer_kind;
+use crate::sink::{
+    model::config::SqlDialect,
+    schema::fit::{infer_column_kind, infer_kind},
+};
 
 /// I9: the sender chooses the names of fields, so the columns that it can create are limited.
 pub const INFERRED_COLUMNS_MAX: usize = 500;
@@ -27,15 +30,26 @@ struct InferredField {
     name: String,
     kind: ColumnKind,
     is_key: bool,
+    size: Option<u32>,
 }
 
 /// Infers the row schemas of a batch. Messages with the same fields share one.
 #[derive(Default)]
 pub struct SchemaInference {
     schemas: HashMap<Vec<InferredField>, Arc<RowSchema>>,
+    /// Without a dialect, an empty string is text of size 0. That is for a sink that alters columns by
+    /// the schemas, before it sees the values.
+    dialect: Option<SqlDialect>,
 }
 
 impl SchemaInference {
+    pub(crate) fn for_dialect(dialect: SqlDialect) -> Self {
+        Self {
+            schemas: HashMap::new(),
+            dialect: Some(dialect),
+        }
+    }
+
     /// Gives a message a row schema with its fields that are not null. Returns `false` if it has none,
     /// or more than a table may have.
     pub fn apply(&mut self, message: &mut Message, key: &[&str]) -> bool {
@@ -44,13 +58,18 @@ impl SchemaInference {
             if json != "null" {
                 let is_key = key.iter().any(|field| field.eq_ignore_ascii_case(&name));
                 // A key keeps its spelling, so that a change of its type moves no row.
-                let kind = time_kind(json)
-                    .filter(|_| !is_key)
-                    .unwrap_or_else(|| infer_kind(json));
+                let kind =
+                    time_kind(json)
+                        .filter(|_| !is_key)
+                        .unwrap_or_else(|| match self.dialect {
+                            Some(dialect) if !is_key => infer_column_kind(json, dialect),
+                            _ => infer_kind(json),
+                        });
                 fields.push(InferredField {
                     name: name.into_owned(),
                     kind,
                     is_key,
+                    size: (self.dialect.is_none() && json == r#""""#).then_some(0),
                 });
             }
         });
@@ -86,6 +105,7 @@ fn row_schema(fields: &[InferredField]) -> Arc<RowSchema> {
         column.key = field.is_key;
         column.nullable = !field.is_key;
         column.dynamic = true;
+        column.size = field.size;
         columns.push(column);
     }
 

@@ -35,7 +35,7 @@ use crate::{
         },
         schema::{
             create::is_bookkeeping,
-            fit::{ColumnCheck, infer_kind},
+            fit::{ColumnCheck, infer_column_kind},
             naming::{column_names, valid_column_name},
             table_state::{KnownTable, has_name},
         },
@@ -166,7 +166,9 @@ fn column_checks(
         let mixes_types = is_typed
             && (has_name(&known.state.inferred, name) || has_name(&known.state.outdated, name));
         let source = sources[index].filter(|_| settings.mapping == SqlMapping::Auto);
-        checks.push(ColumnCheck::new(source, mixes_types, settings.dialect));
+        let mut check = ColumnCheck::new(source, mixes_types, settings.dialect);
+        check.rounds_times = has_name(&known.state.rounded, name);
+        checks.push(check);
     }
     (expected, checks)
 }
@@ -439,7 +441,8 @@ impl SqlTableMapping {
                 } else if let Some(reason) = self.failure(&column) {
                     return Err(reason.to_owned());
                 } else {
-                    let column = Column::new(column.into_owned(), infer_kind(text));
+                    let column =
+                        Column::new(column.into_owned(), infer_column_kind(text, self.dialect));
                     findings.needs.push(ColumnNeed::Add(column));
                 }
             }

@@ -1,7 +1,7 @@
 //! Relates a target column to the source of its values, and says how to widen it for one (I12).
 
 use hermod_connectors_kit::value::{Conversion, Domain, Misfit, SourceType, SourceValue};
-use hermod_sdk::{Column, ColumnKind};
+use hermod_sdk::{Column, ColumnKind, exact_double};
 
 use super::widening::{covers, has_date, is_number, second_digits, widened};
 use crate::sink::model::{
@@ -20,7 +20,9 @@ pub(crate) struct ColumnCheck {
     /// The source column, if the row schema has one.
     source: Option<Column>,
     /// Whether the column's type follows the values, and may thus become text.
-    mixes_types: bool,
+    pub(crate) mixes_types: bool,
+    /// Whether the sink has created the column for times that may be finer than the database's.
+    pub(crate) rounds_times: bool,
     dialect: SqlDialect,
 }
 
@@ -29,6 +31,7 @@ impl ColumnCheck {
         Self {
             source_type: source.map(SourceType::of).unwrap_or_default(),
             source: source.cloned(),
+            rounds_times: false,
             mixes_types,
             dialect,
         }
@@ -62,6 +65,16 @@ impl ColumnCheck {
                     && !self.is_typed()
                     && text.starts_with('"')
                     && is_number(column.spec.kind);
+                let digits = text.trim_matches('"');
+                if may_be_quoted
+                    && column.spec.kind == ColumnKind::Float
+                    && digits
+                        .parse::<i32>()
+                        .is_ok_and(|number| number.to_string() == digits)
+                {
+                    return cell.admit(column, self.source_type);
+                }
+
                 cell.admit(
                     column,
                     self.source_type.with_conversion(Conversion::Reversible),
@@ -108,6 +121,16 @@ impl ColumnCheck {
             }
             _ => false,
         };
+        let is_inferred_integer = self.mixes_types
+            && !self.is_typed()
+            && target.kind == ColumnKind::Integer
+            && !target.key;
+        if is_inferred_integer && infer_column_kind(json, self.dialect) == ColumnKind::Float {
+            let mut float = Column::new(target.name.clone(), ColumnKind::Float);
+            float.nullable = target.nullable;
+            return Some(float);
+        }
+
         let inferred = Column::new("", infer_kind(json));
         let source = self.source.as_ref().unwrap_or(&inferred);
         let wide = widened(target, source, self.mixes_types).filter(|_| is_too_narrow)?;
@@ -151,6 +174,20 @@ pub(crate) fn infer_kind(text: &str) -> ColumnKind {
         Some(b'{' | b'[') => ColumnKind::Json,
         _ if text.parse::<i64>().is_ok() => ColumnKind::Integer,
         _ => ColumnKind::Decimal,
+    }
+}
+
+/// Like [`infer_kind`], for a new column. SQLite has no decimals, and text does not compute.
+pub(crate) fn infer_column_kind(text: &str, dialect: SqlDialect) -> ColumnKind {
+    match infer_kind(text) {
+        ColumnKind::Decimal
+            if dialect == SqlDialect::Sqlite
+                && text.contains(['.', 'e', 'E'])
+                && exact_double(text).is_some() =>
+        {
+            ColumnKind::Float
+        }
+        kind => kind,
     }
 }
 

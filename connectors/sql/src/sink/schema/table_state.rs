@@ -3,7 +3,9 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{Column, ConnectorError, ErrorKind, SinkContext, fingerprint};
+use hermod_sdk::{
+    Column, ColumnKind, ConnectorError, ErrorKind, Message, RowOrigin, SinkContext, fingerprint,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{name::SqlTableName, sink::model::table::SqlTargetTable};
@@ -44,6 +46,9 @@ pub(crate) struct TableState {
     pub(crate) dropped: Vec<Column>,
     /// Columns whose type was inferred from a value.
     pub(crate) inferred: Vec<String>,
+    /// Columns that were created for times which may be finer than microseconds.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) rounded: Vec<String>,
     /// Whether the table was created from messages without a row schema, which may thus alter it.
     pub(crate) follows_messages: bool,
     /// Columns whose sequence was copied from the source.
@@ -105,6 +110,28 @@ impl TableState {
         })
     }
 
+    /// Records which new columns must round the times of a file. Nobody has chosen their type, and
+    /// PostgreSQL and MySQL have no finer one.
+    pub(crate) fn record_rounded(&mut self, columns: &[Column], source: &Message) {
+        if source.origin() != Some(RowOrigin::RECORD) {
+            return;
+        }
+
+        for column in columns {
+            let has_clock = matches!(
+                column.kind,
+                ColumnKind::Time | ColumnKind::DateTime | ColumnKind::Instant
+            );
+            if has_clock
+                && !column.key
+                && !column.dynamic
+                && column.size.is_none_or(|digits| digits > 6)
+            {
+                insert_name(&mut self.rounded, &column.name);
+            }
+        }
+    }
+
     pub(crate) fn record_applied(&mut self, event: u64) {
         if self.applied.len() >= APPLIED_EVENTS_MAX {
             self.applied.remove(0);
@@ -121,7 +148,12 @@ impl TableState {
         for column in self.columns.iter_mut().chain(&mut self.dropped) {
             column.name = new_name(&column.name).into();
         }
-        let lists = [&mut self.outdated, &mut self.inferred, &mut self.sequences];
+        let lists = [
+            &mut self.outdated,
+            &mut self.inferred,
+            &mut self.rounded,
+            &mut self.sequences,
+        ];
         for name in lists.into_iter().flatten() {
             *name = new_name(name);
         }

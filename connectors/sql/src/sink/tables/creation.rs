@@ -125,6 +125,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
                 mark_inferred(&mut columns, &mut state, settings);
                 state.follows_messages = is_inferred(new.source);
             } else {
+                state.record_rounded(&named, new.source);
                 state.columns = named;
             }
             state.event.clone_from(&new.event);

@@ -77,7 +77,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
 
         let batch = self.batch;
         let key = self.settings.inferred_key();
-        let mut inference = SchemaInference::default();
+        let mut inference = SchemaInference::for_dialect(self.settings.dialect);
         let mut typed = None;
         let mut previous: Option<&Message> = None;
         let mut follows = false;

@@ -383,6 +383,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         if are_inferred {
             mark_inferred(&mut columns, &mut state, settings);
         }
+        state.record_rounded(&columns, source);
         let alteration = TableAlteration::AddColumns(columns.clone());
         if settings.new_column == SqlNewColumn::Refuse {
             let statements = self.store.alter_table_sql(&known.table, &alteration).await;

@@ -76,7 +76,9 @@ pub(super) async fn alter_table_sql(
             return Err(ConnectorError::new(ErrorKind::Rejected, message));
         }
         TableAlteration::ChangeType { index, to, .. } => {
-            sqlite_type(to).clone_into(&mut changed.columns[*index].type_name);
+            exact_type(client, table, to)
+                .await?
+                .clone_into(&mut changed.columns[*index].type_name);
         }
         TableAlteration::AllowNull(index) => changed.columns[*index].spec.nullable = true,
         TableAlteration::SetKey(key) => {
@@ -101,6 +103,29 @@ pub(super) async fn alter_table_sql(
         });
     }
     rebuild_sql(client, &changed).await
+}
+
+/// Returns the new type of a column, which is text if `REAL` would round one of its integers (I12).
+async fn exact_type(
+    client: &mut impl SqlTextClient,
+    table: &SqlTargetTable,
+    to: &Column,
+) -> Result<&'static str, ConnectorError> {
+    let wanted = sqlite_type(to);
+    let name = quote_identifier(&to.name);
+    let query = format!(
+        "SELECT '' FROM {} WHERE typeof({name}) = 'integer' AND {name} NOT BETWEEN -(1 << 53) AND 1 << 53 LIMIT 1",
+        table.sql
+    );
+
+    if wanted == "REAL" && !client.query_as_text(&query).await?.is_empty() {
+        tracing::warn!(
+            "column {name} of table `{}` has fractions and very large integers, so it becomes text",
+            table.name
+        );
+        return Ok("TEXT");
+    }
+    Ok(wanted)
 }
 
 /// Returns the words of a statement in upper case, without quoted names.

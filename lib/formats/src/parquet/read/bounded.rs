@@ -122,8 +122,9 @@ impl<R: ChunkReader> ChunkReader for BoundedPages<R> {
                 .take(HEADER_PREFIX_BYTES)
                 .read_to_end(&mut prefix)?;
             let bytes = uncompressed_size(&prefix);
-            let bytes = bytes
-                .ok_or_else(|| ParquetError::General("a page header is corrupt".to_owned()))?;
+            let bytes = bytes.ok_or_else(|| {
+                ParquetError::General("a page header is corrupt or encrypted".to_owned())
+            })?;
             self.reserve(chunk.column, bytes)?;
         }
         self.file.get_read(start)

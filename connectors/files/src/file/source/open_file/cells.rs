@@ -24,7 +24,10 @@ impl OpenSourceFile {
         config: &LocalFilesConfig,
         batch: &mut FileReadBatch,
     ) {
-        if let Some((carrier, header)) = self.start_block() {
+        // `peek` reports an error.
+        if let Some((carrier, header)) = self.start_block()
+            && self.check_escapes(config).is_ok()
+        {
             batch.extend_block(carrier, header, |block| {
                 while !block.is_full() && self.push_row(config, block).is_some() {}
             });

@@ -2,9 +2,11 @@
 
 use std::io;
 
+use hermod_formats::internal::row_scanner;
 use hermod_formats::records::{
     columns::CsvColumns,
-    csv::{CsvDialect, CsvFields, CsvScanner, ScanEvent},
+    csv::{CsvFields, CsvScanner, ScanEvent},
+    detected::DetectedFormat,
     reading::RecordParser,
 };
 use hermod_sdk::{ConnectorError, ErrorKind};
@@ -61,9 +63,9 @@ impl OpenSourceFile {
             .and_then(|file| {
                 FileText::resume(file, self.offset(), &format, config.sheet.as_deref())
             })
-            .and_then(|text| is_well_formed_row(text, format.dialect(), width, config.mode))
+            .and_then(|text| is_well_formed_row(text, &format, width, config.mode))
             .map_err(|error| read_error(&self.path, error))?;
-        Ok(is_well_formed.then(|| CsvScanner::new(format.dialect())))
+        Ok(is_well_formed.then(|| row_scanner(&format)))
     }
 
     /// Handles an oversized record by failing or by skipping it. If `length` is known, the whole
@@ -139,11 +141,12 @@ impl OpenSourceFile {
 /// Returns whether the first row of `text` closes its quotes, or is still being written.
 fn is_well_formed_row(
     mut text: FileText,
-    dialect: CsvDialect,
+    format: &DetectedFormat,
     width: Option<usize>,
     mode: ReadMode,
 ) -> io::Result<bool> {
-    let mut scanner = CsvScanner::new(dialect);
+    let dialect = format.dialect();
+    let mut scanner = row_scanner(format);
     let mut ends_in_rows = false;
     loop {
         let unread = text.unread();

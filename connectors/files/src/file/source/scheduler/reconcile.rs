@@ -157,7 +157,9 @@ impl FileScheduler {
             .sorted_before
             .as_ref()
             .is_some_and(|cutoff| name < cutoff);
-        if is_before || self.watermarks.covers(name, identity) {
+        // A file keeps its times when its folder is moved here, and the first scan has found all old ones.
+        let may_be_old = self.scanned_at.is_none() || !name.contains('/');
+        if is_before || (may_be_old && self.watermarks.covers(name, identity)) {
             return Ok(already_read());
         }
         match self.compressed_copy_state(context, name)? {

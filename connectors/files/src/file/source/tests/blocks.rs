@@ -160,7 +160,8 @@ async fn i12_types_and_warnings_are_those_of_a_single_pass_over_records() {
     let actual = typed::TypedRows::new(&config(&path, &json!({})))
         .infer()
         .await
-        .unwrap();
+        .unwrap()
+        .table;
     assert_eq!(actual.schema, expected.schema);
     assert_eq!(actual.rows, expected.rows);
     assert!(!expected.warnings.is_empty());

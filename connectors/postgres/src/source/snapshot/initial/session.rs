@@ -64,11 +64,12 @@ impl PgSnapshotSession {
         // VACUUM FULL the rows are still visible. Source: PostgreSQL manual, "Caveats" of
         // concurrency control.
         let sql = format!(
-            "{begin}; LOCK TABLE ONLY {leaf_name} IN ACCESS SHARE MODE; SELECT pg_relation_filenode({table}), \
+            "{begin}; LOCK TABLE ONLY {leaf_name} IN ACCESS SHARE MODE; {open} SELECT pg_relation_filenode({table}), \
              CASE WHEN {name}::regclass::oid <> {table} THEN true \
              WHEN (SELECT relfilenode FROM pg_class WHERE oid = {table}) <> pg_relation_filenode({table}) \
              AND pg_relation_size({table}) > 0 THEN NOT EXISTS (SELECT FROM ONLY {leaf_name}) ELSE false END",
             begin = self.begin,
+            open = blocks::open_table(table, &format!("ONLY {leaf_name}")),
             name = literal(leaf_name)
         );
         let row = loop {
@@ -154,7 +155,9 @@ impl PgSnapshotSession {
             ..fixed_position.unwrap_or(range.start)
         };
 
-        self.connection.copy_out(statement).await?;
+        self.connection
+            .copy_out(&(blocks::index_search_path(range.start.table) + statement))
+            .await?;
         while let Some(row) = self.connection.next_copy_row().await? {
             builder.push(&row)?;
             drop(row);

@@ -19,6 +19,7 @@ use crate::{
             pgoutput::{TupleData, TupleValue},
             relation::PgTableSchema,
         },
+        snapshot::blocks,
     },
 };
 
@@ -46,8 +47,9 @@ impl LockedTable {
         // Unlike LOCK TABLE, a query needs no privilege on the excluded columns. I12: a table that
         // was created or rewritten after the transaction began would appear empty. The transaction
         // then sees other files in the catalog than those in use.
+        let open = blocks::open_table(id, &from);
         let lock = format!(
-            "SELECT FROM {from} LIMIT 0; \
+            "{open} \
              SELECT sum(pg_relation_size(tree.id))::bigint / current_setting('block_size')::int \
              FROM (SELECT {id}::oid UNION SELECT relid::oid FROM pg_partition_tree({id})) tree (id) \
              LEFT JOIN LATERAL (SELECT relfilenode FROM pg_class WHERE oid = tree.id OFFSET 0) c ON true \

@@ -9,7 +9,11 @@ use crate::sink::{
         config::SqlDialect,
         value::{RawCell, RowCell, SqlRowCell},
     },
-    schema::fit::is_time,
+    rows::inference::is_inferred,
+    schema::{
+        fit::is_time,
+        widening::{is_number, second_digits},
+    },
 };
 
 /// A cell that its column has not admitted.
@@ -63,28 +67,77 @@ impl SqlTableMapping {
         let UnfitCell {
             index,
             cell,
-            source,
             misfit,
+            ..
         } = unfit;
         let check = &self.checks[index];
-        let target = &self.table.columns[index];
-        let column = &target.spec;
+        let column = &self.table.columns[index].spec;
         let json = match cell {
             RowCell::Value(SourceValue::Json(json)) => json,
             RowCell::Value(_) => return Err(self.problem(column, misfit)),
             RowCell::Null | RowCell::Absent => return self.null(index, findings),
         };
 
-        if self.can_alter(column)
-            && let Some(wider) = check.wider_type(json, column, misfit)
+        // Forms send an empty string for a number or a time that was left blank.
+        if json == r#""""#
+            && check.mixes_types
+            && is_inferred(message)
+            && column.nullable
+            && !column.key
+            && (is_number(column.kind) || is_time(column.kind))
         {
-            findings.needs.push(ColumnNeed::Widen(wider));
+            findings.notices.replaced(
+                message,
+                format!(
+                    "{}, so it was replaced with NULL",
+                    self.problem(column, "an empty string")
+                ),
+            );
             return Ok(RowCell::Null);
         }
 
+        if self.can_alter(column)
+            && let Some(wider) = check.wider_type(json, column, misfit)
+        {
+            let becomes_text = wider.kind == ColumnKind::Text
+                || (wider.kind == ColumnKind::Decimal && self.dialect == SqlDialect::Sqlite);
+            if becomes_text && column.kind != ColumnKind::Text {
+                findings.notices.warn(
+                    message,
+                    &format!(
+                        "{}, so it becomes text, and then compares and sorts as text",
+                        self.problem(column, misfit)
+                    ),
+                );
+            }
+            findings.needs.push(ColumnNeed::Widen(wider));
+            return Ok(RowCell::Null);
+        }
+        self.replace(message, unfit, json, findings)
+    }
+
+    fn replace<'a>(
+        &self,
+        message: &Message,
+        unfit: UnfitCell<'a>,
+        json: &'a str,
+        findings: &mut DecodeFindings<'_>,
+    ) -> Result<SqlRowCell<'a>, String> {
+        let UnfitCell {
+            index,
+            source,
+            misfit,
+            ..
+        } = unfit;
+        let check = &self.checks[index];
+        let target = &self.table.columns[index];
+        let column = &target.spec;
+
         // Timestamps in JSON have as many digits as their sender's clock.
-        let is_clock_reading =
-            misfit == Misfit::Precision && !check.is_typed() && is_time(column.kind);
+        let is_clock_reading = misfit == Misfit::Precision
+            && (!check.is_typed()
+                || (check.rounds_times && second_digits(column) >= 6 && !column.key))
+            && is_time(column.kind);
         let replacement = if is_clock_reading {
             let rounding = source.with_conversion(Conversion::Rounding);
             target
@@ -104,11 +157,24 @@ impl SqlTableMapping {
             .filter(|replacement| can_be_null || *replacement != Replacement::Null)
             .ok_or_else(|| self.rejection(column, misfit))?;
 
-        let detail = format!(
-            "{}, so it was {}",
-            self.problem(column, misfit),
-            replacement.outcome()
-        );
+        let detail = match replacement {
+            Replacement::Rounded(_) if misfit == Misfit::Nul => {
+                format!("{}, so that was dropped", self.problem(column, misfit))
+            }
+            Replacement::Rounded(_)
+                if column.kind == ColumnKind::Date && misfit == Misfit::Precision =>
+            {
+                format!(
+                    "{}, so that was cut off",
+                    self.problem(column, "a time of day")
+                )
+            }
+            _ => format!(
+                "{}, so it was {}",
+                self.problem(column, misfit),
+                replacement.outcome()
+            ),
+        };
         findings.notices.replaced(message, detail);
         match replacement {
             Replacement::Rounded(value) => Ok(RowCell::Value(value)),
@@ -140,7 +206,7 @@ impl SqlTableMapping {
         self.alters_columns && self.failure(&column.name).is_none()
     }
 
-    fn problem(&self, column: &Column, misfit: Misfit) -> String {
+    fn problem(&self, column: &Column, misfit: impl std::fmt::Display) -> String {
         format!(
             "column `{}` of type `{}` in table `{}` cannot hold {misfit}",
             column.name, column.native, self.table.name

@@ -1,4 +1,4 @@
-//! Hive-style partition values, which are `NAME=VALUE` folders in an object's key.
+//! Hive-style partition values, which are `NAME=VALUE` folders in a file's path or an object's key.
 
 use std::sync::Arc;
 
@@ -10,14 +10,14 @@ use serde_json::Value;
 const NULL_VALUE: &str = "__HIVE_DEFAULT_PARTITION__";
 
 /// The partition values of one object.
-pub(super) struct HivePartitions {
+pub(crate) struct HivePartitions {
     values: Vec<(String, Option<String>)>,
     /// The object's columns followed by those of the partitions, once known.
     row_schema: Option<Arc<RowSchema>>,
 }
 
 impl HivePartitions {
-    pub(super) fn of(key: &str) -> Self {
+    pub(crate) fn of(key: &str) -> Self {
         let decode = |text| {
             percent_decode_str(text)
                 .decode_utf8()
@@ -43,7 +43,45 @@ impl HivePartitions {
         }
     }
 
-    pub(super) fn add_to_metadata(&self, message: &mut Message) {
+    /// Drops the values for which a table has a column.
+    pub(crate) fn unknown_to(mut self, table: &RowSchema) -> Self {
+        self.values.retain(|(name, _)| {
+            !table
+                .columns()
+                .iter()
+                .any(|column| column.name.eq_ignore_ascii_case(name))
+        });
+        self
+    }
+
+    /// Reads `month=01` as 1, if earlier folders have made that column an integer.
+    pub(crate) fn without_padding(mut self, table: &RowSchema) -> Self {
+        for (name, value) in &mut self.values {
+            if table
+                .columns()
+                .iter()
+                .any(|column| *column.name == **name && column.kind == ColumnKind::Integer)
+                && let Some(number) = value.as_ref().and_then(|text| text.parse::<i64>().ok())
+            {
+                *value = Some(number.to_string());
+            }
+        }
+        self
+    }
+
+    /// Returns the values whose names are wanted, as a record of text.
+    pub(crate) fn record(&self, is_wanted: impl Fn(&str) -> bool) -> Message {
+        let fields: Value = self
+            .values
+            .iter()
+            .filter(|(name, _)| is_wanted(name))
+            .cloned()
+            .collect();
+        Message::new("", fields)
+    }
+
+    #[cfg(feature = "objects")]
+    pub(crate) fn add_to_metadata(&self, message: &mut Message) {
         for (name, value) in &self.values {
             if let Some(value) = value {
                 message
@@ -54,7 +92,7 @@ impl HivePartitions {
     }
 
     /// Adds the values, as text, to a payload that is a JSON object. Its own fields take precedence.
-    pub(super) fn add_to_payload(&mut self, message: &mut Message) {
+    pub(crate) fn add_to_payload(&mut self, message: &mut Message) {
         if self.values.is_empty() || !message.payload.value().is_ok_and(Value::is_object) {
             return;
         }
