@@ -1,5 +1,6 @@
 // A workflow that is behind stands out, names its slow step, and recovers once a fix reaches its backlog.
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 import {
@@ -54,13 +55,11 @@ test("finds the slow step among 30 workflows, and applies its fix to the backlog
   await apiRequest(page, "PUT", "/api/settings/alert_rules", { value: { lag: { limit: 2 } } });
 
   await openPage(page, "/workflows/import");
-  await page
-    .getByLabel("Choose file")
-    .setInputFiles({
-      name: "scores.yaml",
-      mimeType: "application/yaml",
-      buffer: Buffer.from(slow(service.url, target.url)),
-    });
+  await page.getByLabel("Choose file").setInputFiles({
+    name: "scores.yaml",
+    mimeType: "application/yaml",
+    buffer: Buffer.from(slow(service.url, target.url)),
+  });
   await page.getByText("rate_limit").waitFor();
   await button("Import").click();
   await page.getByRole("heading", { name: "scores", level: 1 }).waitFor();

@@ -208,6 +208,7 @@ mod tests {
         assert_eq!(
             hidden,
             [
+                "WorkflowStatus/source/not_copied",
                 "DeadLetter/message",
                 "DeadLetter/content",
                 "Verification/tables/differences/kind",
