@@ -12,10 +12,10 @@ export const workflowText = {
   galleryEmpty: "No template matches. Start from scratch to use any connector.",
   galleryGroups: {
     start: "Try it out",
+    others: "From files and APIs",
     databases: "From databases",
     webhooks: "From webhooks",
     brokers: "From brokers",
-    others: "From files and APIs",
   },
   galleryOpen: "Browse all templates",
   scratch: "From scratch",
