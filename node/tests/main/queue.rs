@@ -104,7 +104,7 @@ fn java_sdk_accepts_the_digests() {
             .args([&format!("http://{}", node.address), SECRET]),
     );
 
-    assert_eq!(printed, format!("2 {body}"));
+    assert_eq!(printed, format!("3 {body}"));
 }
 
 #[test]

@@ -179,7 +179,7 @@ fn modes_and_collations_are_mapped_between_mariadb_and_mysql_8_4() {
         let source = servers[from].database();
         let target = servers[to].database();
         source.sql(
-            "CREATE TABLE notes (id int PRIMARY KEY, body varchar(9) DEFAULT 'x', extra json, size int AS (length(body)));
+            "CREATE TABLE notes (id int PRIMARY KEY, body varchar(9) DEFAULT 'x', extra json, size int AS (length(body))) CHARSET utf8mb4;
              INSERT INTO notes (id, body, extra) VALUES (1, 'a', '[1]'); SET collation_connection = utf8mb4_bin;
              CREATE VIEW same AS SELECT id, body, 'a' = 'A' AS is_same FROM notes;
              CREATE TRIGGER mark BEFORE INSERT ON notes FOR EACH ROW SET NEW.body = 'a' = 'A'",
