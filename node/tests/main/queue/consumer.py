@@ -104,7 +104,7 @@ def check_bad_requests():
 def check_strangers():
     assert error_of(sqs.get_queue_url, QueueName="other") == "QueueDoesNotExist"
 
-    long_ago = datetime.datetime(2020, 1, 1, tzinfo=datetime.timezone.utc)
+    long_ago = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
     for name in ("orders", "other"):
         assert error_of(client("wrong").get_queue_url, QueueName=name) == "SignatureDoesNotMatch"
         with mock.patch("botocore.auth.get_current_datetime", return_value=long_ago):
