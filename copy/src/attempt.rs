@@ -2,8 +2,7 @@
 
 mod schema;
 
-use std::collections::HashSet;
-use std::{fs, io::Write as _, path::Path, sync::Arc};
+use std::{collections::HashSet, fs, io::Write as _, path::Path, sync::Arc};
 
 use hermod_engine::WorkflowPlan;
 use hermod_host::{
@@ -355,7 +354,7 @@ impl CopyAttempt {
             }
             tracing::warn!("deleting all rows of {names} in {}", request.to);
             if removal.is_none() {
-                target::empty(plan, occupied, &self.empty_application_tables().await?).await?;
+                target::empty(plan, occupied, &self.unoccupied_tables().await?).await?;
             }
         }
 
@@ -373,7 +372,7 @@ impl CopyAttempt {
     }
 
     /// PostgreSQL truncates a table only together with those that reference it, even if they are empty.
-    async fn empty_application_tables(&self) -> Result<Vec<Message>, CommandError> {
+    async fn unoccupied_tables(&self) -> Result<Vec<Message>, CommandError> {
         if !self.request.flags().data_only {
             return Ok(Vec::new());
         }

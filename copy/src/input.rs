@@ -153,21 +153,28 @@ pub(crate) async fn fetch(
         let needs_table = request.to.layout() == Some(FileLayout::Cells) || pattern.contains('/');
         if needs_table && request.to.layout() == request.from.layout() && !request.to.takes_tables()
         {
-            unite_columns(request).await;
+            unite_columns(request).await?;
         }
     }
     Ok(saved)
 }
 
 /// Has files with different columns read as one table, although the target needs no types.
-async fn unite_columns(request: &mut CopyRequest) {
-    // The copy itself reports a bad option or file.
+async fn unite_columns(request: &mut CopyRequest) -> Result<(), CommandError> {
+    // The copy itself reports a bad option.
     let Ok(config) = file_source_config(request) else {
-        return;
+        return Ok(());
     };
-    let Ok(Ok(columns)) = tokio::task::spawn_blocking(move || uneven_columns(&config)).await else {
-        return;
-    };
+    let outline = tokio::task::spawn_blocking(move || uneven_columns(&config))
+        .await
+        .map_err(failed)?;
+    let columns = outline.unwrap_or_else(|error| {
+        tracing::warn!(
+            "the files' columns cannot be merged, so each keeps its own: {}",
+            error.report()
+        );
+        Vec::new()
+    });
 
     request.unites_files = !columns.is_empty();
     if request.from.layout() == Some(FileLayout::Cells)
@@ -179,6 +186,7 @@ async fn unite_columns(request: &mut CopyRequest) {
     {
         request.text_columns = columns;
     }
+    Ok(())
 }
 
 fn files_max(request: &CopyRequest) -> usize {

@@ -121,6 +121,16 @@ fn i12_decimal_mark_of_one_file_does_not_multiply_the_numbers_of_another() {
 }
 
 #[test]
+fn columns_that_cannot_be_merged_are_reported() {
+    let directory = CopyDirectory::new();
+    fs::create_dir_all(directory.path("in/day=1")).unwrap();
+    directory.duckdb("COPY (SELECT 'a'::BLOB v) TO 'in/day=1/a.parquet'");
+    directory.duckdb("COPY (SELECT 'b' v) TO 'in/day=1/b.parquet'");
+
+    directory.copy("in out.jsonl", 0, "column `v` is binary in some files");
+}
+
+#[test]
 fn file_without_rows_keeps_its_columns() {
     let directory = CopyDirectory::new();
     directory.duckdb("COPY (SELECT 1::BIGINT id, 'a' item LIMIT 0) TO 'none.parquet'");
