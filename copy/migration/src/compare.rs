@@ -104,10 +104,12 @@ impl SchemaComparison {
     /// Only lists the differences in the kinds of object that 0.4.0 has translated otherwise, or not at all.
     pub fn accept_earlier_translation(&mut self, left_out: &mut Vec<ObjectRemark>) {
         let differences = self.differences.extract_if(.., |it| {
-            matches!(
-                it.object.kind(),
-                "index" | "unique index" | "unique key" | "default for" | "check"
-            )
+            match it.object.kind() {
+                "index" | "default for" | "check" => true,
+                // A unique key that is missing or different always fails the migration.
+                "unique index" | "unique key" => it.expected.is_none(),
+                _ => false,
+            }
         });
         left_out.extend(differences.map(|it| {
             it.object
