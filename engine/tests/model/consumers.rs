@@ -26,7 +26,10 @@ use super::{
     service::KeyedService,
 };
 
-const HOUR: Duration = Duration::from_hours(1);
+/// A visibility timeout that outlasts a test. Simulated minutes can pass during one real disk write.
+const HIDDEN: Duration = Duration::from_hours(12);
+/// How long to wait for a message that must arrive.
+const PATIENCE: Duration = Duration::from_hours(6);
 const SECOND: Duration = Duration::from_secs(1);
 
 fn scenario(keys: usize, messages: usize, max_receives: Option<u32>) -> KeyedScenario {
@@ -35,7 +38,7 @@ fn scenario(keys: usize, messages: usize, max_receives: Option<u32>) -> KeyedSce
         name: "q".to_owned(),
         secret: Secret::new("secret"),
         format: OutputFormat::Payload,
-        visibility_timeout: HOUR,
+        visibility_timeout: HIDDEN,
         max_receives,
     });
     KeyedScenario::new(&service, messages, 4)
@@ -111,7 +114,7 @@ impl ConsumerModel {
         for message in receive(
             workflow,
             self.rng.random_range(1..5),
-            if is_slow { HOUR } else { SECOND },
+            if is_slow { HIDDEN } else { SECOND },
             SECOND / 10,
         )
         .await
@@ -195,7 +198,7 @@ fn i4_consumers_get_each_key_in_order_until_it_is_deleted() {
         scenario.run(async |workflow| {
             let started = Instant::now();
             while model.deleted.len() < MESSAGES {
-                assert!(started.elapsed() < HOUR / 2, "I9: {:?}", workflow.flows());
+                assert!(started.elapsed() < PATIENCE, "I9: {:?}", workflow.flows());
                 model.step(workflow).await;
             }
             scenario.completion(workflow).await;
@@ -211,13 +214,13 @@ fn i14_key_that_a_consumer_holds_is_parked_and_others_continue() {
     scenario.plan.sinks[0].delivery.batch.messages = 1;
 
     scenario.run(async |workflow| {
-        let held = receive(workflow, 1, HOUR, 60 * SECOND).await;
+        let held = receive(workflow, 1, HIDDEN, PATIENCE).await;
         for seq in (1..60).step_by(2).chain((2..60).step_by(2)) {
             if seq == 2 {
                 assert!(workflow.flows()[0].parked > 0);
                 update(workflow, &held[0], None).await.unwrap();
             }
-            let messages = receive(workflow, 10, HOUR, 60 * SECOND).await;
+            let messages = receive(workflow, 10, HIDDEN, PATIENCE).await;
             assert_eq!(messages[0].seq, seq);
             update(workflow, &messages[0], None).await.unwrap();
         }
@@ -227,13 +230,20 @@ fn i14_key_that_a_consumer_holds_is_parked_and_others_continue() {
 #[test]
 fn i3_receives_count_across_crashes_and_end_in_a_dead_letter() {
     let scenario = scenario(1, 2, Some(2));
-    for expected in [0, 0, 1] {
+    let mut held = None;
+
+    for (seq, dead_letters) in [(0, 0), (0, 0), (1, 1)] {
         scenario.run(async |workflow| {
-            assert_eq!(
-                receive(workflow, 1, SECOND, 60 * SECOND).await[0].seq,
-                expected
-            );
-            assert_eq!(workflow.status().dead_letters, Some(expected));
+            if let Some(message) = &held {
+                update(workflow, message, Some(Duration::ZERO))
+                    .await
+                    .unwrap();
+            }
+
+            let message = receive(workflow, 1, HIDDEN, PATIENCE).await.remove(0);
+            assert_eq!(message.seq, seq);
+            assert_eq!(workflow.status().dead_letters, Some(dead_letters));
+            held = Some(message);
         });
     }
 }
@@ -241,17 +251,35 @@ fn i3_receives_count_across_crashes_and_end_in_a_dead_letter() {
 #[test]
 fn i9_messages_in_flight_and_waiting_polls_are_limited() {
     scenario(2_001, 2_001, None).run(async |workflow| {
-let mut held = Vec::new();
-while held.len() < 2_000 { held.extend(receive(workflow, 500, HOUR, 60 * SECOND).await); }
+        let mut held = Vec::new();
+        while held.len() < 2_000 {
+            held.extend(receive(workflow, 500, HIDDEN, PATIENCE).await);
+        }
 
-let mut polls = JoinSet::new();
-for _ in 0..=1_000 {
-let workflow = workflow.clone();
-polls.spawn(async move { call(&workflow, QueueRequest::Receive(ReceiveOptions { messages: 1, visibility: None, wait: HOUR / 2 })).await }); }
-assert!(matches!(polls.join_next().await, Some(Ok(Err(QueueError::TooManyPolls)))));
-assert!(workflow.flows()[0].bottleneck.as_ref().unwrap().contains("2000 messages"));
+        let mut polls = JoinSet::new();
+        for _ in 0..=1_000 {
+            let workflow = workflow.clone();
+            let request = QueueRequest::Receive(ReceiveOptions {
+                messages: 1,
+                visibility: None,
+                wait: PATIENCE,
+            });
+            polls.spawn(async move { call(&workflow, request).await });
+        }
+        let refused = polls.join_next().await.unwrap().unwrap();
+        assert!(matches!(refused, Err(QueueError::TooManyPolls)));
+        until(workflow, || {
+            workflow.flows()[0]
+                .bottleneck
+                .as_ref()
+                .is_some_and(|cause| cause.contains("2000 messages"))
+        })
+        .await;
 
-update(workflow, &held[7], None).await.unwrap();
-assert!(matches!(polls.join_next().await, Some(Ok(Ok(QueueResponse::Receive(messages)))) if messages[0].seq == 2_000));
-});
+        update(workflow, &held[7], None).await.unwrap();
+        match polls.join_next().await.unwrap().unwrap() {
+            Ok(QueueResponse::Receive(messages)) => assert_eq!(messages[0].seq, 2_000),
+            other => panic!("{other:?}"),
+        }
+    });
 }
