@@ -1,6 +1,6 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: build-benchmarks profile record-release help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model sql-equivalence lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs
+.PHONY: build-benchmarks profile record-release help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model sql-equivalence lint lint-python lint-workflows licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs docs-images tarball
 
 CARGO ?= cargo
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
@@ -37,6 +37,9 @@ release: ## Builds the fully optimized binary and its separate debug symbols int
 
 deb: release ## Builds a Debian package of the release binary into target/dist
 	@packaging/debian/build
+
+tarball: release ## Packs the release binary into target/dist
+	@packaging/tarball
 
 cluster: ## Starts a local three-node cluster with a load balancer and PostgreSQL
 	@scripts/servers cluster
@@ -130,7 +133,10 @@ lint: ## Checks formatting, lints, API docs, licenses, banned crates and advisor
 	@CARGO=$(CARGO) scripts/test --build-only
 	RUSTDOC=$(CURDIR)/.ci/rustdoc $(CARGO) test --workspace --doc --quiet
 	lib/workspace-hack/generate.py --check
-	@$(MAKE) --no-print-directory licenses lint-python
+	@$(MAKE) --no-print-directory licenses lint-python lint-workflows
+
+lint-workflows: ## Checks the GitHub workflows with actionlint; needs micromamba
+	tools="$$(scripts/conda actionlint)" && PATH="$$tools:$$PATH" actionlint .github/workflows/*.yml
 
 packaging: debug ## Validates packaging/ with each target system's own tools (Debian, as root; needs Python, Node.js, Go and micromamba)
 	@scripts/servers packaging
@@ -306,6 +312,12 @@ e2e: ## Runs the browser tests against the debug binary; needs Node.js 20
 	@$(MAKE) --no-print-directory debug
 	@mkdir -p $(TARGET)/test-logs
 	@cd ui && HERMOD_BIN=$(TARGET)/debug/hermod E2E_TIMES=$(TARGET)/test-logs/browser.times npm run --silent e2e
+
+docs-images: ## Runs the browser tests that make the manual's screenshots
+	@scripts/servers e2e
+	@scripts/ui
+	@$(MAKE) --no-print-directory debug
+	@cd ui && HERMOD_BIN=$(TARGET)/debug/hermod UPDATE_DOCS=1 node --test $$(grep -l saveManualImage e2e/*.mjs)
 
 docs: ## Builds the manual into docs/book
 	@scripts/tool mdbook mdbook 0.5.4
