@@ -49,7 +49,7 @@ fn step_reference_lists_every_type() {
             );
         }
     }
-    check_or_update("docs/reference/steps.md", |page| {
+    check_or_update("docs/reference/step-options.md", |page| {
         replace_generated_section(page, &text)
     });
 }

@@ -27,6 +27,8 @@ mod logs;
 mod node;
 mod prove;
 mod queue;
+#[cfg(test)]
+mod reference_page;
 mod run;
 mod schema;
 mod setup;

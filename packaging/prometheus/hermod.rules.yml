@@ -12,7 +12,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is unreachable"
           description: "Other nodes take over its workflows. Undelivered messages in its file buffers remain on its disk."
-          runbook_url: docs/cluster.md#failover
+          runbook_url: docs/operate/cluster.md#failover
 
       # Reflects the latest `/readyz` response, so something must poll that endpoint, such as a load balancer.
       - alert: HermodNodeNotReady
@@ -22,7 +22,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready: {{ $labels.component }}"
           description: "`db`: the write-ahead log or metadata store is not writable. `leases`: renewals are failing, and workflows stop when their leases expire."
-          runbook_url: docs/monitoring.md#health-checks
+          runbook_url: docs/operate/monitoring.md#health-checks
 
       - alert: HermodBufferUnavailable
         expr: max by (job) (hermod_cluster_buffer_unavailable_groups) > 0
@@ -31,7 +31,7 @@ groups:
         annotations:
           summary: "{{ $value }} buffer groups have no leader or quorum"
           description: "Their workflows are stopped, and senders receive 503. Run `hermod cluster status`, and start the nodes that are down."
-          runbook_url: docs/operations.md#buffer-groups
+          runbook_url: docs/operate/node.md#buffer-groups
 
       - alert: HermodBufferUnderReplicated
         expr: max by (job) (hermod_cluster_buffer_under_replicated_groups) > 0
@@ -40,7 +40,7 @@ groups:
         annotations:
           summary: "{{ $value }} buffer groups have a replica that is down or far behind"
           description: "Another failure can stop their workflows. Run `hermod cluster status` to see the replica."
-          runbook_url: docs/operations.md#buffer-groups
+          runbook_url: docs/operate/node.md#buffer-groups
 
       - alert: HermodDiskSlow
         expr: hermod_disk_sync_seconds >= 0.2
@@ -49,7 +49,7 @@ groups:
         annotations:
           summary: "A sync on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
           description: "Senders wait longer. Check the limits of the data directory's volume, and its other users."
-          runbook_url: docs/cluster.md#slow-nodes
+          runbook_url: docs/operate/cluster.md#slow-nodes
 
       - alert: HermodTableDiverged
         expr: max by (job, workflow_id) (hermod_tables_diverged) > 0
@@ -58,7 +58,7 @@ groups:
         annotations:
           summary: "{{ $value }} tables of {{ $labels.workflow_id }} have diverged"
           description: "Their copies may differ from the source. Run `hermod workflow tables` to see the reasons."
-          runbook_url: docs/tables.md#diverged-tables
+          runbook_url: docs/concepts/target-tables.md#diverged-tables
 
       # Aggregated over time and nodes, because a crash-looping workflow runs between failures and can move.
       - alert: HermodWorkflowFailed
@@ -68,7 +68,7 @@ groups:
         annotations:
           summary: "Workflows are failing"
           description: "Failed workflows restart automatically. Run `hermod workflow status` to see the cause."
-          runbook_url: docs/troubleshooting.md#messages-are-not-delivered
+          runbook_url: docs/operate/troubleshooting.md#messages-are-not-delivered
 
       # The node owns the workflows, but their source or all of their sinks have not responded yet.
       - alert: HermodWorkflowWaits
@@ -78,7 +78,7 @@ groups:
         annotations:
           summary: "Workflows on {{ $labels.instance }} have not started"
           description: "Run `hermod workflow status` to see which source or sink is unreachable."
-          runbook_url: docs/cluster.md#unassigned-workflows
+          runbook_url: docs/operate/cluster.md#unassigned-workflows
 
       - alert: HermodWorkflowStalled
         expr: |
@@ -90,7 +90,7 @@ groups:
         annotations:
           summary: "{{ $labels.workflow_id }} is stalled"
           description: "{{ $value }} messages are buffered, and no sink has accepted one for 15 minutes."
-          runbook_url: docs/troubleshooting.md#messages-are-not-delivered
+          runbook_url: docs/operate/troubleshooting.md#messages-are-not-delivered
 
       - alert: HermodSinkPaused
         expr: hermod_engine_sink_breaker > 0
@@ -99,7 +99,7 @@ groups:
         annotations:
           summary: "Sink {{ $labels.sink_id }} of {{ $labels.workflow_id }} is unavailable"
           description: "The circuit breaker is open and the sink is being retried. No data is lost, but the backlog uses disk space."
-          runbook_url: docs/concepts.md#retries-and-outages
+          runbook_url: docs/concepts/index.md#retries-and-outages
 
       - alert: HermodDeliveryLate
         expr: |
@@ -110,7 +110,7 @@ groups:
         annotations:
           summary: "{{ $labels.workflow_id }} has high delivery latency"
           description: "The 95th percentile from ingest to delivery is {{ $value | humanizeDuration }}."
-          runbook_url: docs/concepts.md#slow-sinks
+          runbook_url: docs/concepts/index.md#slow-sinks
 
       - alert: HermodSourceFallsBehind
         expr: |
@@ -121,7 +121,7 @@ groups:
         annotations:
           summary: "Source {{ $labels.source_id }} of {{ $labels.workflow_id }} is falling behind"
           description: "Source lag has been growing for an hour."
-          runbook_url: docs/concepts.md#slow-sinks
+          runbook_url: docs/concepts/index.md#slow-sinks
 
       # PostgreSQL retains WAL for the slot until every sink has confirmed the changes, which can fill its disk.
       - alert: HermodSlotGrows
@@ -131,7 +131,7 @@ groups:
         annotations:
           summary: "PostgreSQL is retaining {{ $value | humanize1024 }}B of WAL for {{ $labels.source_id }}"
           description: "Its disk usage grows until the sinks of {{ $labels.workflow_id }} catch up."
-          runbook_url: docs/connectors/source-postgres_cdc.md#retained-wal
+          runbook_url: docs/reference/connectors/source-postgres_cdc.md#retained-wal
 
       - alert: HermodSlotEnds
         expr: hermod_source_gauge{gauge="left_bytes"} < 2e9
@@ -140,7 +140,7 @@ groups:
         annotations:
           summary: "The replication slot of {{ $labels.source_id }} is about to be invalidated"
           description: "After another {{ $value | humanize1024 }}B of WAL, {{ $labels.workflow_id }} will need a new snapshot."
-          runbook_url: docs/connectors/source-postgres_cdc.md#recovering-from-missing-changes
+          runbook_url: docs/reference/connectors/source-postgres_cdc.md#recovering-from-missing-changes
 
       - alert: HermodDeadLetters
         expr: sum by (job, workflow_id, sink_id) (increase(hermod_engine_dead_letter_total[15m])) > 0
@@ -148,7 +148,7 @@ groups:
         annotations:
           summary: "{{ $labels.workflow_id }} has new dead letters"
           description: "Run `hermod dlq groups` to see the causes. Fix them, then replay."
-          runbook_url: docs/operations.md#dead-letter-queue-dlq
+          runbook_url: docs/operate/node.md#dead-letter-queue-dlq
 
       - alert: HermodDeadLettersRefused
         expr: sum by (job, instance, workflow_id) (increase(hermod_engine_dead_letter_errors_total[15m])) > 0
@@ -156,7 +156,7 @@ groups:
         annotations:
           summary: "{{ $labels.workflow_id }} cannot store dead letters"
           description: "The workflow is blocked until it can. Check the log of {{ $labels.instance }} for the cause."
-          runbook_url: docs/operations.md#full-disk-and-backpressure
+          runbook_url: docs/operate/node.md#full-disk-and-backpressure
 
       - alert: HermodDiskFillsUp
         expr: |
@@ -168,7 +168,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running out of disk space"
           description: "The disk or `data_quota` is nearly full, or will be within four hours: {{ $value | humanize1024 }}B."
-          runbook_url: docs/operations.md#full-disk-and-backpressure
+          runbook_url: docs/operate/node.md#full-disk-and-backpressure
 
       - alert: HermodDiskFull
         expr: hermod_log_full == 1 or hermod_cluster_buffer_full_groups > 0
@@ -177,7 +177,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is out of disk space"
           description: "Senders receive 503 and sources are paused until the sinks drain the backlog."
-          runbook_url: docs/operations.md#full-disk-and-backpressure
+          runbook_url: docs/operate/node.md#full-disk-and-backpressure
 
       - alert: HermodDiskDamaged
         expr: hermod_log_damage > 0 or hermod_log_poisoned_files > 0 or hermod_cluster_buffer_damage > 0
@@ -185,4 +185,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has damaged data or failed disk writes"
           description: "Back up its data directory before you do anything else."
-          runbook_url: docs/log.md#recovering-from-corruption
+          runbook_url: docs/concepts/log.md#recovering-from-corruption

@@ -91,4 +91,4 @@ tests:
             exp_annotations:
               summary: w is stalled
               description: 9 messages are buffered, and no sink has accepted one for 15 minutes.
-              runbook_url: docs/troubleshooting.md#messages-are-not-delivered
+              runbook_url: docs/operate/troubleshooting.md#messages-are-not-delivered

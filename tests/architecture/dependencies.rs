@@ -1,4 +1,4 @@
-//! Checks that dependencies only point down the table in `docs/architecture.md` and are all
+//! Checks that dependencies only point down the table in `docs/contribute/architecture.md` and are all
 //! declared in the workspace manifest.
 
 use std::collections::BTreeMap;

@@ -152,6 +152,19 @@ fn every_alert_has_a_runbook_in_the_manual() {
     assert_no_findings("alerts without a runbook", &findings);
 }
 
+/// The paths that a released binary, package or alert rule prints, one per line.
+const PRINTED_PATHS: &str = include_str!("printed-paths.txt");
+
+#[test]
+fn paths_that_releases_print_still_resolve() {
+    let findings: Vec<_> = PRINTED_PATHS
+        .lines()
+        .filter(|target| is_broken_link(&root().join("README.md"), target))
+        .map(str::to_owned)
+        .collect();
+    assert_no_findings("paths that need a forwarding page", &findings);
+}
+
 /// Whoever registers this account could serve anything to a user who installs from it.
 #[test]
 fn nothing_points_to_an_account_that_is_not_ours() {
@@ -189,6 +202,7 @@ fn table_of_contents_covers_every_page() {
     let findings: Vec<_> = find_files(&docs, "md")
         .into_iter()
         .filter(|path| !path.ends_with("SUMMARY.md") && !listed.contains(path))
+        .filter(|path| !read(path).starts_with("This page has moved"))
         .map(|path| relative_path(&path))
         .collect();
     assert_no_findings("pages that are not in docs/SUMMARY.md", &findings);
@@ -196,7 +210,7 @@ fn table_of_contents_covers_every_page() {
 
 #[test]
 fn architecture_page_lists_every_top_level_directory() {
-    let page = read(&root().join("docs/architecture.md"));
+    let page = read(&root().join("docs/contribute/architecture.md"));
     for directory in [
         "node/",
         "platform/",
@@ -225,7 +239,7 @@ fn architecture_page_lists_every_top_level_directory() {
 
 #[test]
 fn message_path_table_names_existing_functions() {
-    let page = read(&root().join("docs/architecture.md"));
+    let page = read(&root().join("docs/contribute/architecture.md"));
     let mut checked = 0;
     let mut findings = Vec::new();
     for row in page.lines().filter_map(|line| line.strip_prefix("| `")) {

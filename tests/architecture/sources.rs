@@ -135,13 +135,16 @@ fn documented_metrics_match_the_code() {
             in_code.extend(metrics_in(&prefixed, '"'));
         }
     }
-    let in_docs = metrics_in(&read(&root().join("docs/monitoring.md")), '`');
+    let in_docs = metrics_in(&read(&root().join("docs/operate/monitoring.md")), '`');
     assert!(in_code.len() > 10, "too few metrics found in the code");
     let undocumented: Vec<_> = in_code.difference(&in_docs).cloned().collect();
     let nonexistent: Vec<_> = in_docs.difference(&in_code).cloned().collect();
-    assert_no_findings("metrics that docs/monitoring.md lacks", &undocumented);
     assert_no_findings(
-        "metrics in docs/monitoring.md that do not exist",
+        "metrics that docs/operate/monitoring.md lacks",
+        &undocumented,
+    );
+    assert_no_findings(
+        "metrics in docs/operate/monitoring.md that do not exist",
         &nonexistent,
     );
 }

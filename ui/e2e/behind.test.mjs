@@ -11,6 +11,7 @@ import {
   newPage,
   openPage,
 } from "./fixtures/browser.mjs";
+import { saveManualImage } from "./fixtures/manual-image.mjs";
 import { listen, startAcceptingService } from "./fixtures/mock-services.mjs";
 import { startNode } from "./fixtures/node.mjs";
 import { postWebhook, waitForStatus } from "./fixtures/seed-data.mjs";
@@ -80,6 +81,7 @@ test("finds the slow step among 30 workflows, and applies its fix to the backlog
 
   await attention.getByRole("link", { name: "scores" }).click();
   await page.locator("[data-id=lookup]").getByText("Bottleneck").waitFor();
+  await saveManualImage(page, "behind");
   assert.deepEqual(await auditPage(page), []);
 
   await openPage(page, "/workflows/scores/edit?node=lookup");

@@ -98,7 +98,7 @@ fn reference() -> String {
                 let default = field.default.replace("null", "–");
                 let description = field.what.replace('|', "\\|");
                 let link = if SHARED_OPTIONS.contains(&field.path.as_str()) {
-                    let page = "../connectors/shared-options.md";
+                    let page = "connectors/shared-options.md";
                     format!(" See [its keys]({page}#{}).", field.path)
                 } else {
                     String::new()

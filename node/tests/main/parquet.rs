@@ -36,7 +36,7 @@ for row in duckdb.connect().execute(sys.argv[1]).fetchall():
 }
 
 fn query_of_the_manual() -> String {
-    let page = fs::read_to_string(root().join("docs/connectors/sink-s3.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/reference/connectors/sink-s3.md")).unwrap();
     let (_, query) = page.split_once("```sql\nWITH changes").unwrap();
     format!("WITH changes{}", query.split_once("```").unwrap().0)
 }

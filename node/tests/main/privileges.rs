@@ -1,4 +1,4 @@
-//! Tests the threat model in `docs/security.md`: no role can use a workflow to gain a higher role's
+//! Tests the threat model in `docs/operate/security.md`: no role can use a workflow to gain a higher role's
 //! permissions or the node's keys (I10).
 
 mod connections;

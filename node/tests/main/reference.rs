@@ -33,7 +33,7 @@ fn connector_pages() -> Vec<(PathBuf, String)> {
             let section = section.trim_end();
             let (side, rest) = section.split_once(" `").expect("SIDE `KIND`: TITLE");
             let (kind, _) = rest.split_once('`').expect("SIDE `KIND`: TITLE");
-            let page = format!("docs/connectors/{side}-{kind}.md");
+            let page = format!("docs/reference/connectors/{side}-{kind}.md");
             let (initial, remainder) = side.split_at(1);
             let title = format!("# {}{remainder}", initial.to_uppercase());
             let text = section.strip_prefix(side).unwrap();
@@ -71,7 +71,7 @@ fn connector_pages_match_binary_output() {
     if !update {
         assert!(findings.is_empty(), "{}", findings.join("\n"));
     }
-    for page in find_files(&root().join("docs/connectors"), "md") {
+    for page in find_files(&root().join("docs/reference/connectors"), "md") {
         let name = page.file_stem().unwrap().to_string_lossy();
         let is_connector_page = name.starts_with("source-") || name.starts_with("sink-");
         let is_known = connectors.iter().any(|(name, _)| *name == page);
@@ -85,7 +85,7 @@ fn connector_pages_match_binary_output() {
 
 #[test]
 fn connector_index_shows_stability_and_experimental_pages_say_why() {
-    let index = fs::read_to_string(root().join("docs/connectors/index.md")).unwrap();
+    let index = fs::read_to_string(root().join("docs/reference/connectors/index.md")).unwrap();
     for (page, text) in connector_pages() {
         let link = format!("]({}) |", page.file_name().unwrap().display());
         let row = index.lines().find(|line| line.contains(&link));
@@ -106,7 +106,8 @@ fn connector_index_shows_stability_and_experimental_pages_say_why() {
 
 #[test]
 fn keys_that_connector_pages_omit_are_on_the_shared_page() {
-    let shared = fs::read_to_string(root().join("docs/connectors/shared-options.md")).unwrap();
+    let shared =
+        fs::read_to_string(root().join("docs/reference/connectors/shared-options.md")).unwrap();
     let listing = hermod(&["connectors", "--output", "json"]);
     let connectors: Vec<Value> = serde_json::from_str(&listing).unwrap();
 
@@ -136,7 +137,7 @@ fn keys_that_connector_pages_omit_are_on_the_shared_page() {
 #[test]
 fn configuration_table_matches_binary_output() {
     let keys: Value = serde_json::from_str(&hermod(&["config", "--output", "json"])).unwrap();
-    let page = fs::read_to_string(root().join("docs/configuration.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/reference/configuration.md")).unwrap();
     let mut findings = Vec::new();
     let keys = keys["keys"].as_object().unwrap();
     assert!(keys.len() > 5, "the binary lists its keys");
@@ -156,7 +157,7 @@ fn configuration_table_matches_binary_output() {
     }
     assert!(
         findings.is_empty(),
-        "rows missing from docs/configuration.md:\n{}",
+        "rows missing from docs/reference/configuration.md:\n{}",
         findings.join("\n")
     );
 }

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { pathAt, pathOf } from "./path";
 
 test("field paths match the manual's notation", () => {
-  const manual = readFileSync("../docs/workflows.md", "utf8");
+  const manual = readFileSync("../docs/reference/workflows.md", "utf8");
   const paths = [
     ["customer", "address", "city"],
     ["items", "0", "sku"],

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{MockHttpService, NAMES, NodeProcessCluster};
 use crate::process::{hermod, text, wait_for};
 
-const PAGE: &str = include_str!("../../../../docs/kafka-scaling.md");
+const PAGE: &str = include_str!("../../../../docs/operate/kafka-scaling.md");
 const PARTITIONS: u32 = 6;
 
 /// Three nodes that each run one workflow of the recipe.

@@ -5,7 +5,7 @@ import type { Schema } from "../../forms/schema";
 import { scalar } from "../../format/exact";
 import { deliverySchema } from "./delivery";
 
-const MANUAL = readFileSync("../docs/workflows.md", "utf8");
+const MANUAL = readFileSync("../docs/reference/workflows.md", "utf8");
 
 /** Keys in the manual's notation (`batch.messages`), with their defaults. */
 function defaults(schema: Schema | undefined, before = ""): [string, string][] {

@@ -67,7 +67,7 @@ fn i12_rows_without_a_parent_fail_the_migration_until_they_are_corrected() {
 }
 
 #[test]
-#[ignore = "long: the tutorial also follows PostgreSQL"]
+#[ignore = "long: the guide also follows PostgreSQL"]
 fn followed_postgres_gets_its_triggers_and_foreign_keys_at_the_cutover() {
     let source = PostgresTestServer::start_with(&[("wal_level", "logical")]);
     source.psql(

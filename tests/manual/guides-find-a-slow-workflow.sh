@@ -1,0 +1,8 @@
+. "$manual/guide.sh"
+follow_guide index 1
+
+blames_crm() { hermod status orders | grep 'crm.*bottleneck'; }
+
+before_2() { until_true runs_version orders 1; }
+before_3() { until_true blames_crm; }
+after() { [[ "$(wc -l <crm.ndjson)" == 600 ]]; }

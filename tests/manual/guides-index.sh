@@ -1,0 +1,3 @@
+. "$manual/guide.sh"
+
+before_2() { hermod status; }
