@@ -80,8 +80,10 @@ pub(crate) struct PublicationState {
     /// Configured tables that are excluded because of their replica identity.
     pub(crate) excluded: Vec<u32>,
     /// Every table that the settings selected, whether or not it could be published, except those
-    /// with a misspelled exclusion.
+    /// with a misspelled exclusion and those in `unpublished`.
     pub(crate) selected: Vec<PgCatalogTable>,
+    /// Selected tables that only the publication's owner can add. The guard reports them like new ones.
+    unpublished: HashSet<u32>,
     /// The end of the WAL before they were listed.
     pub(crate) listed_at: Option<Lsn>,
     /// The names of the configured tables that no longer exist, each with the reason.
@@ -109,6 +111,7 @@ pub(crate) async fn ensure(
         if let Some(mut state) = try_ensure(catalog, spec).await? {
             let omitted = operations::warning(catalog, spec.publication).await?;
             let missing = describe_unmatched(catalog, &unmatched).await?;
+            selected.retain(|table| !state.unpublished.contains(&table.id));
             state.selected = selected;
             state.listed_at = listed_at;
             for (schema, name) in unmatched.iter().filter_map(|text| literal_name(text)) {
@@ -142,8 +145,7 @@ async fn try_ensure(
         }));
     };
     let Some(metadata) = PublicationMetadata::parse(&comment) else {
-        check_unmanaged(catalog, spec).await?;
-        return Ok(Some(PublicationState::default()));
+        return check_unmanaged(catalog, spec).await.map(Some);
     };
     // Evict first, so that the application's writes are unblocked even if the source then fails to
     // start.
@@ -221,8 +223,15 @@ fn covered_by(tables: &[PgCatalogTable]) -> impl Fn(&PgCatalogTable) -> bool + u
 async fn check_unmanaged(
     catalog: &mut PgCatalog,
     spec: &PublicationSpec<'_>,
-) -> Result<(), ConnectorError> {
-    let diff = PublicationDiff::compute(catalog, spec, false).await?;
+) -> Result<PublicationState, ConnectorError> {
+    let mut diff = PublicationDiff::compute(catalog, spec, false).await?;
+
+    // I13: once capture has begun, a table that is not published must not stop the others.
+    let mut state = PublicationState::default();
+    if spec.resume_lsn.is_some() {
+        state.unpublished = diff.missing.drain(..).map(|table| table.id).collect();
+    }
+
     // Do not suggest adding a table if publishing it would break its writes.
     let missing = ids(&diff.missing);
     let assessment = identity::assess(catalog, spec.publication, &missing).await?;
@@ -235,7 +244,7 @@ async fn check_unmanaged(
     }
     let statements = diff.statements(spec.publication);
     if statements.is_empty() {
-        return Ok(());
+        return Ok(state);
     }
     Err(mismatch_error(spec, "Hermod did not create", &statements))
 }
