@@ -3,6 +3,7 @@
 mod object;
 mod plan;
 mod versions;
+mod warnings;
 
 use std::path::PathBuf;
 
@@ -71,6 +72,7 @@ pub(super) fn run(arguments: &ApplyArgs) -> Result<ProcessExit, CommandError> {
     for object in plan.objects() {
         match object.apply(&client, arguments, &mut versions) {
             Ok(mut outcome) => {
+                warnings::print(&client, &plan, object, &outcome);
                 first_error = outcome.start_error.take();
                 outcomes.push(outcome);
             }

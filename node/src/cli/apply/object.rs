@@ -16,6 +16,7 @@ use serde_json::{Map, Value, json};
 use super::{
     ApplyArgs,
     versions::{DEFER_HEADER, DeferredVersions},
+    warnings,
 };
 
 /// Fields that the API adds and that are not part of the desired state.
@@ -109,6 +110,7 @@ pub(super) struct ApplyOutcome {
     /// The error, if the object was saved but could not be started.
     pub(super) start_error: Option<CommandError>,
     pub(super) changes: Vec<RedactedChange>,
+    pub(super) omitted_secrets: Vec<String>,
     file: String,
 }
 
@@ -136,6 +138,26 @@ impl ApplyObject<'_> {
         [self.kind.collection(), self.id]
     }
 
+    /// Returns the saved workflows that use this object, or none if the caller cannot list them.
+    pub(super) fn workflows(&self, client: &ApiClient) -> Vec<String> {
+        let route = match self.kind {
+            ApplyObjectKind::Workflow => return Vec::new(),
+            ApplyObjectKind::Connection => "usage",
+            ApplyObjectKind::Source | ApplyObjectKind::Sink => "workflows",
+        };
+        let Ok(usage) = client.get(&[self.kind.collection(), self.id, route]) else {
+            return Vec::new();
+        };
+
+        usage.body["workflows"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+            .map(str::to_owned)
+            .collect()
+    }
+
     /// Creates or updates the object on the server.
     pub(super) fn apply(
         &self,
@@ -158,6 +180,10 @@ impl ApplyObject<'_> {
             }
         };
         let changes = RedactedChange::from_changes(self, client, &desired, changes)?;
+        let omitted_secrets = existing
+            .as_ref()
+            .map(|existing| warnings::omitted_secrets(self, &existing.body))
+            .unwrap_or_default();
         let is_active = existing
             .as_ref()
             .is_some_and(|existing| existing.body["active"] == true);
@@ -179,6 +205,7 @@ impl ApplyObject<'_> {
             start_error,
             changes,
             backlog,
+            omitted_secrets,
             file: self.document.file.display().to_string(),
         })
     }

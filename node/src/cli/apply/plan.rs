@@ -108,7 +108,7 @@ impl<'a> ApplyPlan<'a> {
         self.objects.iter()
     }
 
-    fn find(&self, kind: ApplyObjectKind, id: &str) -> Option<&ApplyObject<'a>> {
+    pub(super) fn find(&self, kind: ApplyObjectKind, id: &str) -> Option<&ApplyObject<'a>> {
         self.objects()
             .find(|object| object.kind == kind && object.id == id)
     }

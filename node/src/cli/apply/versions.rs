@@ -39,20 +39,11 @@ impl<'a> DeferredVersions<'a> {
 
     /// Notes that an object is about to be updated, and returns the value of [`DEFER_HEADER`].
     pub(super) fn defer(&mut self, client: &ApiClient, object: &ApplyObject<'_>) -> Option<String> {
-        let route = match object.kind {
-            ApplyObjectKind::Workflow => return None,
-            ApplyObjectKind::Connection => "usage",
-            ApplyObjectKind::Source | ApplyObjectKind::Sink => "workflows",
-        };
-        // If the caller may not list them, each change becomes a version of its own.
-        let users = client
-            .get(&[object.kind.collection(), object.id, route])
-            .ok()?;
-        let deferred: Vec<&str> = users.body["workflows"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter_map(|id| self.planned.get(id.as_str()?).copied())
+        // If the caller may not list its workflows, each change becomes a version of its own.
+        let deferred: Vec<&str> = object
+            .workflows(client)
+            .iter()
+            .filter_map(|id| self.planned.get(id.as_str()).copied())
             .filter(|id| {
                 id.bytes()
                     .all(|byte| byte.is_ascii_graphic() && byte != b',')

@@ -120,3 +120,41 @@ fn i10_apply_redacts_secrets_and_honors_keep_secrets() {
     let stdout = fixture.ok(&["source", "show", "hook"]);
     assert!(stdout.contains("${env:SOME_SECRET}"), "{stdout}");
 }
+
+#[test]
+fn apply_warns_of_other_workflows_and_of_secrets_that_stay() {
+    let fixture = ClientFixture::signed_in();
+    let apply = |id: &str, sink: Value| {
+        fixture.write(
+            "w.json",
+            &json!({"id": id, "source": {"type": "webhook", "path": id}, "sinks": {"crm": sink}}),
+        );
+        let output = fixture.run(&["apply", "-f", "w.json"]);
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    };
+    let url = "http://127.0.0.1:9/";
+    let secret = format!("whsec_{}", "A".repeat(32));
+    apply(
+        "first",
+        json!({"type": "http", "url": url, "signing_secret": secret}),
+    );
+
+    let warnings = apply("first", json!({"type": "http", "url": url}));
+    assert!(
+        warnings.contains("keeps its stored `signing_secret`"),
+        "{warnings}"
+    );
+
+    let warnings = apply(
+        "first",
+        json!({"type": "http", "url": url, "signing_secret": null}),
+    );
+    assert!(!warnings.contains("sink `crm`"), "{warnings}");
+
+    let warnings = apply("second", json!({"type": "stdout"}));
+    assert!(
+        warnings.contains("sink `crm` also changes for workflow `first`"),
+        "{warnings}"
+    );
+}

@@ -1,0 +1,72 @@
+//! Warns about the effects of an `apply` that its files do not show.
+
+use hermod_host::{client::ApiClient, console::output};
+use serde_json::{Value, json};
+
+use super::{
+    object::{ApplyEffect, ApplyObject, ApplyObjectKind, ApplyOutcome},
+    plan::ApplyPlan,
+};
+
+/// The most workflows that a warning names.
+const NAMES_MAX: usize = 10;
+
+pub(super) fn print(
+    client: &ApiClient,
+    plan: &ApplyPlan<'_>,
+    object: &ApplyObject<'_>,
+    outcome: &ApplyOutcome,
+) {
+    let subject = format!("warning: {} `{}`", object.kind, object.id);
+
+    for name in &outcome.omitted_secrets {
+        output::error_line(format!(
+            "{subject} keeps its stored `{name}`; to remove that, set it to `null`"
+        ));
+    }
+
+    if outcome.effect == ApplyEffect::Updated
+        && let Some(others) = other_workflows(client, plan, object)
+    {
+        output::error_line(format!("{subject} also changes for {others}"));
+    }
+}
+
+/// Returns the stored secrets that a definition lacks, and that the server therefore keeps.
+pub(super) fn omitted_secrets(object: &ApplyObject<'_>, stored: &Value) -> Vec<String> {
+    if object.members.get("type") != stored.get("type") {
+        return Vec::new();
+    }
+
+    let config = object.members.get("config").unwrap_or(&Value::Null);
+    stored["config"]
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(name, value)| **value == json!({"$secret": "set"}) && config.get(name).is_none())
+        .map(|(name, _)| name.clone())
+        .collect()
+}
+
+/// Names the workflows that use an object and are not in the files.
+fn other_workflows(
+    client: &ApiClient,
+    plan: &ApplyPlan<'_>,
+    object: &ApplyObject<'_>,
+) -> Option<String> {
+    let others: Vec<String> = object
+        .workflows(client)
+        .into_iter()
+        .filter(|id| plan.find(ApplyObjectKind::Workflow, id).is_none())
+        .collect();
+    let mut names: Vec<String> = others
+        .iter()
+        .take(NAMES_MAX)
+        .map(|id| format!("workflow `{id}`"))
+        .collect();
+    if others.len() > NAMES_MAX {
+        names.push(format!("and {} more", others.len() - NAMES_MAX));
+    }
+
+    (!names.is_empty()).then(|| names.join(", "))
+}
