@@ -2,6 +2,8 @@ name: release
 on:
   push:
     tags: ["v[0-9]+.[0-9]+.[0-9]+*"]
+  # A manual run on a branch builds everything, and publishes nothing.
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -13,6 +15,7 @@ defaults:
 jobs:
   build:
     strategy:
+      fail-fast: false
       matrix:
         include:
           - { architecture: amd64, runner: ubuntu-24.04 }
@@ -24,6 +27,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - name: Check that the tag is the version in Cargo.toml
+        if: github.ref_type == 'tag'
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       # All packages get the image's binary, which needs no newer C library than Debian 12 has.
       - name: Build the image
@@ -48,6 +52,7 @@ jobs:
 
   publish:
     needs: build
+    if: github.ref_type == 'tag'
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
@@ -73,6 +78,8 @@ jobs:
       - name: Create the release
         working-directory: downloads
         run: |
+          # GitHub renames assets with special characters, such as the `~` of a Debian prerelease.
+          for file in *~*; do [[ ! -e "$file" ]] || mv "$file" "${file//\~/.}"; done
           sha256sum hermod* >SHA256SUMS
           options=(--verify-tag --notes "See the [changelog]($GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md).")
           if [[ "$GITHUB_REF_NAME" == *-* ]]; then options+=(--prerelease); fi
