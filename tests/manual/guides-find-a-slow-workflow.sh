@@ -5,4 +5,4 @@ blames_crm() { hermod status leads | grep 'crm.*bottleneck'; }
 
 before_2() { until_true runs_version leads 1; }
 before_3() { until_true blames_crm; }
-after() { (($(wc -l <data/crm.ndjson) >= 600)); }
+after() { diff <(grep -o '"query":"n=[0-9]*' data/crm.ndjson | cut -d = -f 2 | sort -nu) <(seq 600); }

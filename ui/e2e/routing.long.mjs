@@ -1,4 +1,4 @@
-// The workflow of the README's image routes live traffic, and its page says so.
+// The page of the README's image shows both sinks and no backlog. It does not check where each order went.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { completeSetup, launchBrowser, newPage, openPage } from "./fixtures/browser.mjs";
