@@ -138,24 +138,22 @@ impl ApplyObject<'_> {
         [self.kind.collection(), self.id]
     }
 
-    /// Returns the saved workflows that use this object, or none if the caller cannot list them.
-    pub(super) fn workflows(&self, client: &ApiClient) -> Vec<String> {
+    /// Returns the saved workflows that use this object.
+    pub(super) fn workflows(&self, client: &ApiClient) -> Result<Vec<String>, CommandError> {
         let route = match self.kind {
-            ApplyObjectKind::Workflow => return Vec::new(),
+            ApplyObjectKind::Workflow => return Ok(Vec::new()),
             ApplyObjectKind::Connection => "usage",
             ApplyObjectKind::Source | ApplyObjectKind::Sink => "workflows",
         };
-        let Ok(usage) = client.get(&[self.kind.collection(), self.id, route]) else {
-            return Vec::new();
-        };
+        let usage = client.get(&[self.kind.collection(), self.id, route])?;
 
-        usage.body["workflows"]
+        Ok(usage.body["workflows"]
             .as_array()
             .into_iter()
             .flatten()
             .filter_map(Value::as_str)
             .map(str::to_owned)
-            .collect()
+            .collect())
     }
 
     /// Creates or updates the object on the server.

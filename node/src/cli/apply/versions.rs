@@ -42,6 +42,7 @@ impl<'a> DeferredVersions<'a> {
         // If the caller may not list its workflows, each change becomes a version of its own.
         let deferred: Vec<&str> = object
             .workflows(client)
+            .ok()?
             .iter()
             .filter_map(|id| self.planned.get(id.as_str()).copied())
             .filter(|id| {

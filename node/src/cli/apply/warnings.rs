@@ -25,10 +25,18 @@ pub(super) fn print(
         ));
     }
 
-    if outcome.effect == ApplyEffect::Updated
-        && let Some(others) = other_workflows(client, plan, object)
-    {
-        output::error_line(format!("{subject} also changes for {others}"));
+    if outcome.effect == ApplyEffect::Updated {
+        match object.workflows(client) {
+            Ok(workflows) => {
+                if let Some(others) = other_workflows(plan, workflows) {
+                    output::error_line(format!("{subject} also changes for {others}"));
+                }
+            }
+            Err(error) => output::error_line(format!(
+                "{subject} may be shared, but its workflows cannot be listed ({})",
+                error.code.text()
+            )),
+        }
     }
 }
 
@@ -48,14 +56,9 @@ pub(super) fn omitted_secrets(object: &ApplyObject<'_>, stored: &Value) -> Vec<S
         .collect()
 }
 
-/// Names the workflows that use an object and are not in the files.
-fn other_workflows(
-    client: &ApiClient,
-    plan: &ApplyPlan<'_>,
-    object: &ApplyObject<'_>,
-) -> Option<String> {
-    let others: Vec<String> = object
-        .workflows(client)
+/// Names the workflows that are not in the files.
+fn other_workflows(plan: &ApplyPlan<'_>, workflows: Vec<String>) -> Option<String> {
+    let others: Vec<String> = workflows
         .into_iter()
         .filter(|id| plan.find(ApplyObjectKind::Workflow, id).is_none())
         .collect();
