@@ -16,7 +16,7 @@ use hermod_sdk::{
     DeliveryGuarantee, ErrorKind, ErrorPolicy, PreflightFinding, RecordOutcome, Sink,
     SinkCapabilities, SinkContext, SinkFactory, SinkHost, SinkWriteResult, TableNotice,
     TableNoticeKind, Text,
-    internal::{FeedbackGuard, OutputRole},
+    internal::{BlockPreload, FeedbackGuard, OutputRole},
     scan::TableTarget,
 };
 use serde_json::{Map, Value};
@@ -403,6 +403,28 @@ impl Sink for GuardedSink {
             .map_err(ConnectorError::kind);
         self.end_write(&mut ownership, &writes, is_written).await;
         result
+    }
+
+    async fn preload_blocks(
+        &mut self,
+        batch: &Batch,
+        more: Box<dyn BlockStream>,
+    ) -> Result<Option<BlockPreload>, ConnectorError> {
+        // Each write then waits for its indexes, which a preload's transaction would not outlast.
+        if self.flushes_each_write {
+            return Ok(None);
+        }
+
+        let mut ownership = self.guard.ownership.lock().await;
+        // The write of these blocks repeats a check that has failed, and reports it.
+        let Ok(Some(mark)) = ownership
+            .begin_preload(&TableWrite::of(&batch.records))
+            .await
+        else {
+            return Ok(None);
+        };
+        let preload = self.inner.preload_blocks(batch, more).await?;
+        Ok(preload.map(|preload| mark.attach_to(preload)))
     }
 
     fn take_notices(&mut self) -> Vec<TableNotice> {

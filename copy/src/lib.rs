@@ -40,6 +40,7 @@ mod observer;
 mod outcome;
 mod ownership;
 mod preflight;
+mod preload_mark;
 mod readable;
 mod report;
 mod request;

@@ -6,6 +6,7 @@
 
 use std::{
     collections::{BTreeMap, HashSet},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -18,6 +19,7 @@ use serde_json::json;
 
 use super::{
     claim::{ClaimState, SampleVerdict, TableClaim, WITNESSES_MAX},
+    preload_mark::{PreloadMark, TablePreload},
     table_write::TableWrite,
     target,
     witness_keys::WitnessKeys,
@@ -106,6 +108,7 @@ struct OwnedTable {
     has_parents: bool,
     /// Whether a write may yet commit.
     is_being_written: bool,
+    preload: TablePreload,
 }
 
 impl OwnedTable {
@@ -227,10 +230,13 @@ impl TableOwnership {
         let mut required = Vec::new();
         let mut optional = Vec::new();
         for write in writes {
+            let table = self.tables.get(&write.source.qualified_table());
+            if table.is_some_and(|table| table.preload.locks_table()) {
+                continue;
+            }
+
             // Anybody may have filled a table that was empty.
-            let checked_at = self
-                .tables
-                .get(&write.source.qualified_table())
+            let checked_at = table
                 .filter(|table| {
                     !write.affects_all_rows
                         && (!table.claim.witnesses.is_empty() || table.may_lack_witnesses())
@@ -245,6 +251,32 @@ impl TableOwnership {
 
         self.check_within_budget(&optional).await?;
         self.check(&required).await
+    }
+
+    /// Checks a table whose blocks are about to be loaded, but not committed. Returns `None` if they have to wait.
+    pub(crate) async fn begin_preload(
+        &mut self,
+        writes: &[TableWrite<'_>],
+    ) -> Result<Option<Arc<PreloadMark>>, OwnershipError> {
+        let [write] = writes else {
+            return Ok(None);
+        };
+        let name = write.source.qualified_table();
+
+        if self
+            .tables
+            .get(&name)
+            .is_some_and(|table| table.preload.exists())
+        {
+            return Ok(None);
+        }
+
+        self.check_before(writes).await?;
+        self.save().await?;
+        Ok(self
+            .tables
+            .get_mut(&name)
+            .map(|table| table.preload.begin()))
     }
 
     /// Stores the claims that will hold during a write, whose tables have just been checked.
@@ -423,7 +455,7 @@ impl TableOwnership {
     fn idle_tables(&self, is_wanted: impl Fn(&OwnedTable) -> bool) -> Vec<Message> {
         self.tables
             .values()
-            .filter(|table| !table.is_being_written && is_wanted(table))
+            .filter(|table| !table.is_being_written && !table.preload.exists() && is_wanted(table))
             .map(|table| table.source.clone())
             .collect()
     }
@@ -511,6 +543,7 @@ impl TableOwnership {
             cascades: false,
             has_parents: false,
             is_being_written: false,
+            preload: TablePreload::default(),
         })
     }
 }

@@ -8,6 +8,7 @@
 mod backlog_update;
 mod batch_size;
 mod batcher;
+mod block_preloads;
 mod block_queue;
 mod block_stream;
 mod block_writer;

@@ -1,5 +1,7 @@
 //! Blocks: consecutive snapshot rows of one table, in their database's bulk format.
 
+use std::pin::Pin;
+
 use async_trait::async_trait;
 use bytes::Bytes;
 
@@ -87,6 +89,17 @@ impl<I: Iterator<Item = Batch> + Send> BlockStream for I {
     async fn next_batch(&mut self) -> Option<Batch> {
         self.next()
     }
+}
+
+/// Loads blocks into a transaction that it leaves open. Its result is `None` if the load has failed.
+pub type BlockPreload = Pin<Box<dyn Future<Output = Option<PreloadedBlocks>> + Send>>;
+
+/// Blocks that await their commit.
+pub struct PreloadedBlocks {
+    /// Whether no other session can read or write their table meanwhile.
+    pub locks_table: bool,
+    /// Rolls them back when it is dropped.
+    pub transaction: Box<dyn Send>,
 }
 
 /// The result of offering blocks to a sink.

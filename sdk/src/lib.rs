@@ -85,6 +85,7 @@ pub mod testkit;
 /// Items for Hermod's own crates, which no release promises.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::block::{BlockPreload, PreloadedBlocks};
     pub use crate::claim_store::{BrokenForeignKey, ClaimStore, ExtensionTable, TableSample};
     pub use crate::feedback::{
         DatasetName, FeedbackGuard, InputLocator, InputPattern, Located, Locator, LoopPolicy,

@@ -11,6 +11,7 @@ use crate::{
     BlockStream, BlockWriteResult, ConnectorConfig, ConnectorError, ConnectorSpec, Dataset,
     ErrorKind, Message, Position, PreflightFinding, ReadBack, RemoteLog, RemoteLogName,
     SinkCapabilities, SinkHost, TargetScan, Text,
+    block::BlockPreload,
     feedback::{OutputLocator, OutputRole},
     queue::QueueSettings,
 };
@@ -131,6 +132,20 @@ pub trait Sink: Send {
     ) -> Result<BlockWriteResult, ConnectorError> {
         let _ = (batch, more);
         Ok(BlockWriteResult::Declined)
+    }
+
+    /// Begins to load blocks that are not due yet, or returns `None` if that is not possible now.
+    ///
+    /// This only saves time. Nothing may become visible until [`write_blocks`](Self::write_blocks)
+    /// gets the same blocks, which may never happen.
+    #[doc(hidden)]
+    async fn preload_blocks(
+        &mut self,
+        batch: &Batch,
+        more: Box<dyn BlockStream>,
+    ) -> Result<Option<BlockPreload>, ConnectorError> {
+        let _ = (batch, more);
+        Ok(None)
     }
 
     /// Returns for each message the row that writing it would replace or delete, without writing

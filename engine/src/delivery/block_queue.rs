@@ -99,7 +99,8 @@ impl BlockQueue {
     }
 }
 
-fn are_alike(a: &Message, b: &Message) -> bool {
+/// Returns whether two messages are blocks that one write can take.
+pub(super) fn are_alike(a: &Message, b: &Message) -> bool {
     a.has_same_table(b)
         && a.row() == b.row()
         && a.block()

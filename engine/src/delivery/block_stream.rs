@@ -9,19 +9,26 @@ use tokio::time::Instant;
 use super::{
     SinkDelivery,
     batcher::SinkBatcher,
+    block_preloads::LoadedRun,
     pending_batch::{BatchBoundary, PendingBatch},
 };
 use crate::{primitives::stop::StopReason, storage::source_position};
 
 /// I9: maximum number of blocks per write.
-const WINDOW_MAX: usize = 256;
+pub(super) const WINDOW_MAX: usize = 256;
 
 /// A write takes no more blocks after this time. Its commit then costs the target about 1%, and
 /// cursors and counts still move often.
-const WRITE_TIME: Duration = Duration::from_secs(2);
+pub(super) const WRITE_TIME: Duration = Duration::from_secs(2);
 
 /// How long a write waits for a block that the source has not delivered yet.
 const BLOCK_WAIT: Duration = Duration::from_millis(100);
+
+/// The same for a block that is known to be in the buffer.
+const BUFFERED_BLOCK_WAIT: Duration = Duration::from_secs(5);
+
+/// A smaller window means that the target is very slow, is unmeasured, or has just refused blocks.
+const PRELOAD_WINDOW_MIN: usize = 4;
 
 /// The number of blocks that a write may take.
 pub(super) struct BlockWindow {
@@ -51,6 +58,15 @@ impl BlockWindow {
         self.blocks = (loadable as usize).clamp(1, self.ceiling);
     }
 
+    /// Returns the number of blocks that a preload may take.
+    pub(super) fn preload_blocks_max(&self) -> usize {
+        if self.blocks < PRELOAD_WINDOW_MIN {
+            0
+        } else {
+            self.ceiling
+        }
+    }
+
     pub(super) fn reset(&mut self) {
         self.blocks = 1;
         self.ceiling = 1;
@@ -62,7 +78,10 @@ pub(super) struct BufferedBlockStream<'a> {
     delivery: &'a SinkDelivery,
     batcher: &'a mut SinkBatcher,
     blocks_max: usize,
-    ends_at: Instant,
+    ends_at: Option<Instant>,
+    /// The sequence number at which the write ends, at the latest.
+    end_seq: Option<u64>,
+    block_wait: Duration,
     /// The number of blocks that the sink has received, and the boundary after them.
     pub(super) blocks: usize,
     pub(super) boundary: BatchBoundary,
@@ -76,17 +95,27 @@ impl<'a> BufferedBlockStream<'a> {
         delivery: &'a SinkDelivery,
         batcher: &'a mut SinkBatcher,
         window: &BlockWindow,
+        end_seq: Option<u64>,
     ) -> Self {
         Self {
             delivery,
             boundary: batcher.boundary().clone(),
             batcher,
             blocks_max: window.blocks,
-            ends_at: Instant::now() + WRITE_TIME,
+            ends_at: Some(Instant::now() + WRITE_TIME),
+            end_seq,
+            block_wait: BLOCK_WAIT,
             blocks: 0,
             is_interrupted: false,
             failure: None,
         }
+    }
+
+    /// Has the write take exactly the blocks that the sink has preloaded.
+    pub(super) fn cover(&mut self, run: &LoadedRun) {
+        self.blocks_max = run.extent.blocks;
+        self.ends_at = None;
+        self.block_wait = BUFFERED_BLOCK_WAIT;
     }
 
     /// Adds a block to the write, and returns it as the sink receives it.
@@ -111,13 +140,15 @@ impl BlockStream for BufferedBlockStream<'_> {
     async fn next_batch(&mut self) -> Option<Batch> {
         let now = Instant::now();
         let seq = self.boundary.next;
-        let is_full = self.blocks >= self.blocks_max || now >= self.ends_at;
+        let is_full = self.blocks >= self.blocks_max
+            || self.ends_at.is_some_and(|time| now >= time)
+            || self.end_seq == Some(seq);
         if is_full || self.is_interrupted || self.delivery.needs_rows(seq) {
             return None;
         }
 
         self.is_interrupted = true;
-        match self.batcher.take_block(seq, now + BLOCK_WAIT).await {
+        match self.batcher.take_block(seq, now + self.block_wait).await {
             Ok(block) => {
                 self.is_interrupted = false;
                 block.map(|block| self.add(block))

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::{
     SinkDelivery,
     batcher::SinkBatcher,
+    block_preloads::BlockPreloads,
     block_stream::{BlockWindow, BufferedBlockStream},
     committed::CommittedFilter,
 };
@@ -28,6 +29,7 @@ impl SinkDelivery {
         batcher: &mut SinkBatcher,
         committed: &CommittedFilter,
         window: &mut BlockWindow,
+        preloads: &mut BlockPreloads,
     ) -> Result<(), StopReason> {
         let oldest_ms = Some(first.message.ingest_time_ms);
         self.reporter
@@ -36,15 +38,21 @@ impl SinkDelivery {
 
         let is_probe = self.flow.admit().await.is_some();
         if is_probe || committed.is_active() || self.needs_rows(first.seq) {
+            preloads.cancel().await;
             window.reset();
             return batcher.expand_block();
         }
 
+        let preloaded = preloads.load(self, sink, &first, window).await;
         self.await_lease().await;
         let started = Instant::now();
-        let mut stream = BufferedBlockStream::new(self, batcher, window);
+        let mut stream = BufferedBlockStream::new(self, batcher, window, preloads.next_seq());
+        if let Some(run) = &preloaded {
+            stream.cover(run);
+        }
         let batch = stream.add(first);
         let written = self.write_blocks_guarded(sink, &batch, &mut stream).await;
+        let elapsed = preloaded.map_or(started.elapsed(), |run| run.elapsed);
         let BufferedBlockStream {
             blocks,
             boundary,
@@ -58,7 +66,7 @@ impl SinkDelivery {
             tracing::debug!(workflow = %self.workflow, sink = %self.id, rows, "loaded blocks");
             self.reporter.record_confirmed(rows, oldest_ms);
             self.reporter.status.set_oldest_in_flight(self.index, None);
-            window.record(blocks, started.elapsed());
+            window.record(blocks, elapsed);
 
             // I3: the sink has confirmed every row.
             self.advance(ProgressMark {
@@ -74,6 +82,7 @@ impl SinkDelivery {
             if blocks > 1 || is_interrupted {
                 batcher.reread_from(batch.token.last + 1);
             }
+            preloads.cancel().await;
             window.reset();
             batcher.expand_block()?;
         }

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, ErrorPolicy,
     Message, Sink, SinkContext, SinkFactory, SinkHost, SinkWriteResult, TableNotice, TargetRowId,
+    internal::BlockPreload,
 };
 
 /// Kind of a sink that an embedding application passes as an object. Such a sink cannot be
@@ -90,6 +91,14 @@ impl Sink for ReauthenticatingSink {
     ) -> Result<BlockWriteResult, ConnectorError> {
         let result = self.current().await?.write_blocks(batch, more).await;
         self.observe(result)
+    }
+
+    async fn preload_blocks(
+        &mut self,
+        batch: &Batch,
+        more: Box<dyn BlockStream>,
+    ) -> Result<Option<BlockPreload>, ConnectorError> {
+        self.current().await?.preload_blocks(batch, more).await
     }
 
     async fn identify_rows(

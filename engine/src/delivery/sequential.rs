@@ -1,12 +1,14 @@
 //! Writes a sink's messages in log order, one batch at a time.
 
-use hermod_sdk::Sink;
+use hermod_sdk::{Sink, SinkRecord};
 use tokio::time::Instant;
 
 use super::{
     SinkDelivery,
     batcher::{DeliveryAction, SinkBatcher},
+    block_preloads::BlockPreloads,
     block_stream,
+    committed::CommittedFilter,
     input::WriterInput,
     parked::ParkedBacklog,
     pending_batch::{self, PendingBatch},
@@ -95,6 +97,7 @@ impl SinkDelivery {
     ) -> Result<bool, StopReason> {
         let mut committed = self.positions.resume(sink, &*self.target.factory);
         let mut window = block_stream::BlockWindow::default();
+        let mut preloads = BlockPreloads::new();
         let mut skipped = 0;
         loop {
             batcher.resize(self.flow.batch_messages());
@@ -116,29 +119,24 @@ impl SinkDelivery {
                 }
                 DeliveryAction::Flush => continue,
                 DeliveryAction::Block(first) => {
-                    self.offer_blocks(sink, *first, batcher, &committed, &mut window)
-                        .await?;
+                    self.offer_blocks(
+                        sink,
+                        *first,
+                        batcher,
+                        &committed,
+                        &mut window,
+                        &mut preloads,
+                    )
+                    .await?;
                     continue;
                 }
             };
             let stop_reason = self.cut_at_stop(&mut records);
             self.tables.screen(&mut records).await?;
             if let Some(stop_reason) = stop_reason {
-                // Write everything before the event, then stop, so that an operator can repair the
-                // target from that point.
-                let boundary = pending_batch::boundary_after(&records);
-                let is_written = records.is_empty()
-                    || self
-                        .deliver(
-                            sink,
-                            PendingBatch::new(committed.skip(records), boundary),
-                            unconfirmed,
-                        )
-                        .await?;
-                if is_written && self.finish(sink, unconfirmed).await? {
-                    return Err(stop_reason);
-                }
-                return Ok(false);
+                return self
+                    .stop_after(sink, records, &mut committed, unconfirmed, stop_reason)
+                    .await;
             }
             let total = records.len();
             let records = committed.skip(records);
@@ -162,6 +160,31 @@ impl SinkDelivery {
                 return Ok(false);
             }
         }
+    }
+
+    /// Writes the records before an event and then stops, so that an operator can repair the target
+    /// from that point. Returns false if the sink lost accepted messages.
+    async fn stop_after(
+        &self,
+        sink: &mut dyn Sink,
+        records: Vec<SinkRecord>,
+        committed: &mut CommittedFilter,
+        unconfirmed: &mut UnconfirmedWrites,
+        reason: StopReason,
+    ) -> Result<bool, StopReason> {
+        let boundary = pending_batch::boundary_after(&records);
+        let is_written = records.is_empty()
+            || self
+                .deliver(
+                    sink,
+                    PendingBatch::new(committed.skip(records), boundary),
+                    unconfirmed,
+                )
+                .await?;
+        if is_written && self.finish(sink, unconfirmed).await? {
+            return Err(reason);
+        }
+        Ok(false)
     }
 
     /// Flushes a sink with deferred confirmation. Returns false if the flush failed and accepted

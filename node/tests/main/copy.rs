@@ -12,6 +12,7 @@ mod indexes;
 mod keys;
 mod migration;
 mod ownership;
+mod parallel_loads;
 mod poolers;
 mod replacing;
 mod servers;

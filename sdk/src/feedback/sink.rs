@@ -11,7 +11,7 @@ use super::{
 use crate::{
     Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind, Message,
     RecordOutcome, Sink, SinkRecord, SinkWriteResult, TableEvent, TableNotice, TargetRowId, Text,
-    internal::TableNotices,
+    internal::{BlockPreload, TableNotices},
 };
 
 /// A sink's output, and the sources that might read it.
@@ -174,6 +174,15 @@ impl Sink for GuardedSink {
         // The further blocks are of the same table.
         self.output.check(&self.id, batch)?;
         self.sink.write_blocks(batch, more).await
+    }
+
+    async fn preload_blocks(
+        &mut self,
+        batch: &Batch,
+        more: Box<dyn BlockStream>,
+    ) -> Result<Option<BlockPreload>, ConnectorError> {
+        self.output.check(&self.id, batch)?;
+        self.sink.preload_blocks(batch, more).await
     }
 
     async fn identify_rows(

@@ -11,13 +11,12 @@ use hermod_sdk::{
 };
 use tokio_postgres::{
     Client, Row, Statement,
-    error::SqlState,
     types::{ToSql, Type},
 };
 
 use crate::error::{connector_error, transaction_error};
 
-const BEGIN_WITH_CACHED_PLANS: &str =
+pub(super) const BEGIN_WITH_CACHED_PLANS: &str =
     "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL plan_cache_mode = auto";
 
 /// A parameter with its type, which saves the round trip that would ask the server for it.
@@ -81,27 +80,35 @@ impl PgOffsetStatements {
         } else {
             "BEGIN ISOLATION LEVEL READ COMMITTED"
         };
-        let stream = &*batch.token.stream;
-        let key: [&(dyn ToSql + Sync); 3] = [&owner.0, &owner.1, &stream];
-        let (started, row) = tokio::join!(
-            biased;
-            client.batch_execute(begin),
-            client.query_opt(&self.lock, &key),
-        );
+        let (started, offset) =
+            tokio::join!(biased; client.batch_execute(begin), self.lock(client, owner, batch));
         started.map_err(connector_error)?;
-        let row = row.map_err(connector_error)?;
+        offset
+    }
+
+    /// Locks the offset row in the open transaction.
+    pub(crate) async fn lock(
+        &self,
+        client: &Client,
+        owner: (&str, &str),
+        batch: &Batch,
+    ) -> Result<LockedSqlOffset, ConnectorError> {
+        let stream = &*batch.token.stream;
+        let row = client
+            .query_opt(&self.lock, &[&owner.0, &owner.1, &stream])
+            .await
+            .map_err(connector_error)?;
         check_epoch(row.as_ref(), stream, batch.token.epoch)
     }
 
-    /// Starts a transaction and moves the offset to the end of a batch. The future sends both when it is
-    /// first polled. It returns `false`, and the transaction has failed, if this writer is fenced or the
-    /// offset has reached the batch.
-    pub(crate) fn begin_and_advance(
+    /// Returns a request that moves the offset to the end of a batch. It divides by zero if this writer is
+    /// fenced, or if the offset has reached the batch.
+    pub(crate) fn advance(
         &self,
         client: &Client,
         cx: &SinkContext,
         batch: &Batch,
-    ) -> Result<impl Future<Output = Result<bool, ConnectorError>>, ConnectorError> {
+    ) -> Result<impl Future<Output = Result<u64, tokio_postgres::Error>>, ConnectorError> {
         let token = &batch.token;
         let epoch = to_db_integer(token.epoch)?;
         let first = to_db_integer(batch.records[0].seq)?;
@@ -118,16 +125,7 @@ impl PgOffsetStatements {
                 &position,
                 &first,
             ];
-            let (started, advanced) = tokio::join!(
-                biased;
-                client.batch_execute(BEGIN_WITH_CACHED_PLANS),
-                client.execute(&self.advance, &values),
-            );
-            match started.and(advanced) {
-                Ok(_) => Ok(true),
-                Err(error) if error.code() == Some(&SqlState::DIVISION_BY_ZERO) => Ok(false),
-                Err(error) => Err(connector_error(error)),
-            }
+            client.execute(&self.advance, &values).await
         })
     }
 

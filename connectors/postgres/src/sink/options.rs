@@ -234,8 +234,8 @@ pub struct PostgresOptions {
     #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     #[schemars(extend("x-role" = ["shared", "operational"]))]
     pub connect_timeout_ms: u64,
-    /// The number of connections that work on the tables of a `hermod copy`. One loads rows, while
-    /// the others build the indexes of earlier tables. Defaults to 4.
+    /// The number of connections that work on the tables of a `hermod copy`. One creates them and
+    /// writes the small ones, while the others load large tables and build indexes. Defaults to 5.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 64), extend("x-advanced" = true))]
     #[schemars(extend("x-role" = ["operational"]))]

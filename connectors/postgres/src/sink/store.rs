@@ -6,12 +6,14 @@ mod blocks;
 mod column_type;
 pub(super) mod configured;
 mod ddl;
+mod definitions;
 pub(crate) mod describe;
 mod encoding;
 mod foreign_keys;
 mod keyless;
 mod late_key;
 mod open_copy;
+mod pipelined;
 mod references;
 pub(super) mod replica;
 mod sequence;
@@ -56,7 +58,7 @@ use crate::{
     name::{check_length, quoted},
 };
 use ddl::{run_ddl, until_answer_is_lost};
-use describe::DefinitionQueries;
+use definitions::DefinitionQueries;
 use foreign_keys::CheckedForeignKeys;
 use open_copy::OpenCopy;
 use statement_cache::StatementCache;
@@ -90,7 +92,7 @@ pub(crate) struct PgStoreConnection {
     open_copy: Option<OpenCopy>,
     /// The name and definition of the key that the transaction has suspended.
     dropped_key: Option<String>,
-    wal_writer: Option<WalWriterWaker>,
+    wal_writer: Option<Arc<WalWriterWaker>>,
     configured: Option<Arc<ConfiguredTable>>,
     configured_options: Option<PostgresOptions>,
     driver: JoinSet<()>,
@@ -425,14 +427,14 @@ impl SqlSinkConnection for PgStoreConnection {
         self.can_reuse_plans && is_small(batch)
     }
 
-    async fn begin_and_apply(
+    async fn commit_pipelined(
         &mut self,
         cx: &SinkContext,
         batch: &Batch,
         steps: &[SqlWriteStep<'_>],
         tables: &[&SqlTargetTable],
-    ) -> Result<Option<Vec<u64>>, SqlTransactionError> {
-        self.begin_with_steps(cx, batch, steps, tables)
+    ) -> Result<bool, SqlTransactionError> {
+        self.commit_steps(cx, batch, steps, tables)
             .await
             .map_err(|error| self.checked_keys.pause_for_parent(error, &self.user))
     }
@@ -477,6 +479,29 @@ impl SqlSinkConnection for PgStoreConnection {
 
     async fn load_blocks(&mut self, load: &SqlBlockLoad<'_>) -> Result<(), SqlTransactionError> {
         self.copy_blocks(load).await
+    }
+
+    fn can_preload(&self) -> bool {
+        // Open transactions could take all sessions of a pool.
+        !self.client.is_pooled() && !self.is_yugabyte
+    }
+
+    async fn begin_preload(&mut self) -> Result<(), SqlTransactionError> {
+        let limits = ddl::lift_timeout_sql(self.timeout);
+        self.execute(&format!("BEGIN ISOLATION LEVEL READ COMMITTED; {limits}"))
+            .await
+    }
+
+    async fn lock_offset(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+    ) -> Result<LockedSqlOffset, SqlTransactionError> {
+        let owner = (&*cx.workflow, &*cx.sink);
+        Ok(self
+            .offset_statements
+            .lock(&self.client, owner, batch)
+            .await?)
     }
 
     async fn suspend_key(&mut self, table: &SqlTargetTable) -> Result<bool, SqlTransactionError> {

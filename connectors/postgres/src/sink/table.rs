@@ -11,7 +11,7 @@ use hermod_sdk::{
     ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset, DeliveryGuarantee, Message,
     PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability,
     SinkWriteResult, TableNotice, TargetRowId,
-    internal::{OutputLocator, OutputRole},
+    internal::{BlockPreload, OutputLocator, OutputRole},
 };
 
 use super::{PostgresOptions, check, store::PgSinkBackend};
@@ -41,6 +41,14 @@ impl Sink for PostgresTable {
         more: &mut dyn BlockStream,
     ) -> Result<BlockWriteResult, ConnectorError> {
         self.0.write_blocks(batch, more).await
+    }
+
+    async fn preload_blocks(
+        &mut self,
+        batch: &Batch,
+        more: Box<dyn BlockStream>,
+    ) -> Result<Option<BlockPreload>, ConnectorError> {
+        self.0.preload_blocks(batch, more).await
     }
 
     async fn identify_rows(

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, ErrorKind,
     MessageMetadata, RecordOutcome, Sink, SinkRecord, SinkWriteResult, TableEventKind, TableNotice,
-    Text,
+    Text, internal::BlockPreload,
 };
 use prometheus::IntCounter;
 
@@ -189,6 +189,17 @@ impl Sink for TrackedSink {
         }
         self.tables.save_marks().await.map_err(fatal)?;
         result
+    }
+
+    async fn preload_blocks(
+        &mut self,
+        batch: &Batch,
+        more: Box<dyn BlockStream>,
+    ) -> Result<Option<BlockPreload>, ConnectorError> {
+        if self.tables.has_failed_rows().await.map_err(fatal)? {
+            return Ok(None);
+        }
+        self.inner.preload_blocks(batch, more).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

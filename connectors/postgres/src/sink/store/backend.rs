@@ -12,7 +12,7 @@ use tokio::{task::JoinSet, time::timeout};
 use tokio_postgres::{Client, types::Type};
 
 use super::{
-    PgStoreConnection, configured, ddl::run_ddl, describe::DefinitionQueries,
+    PgStoreConnection, configured, ddl::run_ddl, definitions::DefinitionQueries,
     foreign_keys::CheckedForeignKeys, replica, statement_cache::StatementCache,
     wal_writer::WalWriterWaker,
 };
@@ -34,7 +34,7 @@ const OFFSET_TABLE_LOCATION: &str = "\
     current_setting('plan_cache_mode', true) IS NOT NULL AS has_plan_cache_mode \
     FROM (SELECT COALESCE($1, current_schema(), 'public') AS schema) s";
 
-const DEFAULT_JOBS: u32 = 4;
+const DEFAULT_JOBS: u32 = 5;
 
 /// Connection settings and the location of the offset table.
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -49,6 +49,7 @@ pub(crate) struct PgSinkBackend {
     pub(crate) configured: Option<PostgresOptions>,
     is_replica: bool,
     jobs: u32,
+    wal_writer: Arc<WalWriterWaker>,
     warns_of_triggers: bool,
     /// Whether the server is YugabyteDB. If so, COPY never replaces an upsert, and locks are
     /// neither taken nor inspected.
@@ -62,9 +63,12 @@ impl PgSinkBackend {
         options: &PostgresOptions,
         write_settings: &SqlWriteSettings,
     ) -> Result<Self, ConnectorError> {
+        let settings = PgConnectSettings::resolve(&options.connection_fields())?;
+        let timeout = options.timeout();
         Ok(Self {
-            settings: PgConnectSettings::resolve(&options.connection_fields())?,
-            timeout: Duration::from_millis(options.timeout_ms),
+            wal_writer: Arc::new(WalWriterWaker::new(settings.clone(), timeout)),
+            settings,
+            timeout,
             schema: write_settings.route.schema().map(str::to_owned),
             creates_tables: options.create_table,
             is_replica: write_settings.is_replica(),
@@ -108,7 +112,7 @@ impl PgSinkBackend {
 impl SqlSinkDatabase for PgSinkBackend {
     type Store = PgStoreConnection;
 
-    fn index_connections(&self) -> usize {
+    fn job_connections(&self) -> usize {
         self.jobs.saturating_sub(1) as usize
     }
 
@@ -177,8 +181,7 @@ impl PgSinkBackend {
             new_column_types: Vec::new(),
             open_copy: None,
             dropped_key: None,
-            wal_writer: (self.jobs > 1)
-                .then(|| WalWriterWaker::new(self.settings.clone(), self.timeout)),
+            wal_writer: (self.jobs > 1).then(|| self.wal_writer.clone()),
             configured,
             configured_options: self.configured.clone(),
             driver,

@@ -56,7 +56,7 @@ impl PgStoreConnection {
             // A pool's sessions are scarce, and the application needs them too.
             if is_bulk
                 && !self.client.is_pooled()
-                && let Some(wal_writer) = &mut self.wal_writer
+                && let Some(wal_writer) = &self.wal_writer
             {
                 wal_writer.keep_awake();
             }

@@ -9,11 +9,12 @@ use hermod_connectors_sql::{
         table::{ColumnWritability, SqlTargetTable},
     },
 };
-use hermod_sdk::{Column, ConnectorError, ErrorKind, IndexDefinition, Text, fingerprint, nearest};
-use tokio_postgres::{Client, Row, Statement, types::Type};
+use hermod_sdk::{Column, ConnectorError, ErrorKind, IndexDefinition, Text, nearest};
+use tokio_postgres::{Client, Row, types::Type};
 
 use super::{
     column_type,
+    definitions::{DEFINITION, definition_hash},
     replica::{SIDE_EFFECTS, add_side_effects},
 };
 use crate::{client::pipeline::pipeline, error::connector_error, name::quoted};
@@ -81,14 +82,6 @@ const EXTENSION: &str = "\
 /// thousands there, so that `1.50` would be read as 150.
 const MONEY_SCALE: &str = "CASE WHEN 1000000::money::text NOT LIKE '%.000.%' THEN scale(1::money::numeric) END AS money_scale";
 
-/// An expression over the table `c` that changes with its columns, defaults and unique indexes.
-const DEFINITION: &str = "\
-    concat_ws(' ', c.oid, \
-    ARRAY(SELECT concat_ws(' ', attnum, attname, atttypid, atttypmod, attnotnull, attcollation) \
-        FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum), \
-    ARRAY(SELECT oid FROM pg_attrdef WHERE adrelid = c.oid ORDER BY 1), \
-    ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = c.oid AND indisunique AND indisvalid ORDER BY 1)) AS definition";
-
 const PARENTS: &str = "\
     SELECT f.conrelid AS oid, n.nspname::text AS schema, c.relname::text AS name FROM pg_constraint f \
     JOIN pg_class c ON c.oid = f.confrelid JOIN pg_namespace n ON n.oid = c.relnamespace \
@@ -110,56 +103,6 @@ pub(super) async fn similar_table(client: &Client, name: &SqlTableName) -> Optio
     other_case
         .or_else(|| nearest(&name.table, names))
         .map(str::to_owned)
-}
-
-/// Queries the hashes of tables' definitions.
-pub(super) struct DefinitionQueries {
-    /// The server keeps the plan of this one.
-    of_one: Statement,
-    of_many: Statement,
-}
-
-impl DefinitionQueries {
-    const SEPARATE_TABLES_MAX: usize = 8;
-
-    pub(super) async fn prepare(client: &Client) -> Result<Self, ConnectorError> {
-        let [of_one, of_many] = [
-            "to_regclass($1)::oid AS oid",
-            "to_regclass(name)::oid AS oid FROM unnest($1::text[]) name",
-        ]
-        .map(|tables| format!("SELECT {DEFINITION} FROM (SELECT {tables} OFFSET 0) c"));
-        let (of_one, of_many) = tokio::try_join!(client.prepare(&of_one), client.prepare(&of_many))
-            .map_err(connector_error)?;
-        Ok(Self { of_one, of_many })
-    }
-
-    pub(super) async fn hashes(
-        &self,
-        client: &Client,
-        tables: &[&SqlTargetTable],
-        reuses_plans: bool,
-    ) -> Result<Vec<u64>, ConnectorError> {
-        let names: Vec<_> = tables.iter().map(|table| &table.sql).collect();
-        let rows = if names.is_empty() || (reuses_plans && names.len() <= Self::SEPARATE_TABLES_MAX)
-        {
-            let queries: Vec<_> = names
-                .iter()
-                .map(|name| async move { client.query_one(&self.of_one, &[name]).await })
-                .collect();
-            pipeline(queries).await.into_iter().collect()
-        } else {
-            client.query(&self.of_many, &[&names]).await
-        };
-        Ok(rows
-            .map_err(connector_error)?
-            .iter()
-            .map(definition_hash)
-            .collect())
-    }
-}
-
-fn definition_hash(row: &Row) -> u64 {
-    fingerprint(row.get::<_, &str>("definition").as_bytes())
 }
 
 /// Describes a table. Returns `None` if it does not exist.

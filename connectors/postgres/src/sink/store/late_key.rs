@@ -12,11 +12,13 @@ use super::PgStoreConnection;
 use crate::{error::transaction_error, name::quoted};
 
 /// Returns the definition of the key if it is as the sink creates it, and covers too few rows to be worth keeping.
+///
+/// The size is taken by name. As a filter on `pg_index`, it would wait for the lock of every other table.
 const REPLACEABLE_KEY: &str = "\
     SELECT pg_get_constraintdef(k.oid) FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid \
     JOIN pg_constraint k ON k.conrelid = i.indrelid AND k.conindid = c.oid AND k.contype = 'p' \
     WHERE i.indrelid = to_regclass($1) AND c.relname::text = $2 AND c.relkind = 'i' AND c.reloptions IS NULL \
-    AND NOT i.indisreplident AND NOT i.indisclustered AND pg_relation_size(i.indrelid) < 4 << 20";
+    AND NOT i.indisreplident AND NOT i.indisclustered AND pg_relation_size(to_regclass($1)) < 4 << 20";
 
 impl PgStoreConnection {
     /// Returns `false` if the table is in use or was altered, or if the server refuses.

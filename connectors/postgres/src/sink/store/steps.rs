@@ -10,7 +10,7 @@ use hermod_connectors_sql::sink::{
     store::SqlSinkConnection as _,
     table::SqlTargetTable,
 };
-use hermod_sdk::{Batch, ConnectorError, SinkContext};
+use hermod_sdk::ConnectorError;
 use tokio_postgres::{error::SqlState, types::Type};
 
 use super::{
@@ -55,40 +55,7 @@ impl PgStoreConnection {
         Ok(hashes)
     }
 
-    /// Like [`apply_steps`](Self::apply_steps), with the start of the transaction in the same pipeline.
-    pub(super) async fn begin_with_steps(
-        &mut self,
-        cx: &SinkContext,
-        batch: &Batch,
-        steps: &[SqlWriteStep<'_>],
-        tables: &[&SqlTargetTable],
-    ) -> Result<Option<Vec<u64>>, SqlTransactionError> {
-        if steps.iter().any(may_interrupt_pipeline) {
-            return Ok(None);
-        }
-
-        self.checked_keys.begin(batch);
-        self.reuses_plans = true;
-        let pending = self.apply_up_to_last_pipeline(steps).await?;
-        let begin = self
-            .offset_statements
-            .begin_and_advance(&self.client, cx, batch)?;
-        let hashes = self.definitions.hashes(&self.client, tables, true);
-
-        let (has_advanced, written, hashes) =
-            tokio::join!(biased; begin, self.run(&pending), hashes);
-        if !has_advanced? {
-            self.execute("ROLLBACK").await?;
-            return Ok(None);
-        }
-        written?;
-        let hashes = hashes?;
-
-        self.record_uses(&pending).await?;
-        Ok(Some(hashes))
-    }
-
-    async fn record_uses(
+    pub(super) async fn record_uses(
         &mut self,
         succeeded: &[PgBoundStatement<'_>],
     ) -> Result<(), ConnectorError> {
@@ -104,7 +71,7 @@ impl PgStoreConnection {
     }
 
     /// Returns the statements that remain to be sent.
-    async fn apply_up_to_last_pipeline<'a>(
+    pub(super) async fn apply_up_to_last_pipeline<'a>(
         &mut self,
         mut steps: &'a [SqlWriteStep<'_>],
     ) -> Result<Vec<PgBoundStatement<'a>>, SqlTransactionError> {
@@ -241,38 +208,41 @@ impl PgStoreConnection {
 
     /// Pipelines statements. If one fails, the rest fail too.
     async fn run(&self, pending: &[PgBoundStatement<'_>]) -> Result<(), SqlTransactionError> {
-        let client = &self.client;
-        let user = &self.user;
-        let statements = &self.statements;
-        let executions = pending.iter().map(|bound| async move {
-            let result = if let Some(prepared) = statements.get(&bound.sql) {
-                client.execute_raw(prepared, &bound.values).await
-            } else {
-                // The statement casts each parameter, so it need not be prepared to learn their types.
-                let values: Vec<_> = bound
-                    .values
-                    .iter()
-                    .map(|value| (value as _, Type::UNKNOWN))
-                    .collect();
-                client.execute_typed(&bound.sql, &values).await
-            };
-            match (result, bound.target) {
-                (Ok(count), Some((table, _))) if count < bound.rows_min => {
-                    Err(SqlTransactionError::no_matching_row(&table.name))
-                }
-                (Ok(_), _) => Ok(()),
-                (Err(error), Some((table, columns))) => {
-                    Err(statement_error(error, table, columns, user))
-                }
-                (Err(error), None) => Err(transaction_error(error)),
-            }
-        });
-        let executions: Vec<_> = executions.collect();
+        let executions: Vec<_> = pending.iter().map(|bound| self.run_one(bound)).collect();
         pipeline(executions).await.into_iter().collect()
+    }
+
+    /// Sends a statement when it is first polled.
+    pub(super) async fn run_one(
+        &self,
+        bound: &PgBoundStatement<'_>,
+    ) -> Result<(), SqlTransactionError> {
+        let client = &self.client;
+        let result = if let Some(prepared) = self.statements.get(&bound.sql) {
+            client.execute_raw(prepared, &bound.values).await
+        } else {
+            // The statement casts each parameter, so it need not be prepared to learn their types.
+            let values: Vec<_> = bound
+                .values
+                .iter()
+                .map(|value| (value as _, Type::UNKNOWN))
+                .collect();
+            client.execute_typed(&bound.sql, &values).await
+        };
+        match (result, bound.target) {
+            (Ok(count), Some((table, _))) if count < bound.rows_min => {
+                Err(SqlTransactionError::no_matching_row(&table.name))
+            }
+            (Ok(_), _) => Ok(()),
+            (Err(error), Some((table, columns))) => {
+                Err(statement_error(error, table, columns, &self.user))
+            }
+            (Err(error), None) => Err(transaction_error(error)),
+        }
     }
 }
 
-fn may_interrupt_pipeline(step: &SqlWriteStep<'_>) -> bool {
+pub(super) fn may_interrupt_pipeline(step: &SqlWriteStep<'_>) -> bool {
     step.rows.len() >= COPY_ROWS_MIN
         || matches!(
             step.action,

@@ -7,7 +7,10 @@
 //!
 //! Source: `XLogSetAsyncXactLSN` and `RecordTransactionCommit` in PostgreSQL.
 
-use std::time::Duration;
+use std::{
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
 
 use hermod_sdk::ConnectorError;
 use tokio::{
@@ -30,12 +33,12 @@ const LINGER: Duration = Duration::from_secs(2);
 /// The pause after a failure, such as a server that has no connection to spare.
 const RETRY_AFTER: Duration = Duration::from_mins(5);
 
-/// Owns the second session, which ends when this is dropped.
+/// Owns the second session, which all of a sink's connections share. It ends when this is dropped.
 pub(super) struct WalWriterWaker {
     settings: PgConnectSettings,
     timeout: Duration,
     last_load: watch::Sender<Instant>,
-    task: JoinSet<()>,
+    task: Mutex<JoinSet<()>>,
 }
 
 impl WalWriterWaker {
@@ -44,15 +47,16 @@ impl WalWriterWaker {
             settings,
             timeout,
             last_load: watch::Sender::new(Instant::now()),
-            task: JoinSet::new(),
+            task: Mutex::default(),
         }
     }
 
     /// Records that data is being loaded, and opens the session if there is none.
-    pub(super) fn keep_awake(&mut self) {
+    pub(super) fn keep_awake(&self) {
         self.last_load.send_replace(Instant::now());
-        self.task.try_join_next();
-        if !self.task.is_empty() {
+        let mut task = self.task.lock().unwrap_or_else(PoisonError::into_inner);
+        task.try_join_next();
+        if !task.is_empty() {
             return;
         }
 
@@ -61,7 +65,7 @@ impl WalWriterWaker {
             self.timeout,
             self.last_load.subscribe(),
         );
-        self.task.spawn(async move {
+        task.spawn(async move {
             if let Err(error) = waking.await {
                 tracing::info!(%error, "loading more slowly, without a second connection");
                 sleep(RETRY_AFTER).await;

@@ -70,6 +70,32 @@ struct PgCopyReader {
     _lock_watcher: JoinSet<()>,
 }
 
+/// The rows of a block that is being read.
+#[derive(Default)]
+struct CollectedRows {
+    data: Vec<u8>,
+    rows: usize,
+    last_offset: usize,
+}
+
+impl CollectedRows {
+    /// Adds the row in a `CopyData` message, if it has one.
+    fn push(&mut self, copy_data: &[u8]) {
+        let Some(row) = blocks::row_of(copy_data) else {
+            return;
+        };
+        if self.data.is_empty() {
+            // Later rows are often a little longer than the first.
+            self.data
+                .reserve((2 * row.len() * BLOCK_ROWS).min(BLOCK_BYTES + BLOCK_BYTES / 64));
+        }
+
+        self.last_offset = self.data.len();
+        self.data.extend_from_slice(row);
+        self.rows += 1;
+    }
+}
+
 impl PgCopyReader {
     async fn connect(
         config: &PostgresCdcConfig,
@@ -117,19 +143,26 @@ impl PgCopyReader {
         let Some(table) = &self.table else {
             return Ok(Vec::new());
         };
-        let mut data = Vec::new();
-        let mut rows = 0;
-        let mut last_offset = 0;
+        let mut block = CollectedRows::default();
         let mut is_complete = false;
-        while !is_complete && rows < BLOCK_ROWS && data.len() < BLOCK_BYTES {
-            let copy_data = self.session.connection().next_copy_row().await?;
-            is_complete = copy_data.is_none();
-            if let Some(row) = copy_data.as_deref().and_then(blocks::row_of) {
-                last_offset = data.len();
-                data.extend_from_slice(row);
-                rows += 1;
+        let connection = self.session.connection();
+        while !is_complete && block.rows < BLOCK_ROWS && block.data.len() < BLOCK_BYTES {
+            if connection
+                .with_received_row(|copy_data| block.push(copy_data))
+                .is_some()
+            {
+                continue;
+            }
+            match connection.next_copy_row().await? {
+                Some(copy_data) => block.push(&copy_data),
+                None => is_complete = true,
             }
         }
+        let CollectedRows {
+            data,
+            rows,
+            last_offset,
+        } = block;
 
         let mut chunk = Vec::new();
         if rows > 0 {

@@ -9,7 +9,7 @@ use std::{sync::Arc, time::Duration};
 use bytes::{BufMut as _, Bytes, BytesMut};
 use hermod_sdk::{ConnectorError, ErrorKind};
 use postgres_protocol::message::frontend;
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 
 use crate::source::{
     client::{connection::PgWireConnection, error::PgWireError},
@@ -23,6 +23,10 @@ use crate::source::{
 const STATUS_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval at which the durable LSN is checked for progress to report.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The delay of a report of progress, which would otherwise wake the server just when the sinks begin
+/// to write. I11: it is short, because commits wait for it if this session is a synchronous standby.
+const REPORT_DELAY: Duration = Duration::from_millis(1);
+
 /// Idle time after which a reply is requested. After twice this time, the server is considered
 /// dead.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -57,6 +61,7 @@ async fn forward_frames(
     let (mut reported_lsn, mut reported_at, mut received_at) =
         (Lsn(0), Instant::now(), Instant::now());
     let mut reply_requested = false;
+    let mut report_at = None;
     loop {
         tokio::select! {
             permit = frames.reserve(pending.as_ref().map_or(0, Bytes::len)), if pending.is_some() => match (permit, pending.take()) {
@@ -71,6 +76,7 @@ async fn forward_frames(
                 pending = Some(received).filter(|received| !received.is_empty());
             }
             _ = ticker.tick() => {}
+            () = sleep_until(report_at.unwrap_or(reported_at)), if report_at.is_some() => {}
             () = progress.changed.notified() => {}
         }
         if progress.is_stopping() || frames.is_closed() {
@@ -86,12 +92,17 @@ async fn forward_frames(
             return Err(std::io::Error::new(std::io::ErrorKind::TimedOut, message).into());
         }
         let request_reply = idle_time > IDLE_TIMEOUT && !reply_requested;
+
+        if progress.durable() > reported_lsn {
+            report_at.get_or_insert_with(|| Instant::now() + REPORT_DELAY);
+        }
         if must_reply
             || request_reply
-            || progress.durable() > reported_lsn
+            || report_at.is_some_and(|time| time <= Instant::now())
             || reported_at.elapsed() >= STATUS_INTERVAL
         {
             must_reply = false;
+            report_at = None;
             (reported_lsn, reported_at) = (progress.durable(), Instant::now());
             reply_requested |= request_reply;
             connection

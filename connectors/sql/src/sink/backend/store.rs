@@ -28,8 +28,8 @@ pub trait SqlSinkDatabase: Send + Sync + 'static {
     /// Connects, and creates the offset table if it is missing and creating it is allowed.
     async fn connect(&self) -> Result<Self::Store, ConnectorError>;
 
-    /// Returns how many further connections may build the indexes of a copy while it loads.
-    fn index_connections(&self) -> usize {
+    /// Returns how many further connections may load the tables of a copy and build their indexes.
+    fn job_connections(&self) -> usize {
         1
     }
 }
@@ -268,24 +268,24 @@ pub trait SqlSinkConnection: Send + 'static {
         batch: &Batch,
     ) -> Result<LockedSqlOffset, ConnectorError>;
 
-    /// Returns whether [`begin_and_apply`](Self::begin_and_apply) may take a batch.
+    /// Returns whether [`commit_pipelined`](Self::commit_pipelined) may take a batch.
     fn can_pipeline(&self, _batch: &Batch) -> bool {
         false
     }
 
-    /// In one round trip, starts a transaction, moves the offset to the end of the batch, and does
-    /// [`apply_and_hash_definitions`](Self::apply_and_hash_definitions). Only `COMMIT` remains.
+    /// In one round trip, runs a whole transaction: moves the offset to the end of the batch, runs the
+    /// steps, checks that `tables` are as they were described, and commits.
     ///
-    /// Returns `None`, outside any transaction, if the batch needs [`begin`](Self::begin): for example,
-    /// if some of it is committed already, or if this writer is fenced.
-    async fn begin_and_apply(
+    /// Returns `false`, having written nothing, if the batch needs [`begin`](Self::begin): for example,
+    /// if some of it is committed already, a table was altered, or this writer is fenced.
+    async fn commit_pipelined(
         &mut self,
         _cx: &SinkContext,
         _batch: &Batch,
         _steps: &[SqlWriteStep<'_>],
         _tables: &[&SqlTargetTable],
-    ) -> Result<Option<Vec<u64>>, SqlTransactionError> {
-        Ok(None)
+    ) -> Result<bool, SqlTransactionError> {
+        Ok(false)
     }
 
     /// Starts a transaction that empties tables outside any batch, and thus has no offset.
@@ -329,6 +329,25 @@ pub trait SqlSinkConnection: Send + 'static {
     /// Inserts blocks in the open transaction. Only more blocks of the same kind, the check of
     /// definitions or [`abort_stream`](Self::abort_stream) may follow. That check may report a rejection.
     async fn load_blocks(&mut self, _load: &SqlBlockLoad<'_>) -> Result<(), SqlTransactionError> {
+        Err(SqlTransactionError::NeedsFallback)
+    }
+
+    /// Returns whether several connections can keep loaded blocks uncommitted, without holding up this one.
+    fn can_preload(&self) -> bool {
+        false
+    }
+
+    /// Starts a transaction for blocks that are not due yet, without locking the offset row.
+    async fn begin_preload(&mut self) -> Result<(), SqlTransactionError> {
+        Err(SqlTransactionError::NeedsFallback)
+    }
+
+    /// Locks the stream's offset row in the transaction of a preload.
+    async fn lock_offset(
+        &mut self,
+        _cx: &SinkContext,
+        _batch: &Batch,
+    ) -> Result<LockedSqlOffset, SqlTransactionError> {
         Err(SqlTransactionError::NeedsFallback)
     }
 

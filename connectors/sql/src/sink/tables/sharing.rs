@@ -54,7 +54,7 @@ impl SqlTableCatalog {
 
 impl<S: SqlSinkConnection> TableManager<'_, S> {
     /// Returns whether each source table is meant to have a target of its own.
-    pub(super) fn separates_tables(&self) -> bool {
+    pub(crate) fn separates_tables(&self) -> bool {
         self.settings.route.has_table() && !self.settings.merge_tables
     }
 

@@ -158,7 +158,7 @@ impl DefinitionQueue {
         definitions: Vec<PendingDefinition>,
         setup: &Arc<SqlSinkSetup<D>>,
     ) {
-        if definitions.is_empty() || setup.database.index_connections() == 0 {
+        if definitions.is_empty() || setup.database.job_connections() == 0 {
             return;
         }
 
@@ -167,6 +167,7 @@ impl DefinitionQueue {
             let setup = setup.clone();
             self.worker.spawn(async move {
                 let result = Box::pin(work(&setup, receiver)).await;
+                setup.jobs.close_idle().await;
                 if let Err(error) = &result {
                     tracing::warn!(
                         "cannot build indexes alongside the copy, so they are built later: {}",

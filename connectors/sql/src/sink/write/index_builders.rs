@@ -6,7 +6,10 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use hermod_sdk::ConnectorError;
 use tokio::{sync::mpsc, time::sleep};
 
-use super::setup::{SqlSinkSetup, timed_out};
+use super::{
+    job_connections::IDLE_MAX,
+    setup::{SqlSinkSetup, timed_out},
+};
 use crate::sink::{
     backend::store::{SqlSinkConnection, SqlSinkDatabase},
     tables::{
@@ -15,39 +18,26 @@ use crate::sink::{
     },
 };
 
-/// Idle connections are closed after this long.
-const IDLE_MAX: Duration = Duration::from_secs(5);
-
 /// The most tables that one connection takes at a time. It describes them together.
 const JOB_TABLES_MAX: usize = 32;
 
-enum JobEnd<S> {
-    Applied(S),
-    Unconnected(ConnectorError, Vec<PendingDefinition>),
-    Failed(ConnectorError),
-}
-
-/// Applies definitions until their sender is dropped. A connection is opened only while all others are
-/// busy, and a failed attempt lowers their limit.
+/// Applies definitions until their sender is dropped.
 pub(super) async fn work<D: SqlSinkDatabase>(
     setup: &SqlSinkSetup<D>,
     mut jobs: mpsc::UnboundedReceiver<Vec<PendingDefinition>>,
 ) -> Result<(), ConnectorError> {
     let applier = DefinitionApplier::new(&setup.settings, &setup.cx);
-    let mut connections_max = setup.database.index_connections();
     let mut waiting = VecDeque::new();
     let mut running = FuturesUnordered::new();
-    let mut idle = Vec::new();
     let mut is_open = true;
 
     loop {
-        while running.len() < connections_max
+        while running.len() < setup.database.job_connections()
             && let Some(job) = waiting.pop_front()
         {
-            running.push(run_job(setup, applier.sibling(), idle.pop(), job));
+            running.push(run_job(setup, applier.sibling(), job));
         }
         if !is_open && running.is_empty() {
-            close_all(&mut idle).await;
             return Ok(());
         }
 
@@ -56,20 +46,12 @@ pub(super) async fn work<D: SqlSinkDatabase>(
                 Some(definitions) => waiting.extend(definitions.chunks(JOB_TABLES_MAX).map(<[_]>::to_vec)),
                 None => is_open = false,
             },
-            Some(end) = running.next() => match end {
-                JobEnd::Applied(store) => idle.push(store),
-                JobEnd::Unconnected(error, job) if running.len() + idle.len() > 0 => {
-                    connections_max = running.len() + idle.len();
-                    tracing::info!(%error, connections_max, "building indexes with fewer connections");
-                    waiting.push_front(job);
-                }
-                JobEnd::Unconnected(error, _) | JobEnd::Failed(error) => {
-                    // I14: the other builds are not wasted.
-                    while running.next().await.is_some() {}
-                    return Err(error);
-                }
+            Some(result) = running.next() => if result.is_err() {
+                // I14: the other builds are not wasted.
+                while running.next().await.is_some() {}
+                return result;
             },
-            () = sleep(IDLE_MAX), if !idle.is_empty() => close_all(&mut idle).await,
+            () = sleep(IDLE_MAX) => setup.jobs.close_idle().await,
         }
     }
 }
@@ -77,28 +59,12 @@ pub(super) async fn work<D: SqlSinkDatabase>(
 async fn run_job<D: SqlSinkDatabase>(
     setup: &SqlSinkSetup<D>,
     mut applier: DefinitionApplier<'_>,
-    idle: Option<D::Store>,
     job: Vec<PendingDefinition>,
-) -> JobEnd<D::Store> {
-    let connected = match idle {
-        Some(store) => Ok(store),
-        None => setup.database.connect().await,
-    };
-    let mut store = match connected {
-        Ok(store) => store,
-        Err(error) => return JobEnd::Unconnected(error, job),
-    };
-
-    match apply_within(setup.limit, &mut applier, &mut store, &job).await {
-        Ok(()) => JobEnd::Applied(store),
-        Err(error) => JobEnd::Failed(error),
-    }
-}
-
-async fn close_all(idle: &mut Vec<impl SqlSinkConnection>) {
-    while let Some(store) = idle.pop() {
-        store.close().await;
-    }
+) -> Result<(), ConnectorError> {
+    let mut connection = setup.jobs.take(&setup.database).await?;
+    apply_within(setup.limit, &mut applier, &mut connection.store, &job).await?;
+    setup.jobs.put(connection);
+    Ok(())
 }
 
 pub(super) async fn apply_within(

@@ -4,20 +4,22 @@ use std::time::Duration;
 
 use hermod_sdk::{ConnectorError, ErrorKind, SinkContext};
 
+use super::job_connections::JobConnections;
 use crate::sink::{
-    backend::origins::COPY_SINK_ID,
+    backend::{origins::COPY_SINK_ID, store::SqlSinkDatabase},
     model::config::{SqlDialect, SqlWriteSettings},
 };
 
-pub(super) struct SqlSinkSetup<D> {
+pub(super) struct SqlSinkSetup<D: SqlSinkDatabase> {
     pub(super) database: D,
+    pub(super) jobs: JobConnections<D::Store>,
     pub(super) settings: SqlWriteSettings,
     pub(super) cx: SinkContext,
     /// The time limit of one operation.
     pub(super) limit: Duration,
 }
 
-impl<D> SqlSinkSetup<D> {
+impl<D: SqlSinkDatabase> SqlSinkSetup<D> {
     /// Returns whether the sink uses its [queue](super::definition_queue). SQLite has only one writer.
     pub(super) fn defers_definitions(&self) -> bool {
         self.cx.sink == COPY_SINK_ID && self.settings.dialect != SqlDialect::Sqlite

@@ -4,13 +4,15 @@ use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use hermod_sdk::{
     Batch, BlockStream, BlockWriteResult, CommittedOffset, ConnectorError, Message, RecordOutcome,
-    SinkContext, SinkWriteResult, TableNotice, TargetRowId,
+    SinkContext, SinkWriteResult, TableNotice, TargetRowId, internal::BlockPreload,
 };
 use tokio::time::{Instant, timeout};
 
 use super::{
     batch_write::{SqlBatchWrite, SqlSinkState},
     definition_queue::DefinitionQueue,
+    job_connections::JobConnections,
+    preload::{PreloadOutcome, Preloads},
     setup::{SqlSinkSetup, timed_out},
 };
 use crate::sink::{
@@ -39,6 +41,7 @@ pub struct SqlTableSink<D: SqlSinkDatabase> {
     key_changes: KeyChanges,
     committed: Vec<CommittedOffset>,
     definitions: DefinitionQueue,
+    preloads: Preloads<D::Store>,
 }
 
 /// A connection and its cache of table metadata.
@@ -87,6 +90,7 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
             acquired.map_err(|_| timed_out("acquiring the sink's offsets", limit))??;
 
         let setup = Arc::new(SqlSinkSetup {
+            jobs: JobConnections::new(database.job_connections()),
             database,
             settings,
             cx,
@@ -107,6 +111,7 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
             key_changes: KeyChanges::default(),
             committed,
             definitions,
+            preloads: Preloads::new(),
         })
     }
 
@@ -123,6 +128,8 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
     }
 
     async fn finish_definitions(&mut self) -> Result<SqlSinkSession<D::Store>, ConnectorError> {
+        // I9: the builds may be waiting for the connections of preloads, which wait for this write.
+        self.preloads.cancel();
         self.definitions.wait().await;
 
         let mut session = self.take_session().await?;
@@ -140,6 +147,11 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         {
             return Ok(session);
         }
+
+        // I9: the server may have no other slot for this connection.
+        self.preloads.cancel();
+        self.setup.jobs.close_idle().await;
+
         let mut store = self.setup.database.connect().await?;
         let released = timeout(self.setup.limit, store.release_stale_locks(&self.setup.cx)).await;
         released.map_err(|_| {
@@ -201,17 +213,86 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         let deadline = WriteDeadline::default();
         let started = Instant::now();
         let limit = self.setup.limit;
-        let write = Box::pin(
-            self.start_write(&mut session, &deadline)
-                .write_blocks(batch, more),
-        );
+        let mut preload = self.preloads.take(batch);
+        let batch_write = self.start_write(&mut session, &deadline);
+        let write = Box::pin(async {
+            match &mut preload {
+                PreloadOutcome::NeverStarted => batch_write.write_blocks(batch, more).await,
+                PreloadOutcome::Loaded(transaction) => {
+                    batch_write.commit_preload(batch, more, transaction).await
+                }
+                // The caller may still rely on the preload's lock.
+                PreloadOutcome::Canceled => Ok(BlockWriteResult::Declined),
+            }
+        });
         let result = deadline
             .run(limit, write)
             .await
             .ok_or_else(|| timed_out("writing a batch", limit))??;
 
+        if let (BlockWriteResult::Written, PreloadOutcome::Loaded(transaction)) = (result, preload)
+        {
+            self.setup.jobs.put(transaction.connection);
+        }
         self.keep_session(session, started);
         Ok(result)
+    }
+
+    /// Begins to load blocks of `hermod copy` on a further connection, if one is free. A table may have
+    /// only one preload at a time.
+    pub async fn preload_blocks(
+        &mut self,
+        batch: &Batch,
+        more: Box<dyn BlockStream>,
+    ) -> Result<Option<BlockPreload>, ConnectorError> {
+        // The rows of a file keep their order, and may repeat a key.
+        let Some(first) = batch
+            .records
+            .first()
+            .filter(|first| first.message.is_from_database_server())
+        else {
+            return Ok(None);
+        };
+        let is_possible = self.setup.defers_definitions()
+            && self
+                .session
+                .as_ref()
+                .is_some_and(|session| session.store.can_preload())
+            && !self.definitions.blocks([&first.message].into_iter());
+        if !is_possible {
+            return Ok(None);
+        }
+
+        let mut session = self.take_session().await?;
+        let Some(connection) = self.setup.jobs.try_take(&self.setup.database).await else {
+            self.session = Some(session);
+            return Ok(None);
+        };
+
+        session.catalog.expire();
+        let deadline = WriteDeadline::default();
+        let limit = self.setup.limit;
+        let preparation = Box::pin(
+            self.start_write(&mut session, &deadline)
+                .prepare_preload(batch),
+        );
+        let target = deadline
+            .run(limit, preparation)
+            .await
+            .ok_or_else(|| timed_out("inspecting the target tables", limit))??;
+        self.session = Some(session);
+
+        let Some(target) = target else {
+            self.setup.jobs.put(connection);
+            return Ok(None);
+        };
+        Ok(Some(self.preloads.start(
+            connection,
+            target,
+            batch.clone(),
+            more,
+            limit,
+        )))
     }
 
     /// Returns the row that each message would replace or delete.
@@ -277,11 +358,14 @@ impl<D: SqlSinkDatabase> SqlTableSink<D> {
         if !self.definitions.is_empty() {
             self.session = Some(self.finish_definitions().await?);
         }
+        self.setup.jobs.close_idle().await;
         Ok(())
     }
 
-    /// Closes the connection.
+    /// Closes the connections.
     pub async fn close(&mut self) {
+        self.preloads.cancel();
+        self.setup.jobs.close_idle().await;
         if let Some(session) = self.session.take() {
             session.store.close().await;
         }

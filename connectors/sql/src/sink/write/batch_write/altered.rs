@@ -63,7 +63,7 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
     }
 
     /// Fails with `NeedsFallback` unless each definition has one of the current hashes.
-    pub(super) fn compare_definitions(
+    fn compare_definitions(
         &mut self,
         batch: &Batch,
         mut distinct: MappingsByDefinition<'_>,

@@ -7,12 +7,16 @@ use std::sync::Arc;
 
 use hermod_sdk::{Batch, BlockStream, BlockWriteResult, ConnectorError, SinkWriteResult};
 
-use super::{SqlBatchWrite, segment::resolve_tables};
+use super::{SqlBatchWrite, segment::resolve_tables, unavailable};
 use crate::sink::{
     backend::store::SqlSinkConnection,
-    model::{block::SqlBlockLoad, error::SqlTransactionError},
+    model::error::SqlTransactionError,
     rows::mapping::SqlTableMapping,
     tables::target::end_transaction,
+    write::{
+        block_load::load_blocks,
+        preload::{PreloadTarget, PreloadTransaction},
+    },
 };
 
 impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
@@ -21,25 +25,17 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         batch: &Batch,
         more: &mut dyn BlockStream,
     ) -> Result<BlockWriteResult, ConnectorError> {
-        let takes_blocks =
-            self.settings.stores_rows_unchanged() && self.catalog.configured.is_none();
-        if !takes_blocks || self.count_committed(batch).await? > 0 {
+        if !self.takes_blocks() || self.count_committed(batch).await? > 0 {
+            return Ok(BlockWriteResult::Declined);
+        }
+        let Some(mapping) = self.resolve_blocks(batch).await? else {
+            return Ok(BlockWriteResult::Declined);
+        };
+        if !self.state.fast_path.should_try() {
             return Ok(BlockWriteResult::Declined);
         }
 
-        self.tables(batch).survey(&batch.records).await?;
-        let mappings = resolve_tables(self.tables(batch), &batch.records).await?;
-        let Some(Ok(Some(mapping))) = mappings.first() else {
-            return Ok(BlockWriteResult::Declined);
-        };
-        let Some(load) = mapping.block_load(&batch.records) else {
-            return Ok(BlockWriteResult::Declined);
-        };
-        if !self.store.can_load_blocks(&load) || !self.state.fast_path.should_try() {
-            return Ok(BlockWriteResult::Declined);
-        }
-
-        match self.attempt_blocks(batch, &load, more, mapping).await {
+        match self.attempt_blocks(batch, more, &mapping).await {
             Ok(last) => {
                 self.record_loaded(batch, last);
                 return Ok(BlockWriteResult::Written);
@@ -58,13 +54,109 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
         Ok(BlockWriteResult::Declined)
     }
 
+    /// Prepares the table of blocks that are not due yet, unless the order of the loads could matter.
+    pub(in crate::sink::write) async fn prepare_preload(
+        mut self,
+        batch: &Batch,
+    ) -> Result<Option<PreloadTarget>, ConnectorError> {
+        let first = &batch.records[0];
+        let is_uncommitted = self.highest_seq.is_some_and(|highest| highest < first.seq);
+        if !is_uncommitted || !self.takes_blocks() || !self.tables(batch).separates_tables() {
+            return Ok(None);
+        }
+        let Some(mapping) = self.resolve_blocks(batch).await? else {
+            return Ok(None);
+        };
+
+        let table = &mapping.table;
+        let checks_parents =
+            !table.parents.is_empty() && (!mapping.is_replica || mapping.checks_references);
+        if table.effects.has_triggers || checks_parents || !table.unique_indexes.is_empty() {
+            return Ok(None);
+        }
+
+        let may_lock = self.catalog.begin_bulk_load(&first.message);
+        Ok(Some(PreloadTarget { mapping, may_lock }))
+    }
+
+    /// Commits a preload, if `batch` and `more` are exactly its blocks.
+    pub(in crate::sink::write) async fn commit_preload(
+        mut self,
+        batch: &Batch,
+        more: &mut dyn BlockStream,
+        preload: &mut PreloadTransaction<S>,
+    ) -> Result<BlockWriteResult, ConnectorError> {
+        let loaded_last = preload.blocks.token.last;
+        let mut token = batch.token.clone();
+        while token.last < loaded_last
+            && let Some(next) = self.deadline.suspend(more.next_batch()).await
+        {
+            token = next.token;
+        }
+        if token.last != loaded_last {
+            return Ok(BlockWriteResult::Declined);
+        }
+
+        // I5: this fails for a fenced writer. The server also ends a transaction that has waited for long.
+        let store = &mut preload.connection.store;
+        let Ok(offset) = store.lock_offset(self.cx, batch).await else {
+            return Ok(BlockWriteResult::Declined);
+        };
+        // I12: after an error, the next write reads the offset again and reports the lost rows.
+        if offset.last < self.state.confirmed {
+            return Err(unavailable(
+                "the target has lost rows that it had committed",
+            ));
+        }
+        if offset.unwritten(batch).len() < batch.records.len() {
+            return Ok(BlockWriteResult::Declined);
+        }
+
+        if preload.blocks.has_new_key {
+            self.catalog.forget(&preload.mapping.target_name);
+        }
+        *self.highest_seq = (*self.highest_seq).max(Some(token.last));
+        match store
+            .commit(self.cx, batch, token.last, token.position.as_ref())
+            .await
+        {
+            Ok(()) => {
+                self.record_loaded(batch, token.last);
+                Ok(BlockWriteResult::Written)
+            }
+            Err(SqlTransactionError::Other(error)) => Err(error),
+            Err(_) => Ok(BlockWriteResult::Declined),
+        }
+    }
+
+    fn takes_blocks(&self) -> bool {
+        self.settings.stores_rows_unchanged() && self.catalog.configured.is_none()
+    }
+
+    /// Returns the mapping to the blocks' table, if the server can load them as they are.
+    async fn resolve_blocks(
+        &mut self,
+        batch: &Batch,
+    ) -> Result<Option<Arc<SqlTableMapping>>, ConnectorError> {
+        self.tables(batch).survey(&batch.records).await?;
+        let mappings = resolve_tables(self.tables(batch), &batch.records).await?;
+        let Some(Ok(Some(mapping))) = mappings.into_iter().next() else {
+            return Ok(None);
+        };
+
+        let is_loadable = mapping
+            .block_load(&batch.records)
+            .is_some_and(|load| self.store.can_load_blocks(&load));
+        Ok(is_loadable.then_some(mapping))
+    }
+
     /// Loads the blocks of `batch` and `more`. Returns the committed sequence number.
     async fn attempt_blocks(
         &mut self,
         batch: &Batch,
-        load: &SqlBlockLoad<'_>,
+
         more: &mut dyn BlockStream,
-        mapping: &Arc<SqlTableMapping>,
+        mapping: &SqlTableMapping,
     ) -> Result<u64, SqlTransactionError> {
         // I5: this fails for a fenced writer, and no other can commit until the transaction ends.
         let offset = self.store.begin(self.cx, batch).await?;
@@ -72,33 +164,24 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             return Err(SqlTransactionError::NeedsFallback);
         }
 
-        // The write times out only if the server stops taking blocks.
-        let mut following = self.deadline.suspend(more.next_batch()).await;
-        // Only `hermod copy` may keep readers out of a table.
-        let lacks_key = following.is_some()
-            && self.definitions.is_some()
-            && self.catalog.begin_bulk_load(&batch.records[0].message)
-            && self.store.suspend_key(load.table).await?;
-
-        self.store.load_blocks(load).await?;
-        let mut token = batch.token.clone();
-        while let Some(next) = following {
-            let load = mapping
-                .block_load(&next.records)
-                .ok_or(SqlTransactionError::NeedsFallback)?;
-            self.store.load_blocks(&load).await?;
-            token = next.token;
-            following = self.deadline.suspend(more.next_batch()).await;
-        }
-
-        if lacks_key {
-            self.store.restore_key(load.table).await?;
+        let loaded = load_blocks(
+            &mut *self.store,
+            mapping,
+            batch,
+            more,
+            self.deadline,
+            || {
+                // Only `hermod copy` may keep readers out of a table.
+                self.definitions.is_some()
+                    && self.catalog.begin_bulk_load(&batch.records[0].message)
+            },
+        )
+        .await?;
+        if loaded.has_new_key {
             self.catalog.forget(&mapping.target_name);
-        } else {
-            self.check_definitions(batch, &[Ok(Some(mapping.clone()))])
-                .await?;
         }
 
+        let token = loaded.token;
         // Beforehand, because a commit can succeed without its response arriving.
         *self.highest_seq = (*self.highest_seq).max(Some(token.last));
         self.store

@@ -1,4 +1,4 @@
-//! Writes a small batch without first waiting for the committed offset, which saves a round trip.
+//! Writes a small batch in a single round trip.
 
 use hermod_sdk::Batch;
 
@@ -26,7 +26,11 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
             .confirmed
             .zip(batch.records.first())
             .is_some_and(|(confirmed, first)| confirmed < first.seq);
-        if !is_new || !self.store.can_pipeline(batch) || is_snapshot(batch) {
+        if !is_new
+            || !self.store.can_pipeline(batch)
+            || is_snapshot(batch)
+            || merged_keys::are_possible(mappings)
+        {
             return Ok(false);
         }
 
@@ -44,17 +48,15 @@ impl<S: SqlSinkConnection> SqlBatchWrite<'_, S> {
 
         let distinct = by_definition(mappings);
         let tables: Vec<_> = distinct.values().map(|mapping| &*mapping.table).collect();
-        let Some(hashes) = self
+        if !self
             .store
-            .begin_and_apply(self.cx, batch, &steps, &tables)
+            .commit_pipelined(self.cx, batch, &steps, &tables)
             .await?
-        else {
+        {
             return Ok(false);
-        };
-        self.compare_definitions(batch, distinct, hashes)?;
+        }
 
-        merged_keys::report(&records, &changes, is_direct, &mut self.state.notices);
-        self.store.execute("COMMIT").await?;
+        self.state.dropped_fields.report();
         if changes.iter().any(Option::is_some) {
             self.state.failing_tables.record_success();
         }

@@ -1,0 +1,131 @@
+//! Sends the whole transaction of a small batch at once.
+//!
+//! Every check is a statement that fails the transaction, which turns its `COMMIT` into a rollback.
+
+use futures_util::{FutureExt as _, TryFutureExt as _};
+use hermod_connectors_sql::sink::{
+    error::SqlTransactionError, step::SqlWriteStep, store::SqlSinkConnection as _,
+    table::SqlTargetTable,
+};
+use hermod_sdk::{Batch, SinkContext};
+use tokio_postgres::{Error, error::SqlState};
+
+use super::{
+    PgStoreConnection, replica::KEEP_REPLICA_ROLE, statement::PgBoundStatement,
+    steps::may_interrupt_pipeline,
+};
+use crate::{
+    client::pipeline::try_pipeline,
+    error::{connector_error, transaction_error},
+    sink::offsets::BEGIN_WITH_CACHED_PLANS,
+};
+
+/// Why a transaction was not committed.
+enum PipelineError {
+    /// The offset or a table is not as expected. An ordinary write finds out more.
+    Unexpected,
+    Failed(SqlTransactionError),
+}
+
+impl PipelineError {
+    fn of_check(error: Error) -> Self {
+        if error.code() == Some(&SqlState::DIVISION_BY_ZERO) {
+            return Self::Unexpected;
+        }
+        Self::Failed(connector_error(error).into())
+    }
+}
+
+impl PgStoreConnection {
+    /// Returns whether the steps are committed.
+    pub(super) async fn commit_steps(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+        steps: &[SqlWriteStep<'_>],
+        tables: &[&SqlTargetTable],
+    ) -> Result<bool, SqlTransactionError> {
+        if steps.iter().any(may_interrupt_pipeline) {
+            return Ok(false);
+        }
+        self.checked_keys.begin(batch);
+        self.reuses_plans = true;
+
+        let pending = self.apply_up_to_last_pipeline(steps).await?;
+        // Only the client can check how many rows a statement has affected.
+        if pending.iter().any(|bound| bound.rows_min > 0) {
+            return Ok(false);
+        }
+
+        match self.send_transaction(cx, batch, &pending, tables).await {
+            Ok(true) => {}
+            Ok(false) => return Ok(false),
+            // After a very early response, the `COMMIT` was never sent.
+            Err(PipelineError::Unexpected) => {
+                return self.execute("ROLLBACK").await.map(|()| false);
+            }
+            Err(PipelineError::Failed(error)) => return Err(error),
+        }
+        if let Err(error) = self.record_uses(&pending).await {
+            tracing::debug!(%error, "cannot prepare the statements of a committed batch");
+        }
+        Ok(true)
+    }
+
+    /// Returns `false`, having sent nothing, if the server cannot check a table yet.
+    async fn send_transaction(
+        &self,
+        cx: &SinkContext,
+        batch: &Batch,
+        mut pending: &[PgBoundStatement<'_>],
+        tables: &[&SqlTargetTable],
+    ) -> Result<bool, PipelineError> {
+        let client = &self.client;
+        // Each request costs the server a response.
+        let mut begin = BEGIN_WITH_CACHED_PLANS.to_owned();
+        if let [first, rest @ ..] = pending
+            && first.sql == KEEP_REPLICA_ROLE
+        {
+            begin = format!("{begin}; {KEEP_REPLICA_ROLE}");
+            pending = rest;
+        }
+        let advance = self
+            .offset_statements
+            .advance(client, cx, batch)
+            .map_err(|error| PipelineError::Failed(error.into()))?;
+
+        let mut requests = vec![
+            client
+                .batch_execute(&begin)
+                .map_err(PipelineError::of_check)
+                .boxed(),
+            advance
+                .map_ok(drop)
+                .map_err(PipelineError::of_check)
+                .boxed(),
+        ];
+        for bound in pending {
+            requests.push(self.run_one(bound).map_err(PipelineError::Failed).boxed());
+        }
+        // I12: these follow the writes, whose locks keep the tables from changing.
+        for table in tables {
+            let Some(assertion) = self.definitions.assertion(client, table) else {
+                return Ok(false);
+            };
+            requests.push(
+                assertion
+                    .map_ok(drop)
+                    .map_err(PipelineError::of_check)
+                    .boxed(),
+            );
+        }
+        requests.push(
+            client
+                .batch_execute("COMMIT")
+                .map_err(|error| PipelineError::Failed(transaction_error(error)))
+                .boxed(),
+        );
+
+        try_pipeline(requests).await.map(|()| true)
+    }
+}
