@@ -66,7 +66,8 @@ pub(crate) fn hint_for(code: &str) -> Option<&'static str> {
         "53100" => "free disk space on the server; Hermod retries automatically",
         "53200" => "the server is out of memory; Hermod retries automatically",
         "53300" => {
-            "close other connections or raise `max_connections`; Hermod retries automatically"
+            "close other connections, or raise `max_connections` or the user's or database's \
+             `CONNECTION LIMIT`; Hermod retries automatically"
         }
         "55000" => "put the table into the required state; Hermod retries automatically",
         "55006" | "55P03" => "another session holds a lock; Hermod retries automatically",
