@@ -16,8 +16,11 @@ use tokio_postgres::{
 
 use crate::error::{connector_error, transaction_error};
 
-pub(super) const BEGIN_WITH_CACHED_PLANS: &str =
-    "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL plan_cache_mode = auto";
+pub(super) const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED";
+
+/// Replans for each use, so that rows are looked up by key even if a table was empty at first.
+const BEGIN_WITH_NEW_PLANS: &str =
+    "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL plan_cache_mode = force_custom_plan";
 
 /// A parameter with its type, which saves the round trip that would ask the server for it.
 type TypedParam<'a> = (&'a (dyn ToSql + Sync), Type);
@@ -27,6 +30,55 @@ pub(crate) struct PgOffsetStatements {
     lock: Statement,
     update: Statement,
     advance: Statement,
+}
+
+/// The update that moves the offset to the end of a batch.
+pub(super) struct OffsetAdvance<'a> {
+    key: [&'a str; 3],
+    epoch: i64,
+    first: i64,
+    last: i64,
+    position: Option<Vec<u8>>,
+}
+
+impl<'a> OffsetAdvance<'a> {
+    pub(super) fn new(cx: &'a SinkContext, batch: &'a Batch) -> Result<Self, ConnectorError> {
+        let token = &batch.token;
+        Ok(Self {
+            key: [&cx.workflow, &cx.sink, &token.stream],
+            epoch: to_db_integer(token.epoch)?,
+            first: to_db_integer(batch.records[0].seq)?,
+            last: to_db_integer(token.last)?,
+            position: token.position.as_ref().map(Position::to_bytes),
+        })
+    }
+
+    /// Returns the statement, which ends with its condition, and takes the [`values`](Self::values)
+    /// from `first_parameter` on. I5: it matches no row if this writer is fenced, or if the offset
+    /// has reached the batch.
+    pub(super) fn sql(table: &str, first_parameter: usize) -> String {
+        let [workflow, sink, stream, epoch, first, last, position] =
+            std::array::from_fn(|index| format!("${}", first_parameter + index));
+        format!(
+            "UPDATE {table} SET epoch = {epoch}, sequence = GREATEST(sequence, {last}), \
+             position = COALESCE({position}, position), updated_at = now() \
+             WHERE workflow = {workflow} AND sink = {sink} AND stream = {stream} \
+             AND epoch <= {epoch} AND COALESCE(sequence, -1) < {first}"
+        )
+    }
+
+    pub(super) fn values(&self) -> [&(dyn ToSql + Sync); 7] {
+        let [workflow, sink, stream] = &self.key;
+        [
+            workflow,
+            sink,
+            stream,
+            &self.epoch,
+            &self.first,
+            &self.last,
+            &self.position,
+        ]
+    }
 }
 
 /// Returns the statement that creates the offset table. Pages are left half empty, so that the
@@ -52,8 +104,8 @@ impl PgOffsetStatements {
         );
         // I5: the division fails the transaction unless the row matches, so no later statement runs.
         let advance = format!(
-            "WITH advanced AS ({update} AND epoch <= $4 AND COALESCE(sequence, -1) < $7 RETURNING 1) \
-             SELECT 1 / count(*) FROM advanced"
+            "WITH advanced AS ({} RETURNING 1) SELECT 1 / count(*) FROM advanced",
+            OffsetAdvance::sql(table, 1)
         );
         let (lock, update, advance) = tokio::try_join!(
             client.prepare(&lock),
@@ -73,12 +125,12 @@ impl PgOffsetStatements {
         client: &Client,
         owner: (&str, &str),
         batch: &Batch,
-        reuses_plans: bool,
+        ignores_cached_plans: bool,
     ) -> Result<LockedSqlOffset, ConnectorError> {
-        let begin = if reuses_plans {
-            BEGIN_WITH_CACHED_PLANS
+        let begin = if ignores_cached_plans {
+            BEGIN_WITH_NEW_PLANS
         } else {
-            "BEGIN ISOLATION LEVEL READ COMMITTED"
+            BEGIN
         };
         let (started, offset) =
             tokio::join!(biased; client.batch_execute(begin), self.lock(client, owner, batch));
@@ -103,30 +155,14 @@ impl PgOffsetStatements {
 
     /// Returns a request that moves the offset to the end of a batch. It divides by zero if this writer is
     /// fenced, or if the offset has reached the batch.
-    pub(crate) fn advance(
-        &self,
-        client: &Client,
-        cx: &SinkContext,
-        batch: &Batch,
+    pub(crate) fn advance<'a>(
+        &'a self,
+        client: &'a Client,
+        cx: &'a SinkContext,
+        batch: &'a Batch,
     ) -> Result<impl Future<Output = Result<u64, tokio_postgres::Error>>, ConnectorError> {
-        let token = &batch.token;
-        let epoch = to_db_integer(token.epoch)?;
-        let first = to_db_integer(batch.records[0].seq)?;
-        let last = to_db_integer(token.last)?;
-        let position = token.position.as_ref().map(Position::to_bytes);
-
-        Ok(async move {
-            let values: [&(dyn ToSql + Sync); 7] = [
-                &&*cx.workflow,
-                &&*cx.sink,
-                &&*token.stream,
-                &epoch,
-                &last,
-                &position,
-                &first,
-            ];
-            client.execute(&self.advance, &values).await
-        })
+        let advance = OffsetAdvance::new(cx, batch)?;
+        Ok(async move { client.execute(&self.advance, &advance.values()).await })
     }
 
     /// Updates the offset in the same transaction as the data, and commits both atomically.

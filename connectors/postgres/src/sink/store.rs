@@ -17,6 +17,7 @@ mod pipelined;
 mod references;
 pub(super) mod replica;
 mod sequence;
+mod single_statement;
 mod statement;
 mod statement_cache;
 mod steps;
@@ -418,8 +419,9 @@ impl SqlSinkConnection for PgStoreConnection {
         self.reuses_plans = self.can_reuse_plans && is_small(batch);
 
         let owner = (&*cx.workflow, &*cx.sink);
+        let ignores_cached_plans = self.can_reuse_plans && !self.reuses_plans;
         self.offset_statements
-            .begin(&self.client, owner, batch, self.reuses_plans)
+            .begin(&self.client, owner, batch, ignores_cached_plans)
             .await
     }
 
@@ -488,8 +490,7 @@ impl SqlSinkConnection for PgStoreConnection {
 
     async fn begin_preload(&mut self) -> Result<(), SqlTransactionError> {
         let limits = ddl::lift_timeout_sql(self.timeout);
-        self.execute(&format!("BEGIN ISOLATION LEVEL READ COMMITTED; {limits}"))
-            .await
+        self.execute(&format!("{}; {limits}", offsets::BEGIN)).await
     }
 
     async fn lock_offset(

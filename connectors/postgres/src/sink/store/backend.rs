@@ -131,10 +131,15 @@ impl PgSinkBackend {
         mut client: PgClient,
         driver: JoinSet<()>,
     ) -> Result<PgStoreConnection, ConnectorError> {
-        // Replan large batches, so that rows are looked up by key even if the table was empty when the
-        // statement was prepared. Compiling a plan pays off only for long analytical queries.
+        let keeps_plans = !client.is_pooled() && !self.is_yugabyte;
+        let plan_cache_mode = if keeps_plans {
+            "auto"
+        } else {
+            "force_custom_plan"
+        };
+        // Compiling a plan pays off only for long analytical queries.
         client
-            .configure(&[("plan_cache_mode", "force_custom_plan"), ("jit", "off")])
+            .configure(&[("plan_cache_mode", plan_cache_mode), ("jit", "off")])
             .await
             .map_err(connector_error)?;
 
@@ -163,9 +168,7 @@ impl PgSinkBackend {
                 .map_err(connector_error)?;
         Ok(PgStoreConnection {
             sets_role,
-            can_reuse_plans: row.get::<_, bool>("has_plan_cache_mode")
-                && !client.is_pooled()
-                && !self.is_yugabyte,
+            can_reuse_plans: keeps_plans && row.get::<_, bool>("has_plan_cache_mode"),
             reuses_plans: false,
             may_have_kept_role: false,
             checked_keys: CheckedForeignKeys::default(),

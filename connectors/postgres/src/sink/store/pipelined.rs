@@ -17,7 +17,7 @@ use super::{
 use crate::{
     client::pipeline::try_pipeline,
     error::{connector_error, transaction_error},
-    sink::offsets::BEGIN_WITH_CACHED_PLANS,
+    sink::offsets::BEGIN,
 };
 
 /// Why a transaction was not committed.
@@ -57,6 +57,13 @@ impl PgStoreConnection {
             return Ok(false);
         }
 
+        let sole = sole_write(steps, &pending, tables);
+        if let Some((step, write)) = sole
+            && self.commit_single_statement(cx, batch, step, write).await?
+        {
+            return Ok(true);
+        }
+
         match self.send_transaction(cx, batch, &pending, tables).await {
             Ok(true) => {}
             Ok(false) => return Ok(false),
@@ -66,7 +73,12 @@ impl PgStoreConnection {
             }
             Err(PipelineError::Failed(error)) => return Err(error),
         }
-        if let Err(error) = self.record_uses(&pending).await {
+
+        let mut prepared = self.record_uses(&pending).await;
+        if let (Ok(()), Some((step, write))) = (&prepared, sole) {
+            prepared = self.prepare_single_statement(step, write).await;
+        }
+        if let Err(error) = prepared {
             tracing::debug!(%error, "cannot prepare the statements of a committed batch");
         }
         Ok(true)
@@ -82,7 +94,7 @@ impl PgStoreConnection {
     ) -> Result<bool, PipelineError> {
         let client = &self.client;
         // Each request costs the server a response.
-        let mut begin = BEGIN_WITH_CACHED_PLANS.to_owned();
+        let mut begin = BEGIN.to_owned();
         if let [first, rest @ ..] = pending
             && first.sql == KEEP_REPLICA_ROLE
         {
@@ -127,5 +139,24 @@ impl PgStoreConnection {
         );
 
         try_pipeline(requests).await.map(|()| true)
+    }
+}
+
+/// Returns the batch's only step and its statement, if the batch needs nothing else but a role that
+/// the session keeps.
+fn sole_write<'a, 's, 'b>(
+    steps: &'a [SqlWriteStep<'s>],
+    pending: &'a [PgBoundStatement<'b>],
+    tables: &[&SqlTargetTable],
+) -> Option<(&'a SqlWriteStep<'s>, &'a PgBoundStatement<'b>)> {
+    let statements = match pending {
+        [role, rest @ ..] if role.sql == KEEP_REPLICA_ROLE => rest,
+        all => all,
+    };
+    match (steps, statements, tables) {
+        ([step], [write], [_]) if write.has_stable_plan && write.target.is_some() => {
+            Some((step, write))
+        }
+        _ => None,
     }
 }

@@ -155,8 +155,16 @@ pub(crate) fn advance_sequences(step: &SqlWriteStep<'_>) -> Vec<PgBoundStatement
 
 /// Returns the statements for a step that has rows.
 pub(crate) fn step_statements<'a>(step: &'a SqlWriteStep<'_>) -> Vec<PgBoundStatement<'a>> {
+    bind(step, step_sql(step, unnest_sql(step)))
+}
+
+/// Returns the texts of a step's statements, with its rows joined to those of another relation.
+pub(super) fn joined_sql(step: &SqlWriteStep<'_>, relation: &str) -> Vec<String> {
+    step_sql(step, format!("{}, {relation}", unnest_sql(step)))
+}
+
+fn step_sql(step: &SqlWriteStep<'_>, from: String) -> Vec<String> {
     let table = own_rows(step);
-    let from = unnest_sql(step);
     let join_condition = join_columns(step, " AND ", is_key, |index, name, _| {
         format!("t.{name} = {}", value(step, index))
     });
@@ -168,7 +176,7 @@ pub(crate) fn step_statements<'a>(step: &'a SqlWriteStep<'_>) -> Vec<PgBoundStat
     });
     let update = format!("UPDATE {table} t SET {set} FROM {from} WHERE {join_condition}");
     let insert = insert(step, &from);
-    let sql = match action(step) {
+    match action(step) {
         SqlStatementKind::Truncate { .. } => Vec::new(),
         SqlStatementKind::Delete => vec![format!(
             "DELETE FROM {table} t USING {from} WHERE {join_condition}"
@@ -211,8 +219,7 @@ pub(crate) fn step_statements<'a>(step: &'a SqlWriteStep<'_>) -> Vec<PgBoundStat
         }
         SqlStatementKind::Update if set.is_empty() => Vec::new(),
         SqlStatementKind::Update => vec![update],
-    };
-    bind(step, sql)
+    }
 }
 
 /// Returns the statement that deletes the rows whose `GENERATED ALWAYS` identity has changed outside

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use tokio_postgres::{Client, Error, Statement};
 
+use super::single_statement::SingleStatementState;
 use crate::client::pipeline::pipeline;
 
 /// I9: maximum number of statements. Each takes memory on the server too.
@@ -21,11 +22,26 @@ pub(super) struct StatementCache {
 struct CacheEntry {
     uses: u32,
     prepared: Option<Statement>,
+    single: SingleStatementState,
 }
 
 impl StatementCache {
     pub(super) fn get(&self, sql: &str) -> Option<&Statement> {
         self.entries.get(sql)?.prepared.as_ref()
+    }
+
+    /// Returns `None` until the statement itself is prepared.
+    pub(super) fn single(&self, sql: &str) -> Option<&SingleStatementState> {
+        let entry = self.entries.get(sql)?;
+        entry.prepared.is_some().then_some(&entry.single)
+    }
+
+    pub(super) fn set_single(&mut self, sql: &str, state: SingleStatementState) {
+        self.entry(sql).single = state;
+    }
+
+    pub(super) fn remove(&mut self, sql: &str) {
+        self.entries.remove(sql);
     }
 
     pub(super) fn clear(&mut self) {
