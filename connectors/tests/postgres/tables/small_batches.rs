@@ -202,21 +202,41 @@ async fn table_with_a_rule_is_written_in_transactions() {
 }
 
 #[tokio::test]
+async fn i5_single_statement_that_writes_nothing_fires_no_statement_trigger() {
+    let mut busy = BusySink::open().await;
+    busy.reach_single_statement().await;
+    let earlier_batches = busy.last_id;
+    busy.sql(
+        "CREATE TABLE fired (); CREATE FUNCTION fire() RETURNS trigger LANGUAGE plpgsql AS \
+         $$ BEGIN INSERT INTO fired DEFAULT VALUES; RETURN NULL; END $$; \
+         CREATE TRIGGER fire AFTER INSERT ON t EXECUTE FUNCTION fire(); \
+         ALTER TABLE t ENABLE ALWAYS TRIGGER fire",
+    );
+    busy.reach_single_statement().await;
+    let later_batches = busy.last_id - earlier_batches;
+
+    busy.sql("UPDATE hermod_tokens SET epoch = epoch + 1");
+    let batch = busy.next_batch("t", "fenced");
+    busy.sink.write(&batch).await.unwrap_err();
+
+    assert_eq!(
+        busy.sql("SELECT count(*) FROM fired"),
+        later_batches.to_string()
+    );
+}
+
+#[tokio::test]
 async fn single_statement_fires_no_trigger_after_the_session_has_changed_its_role() {
     let mut busy = BusySink::open().await;
     busy.sql(
         "CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NULL; END $$; \
-         CREATE TRIGGER skip BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION skip()",
+         CREATE TRIGGER skip BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION skip(); \
+         ALTER TABLE t ADD CHECK \
+         (note <> 'reset' OR set_config('session_replication_role', 'origin', false) IS NOT NULL)",
     );
     busy.reach_single_statement().await;
 
-    // The sink creates a table in the ordinary role.
-    let other = busy.next_batch("other", "a");
-    write(&mut busy.sink, &other).await;
-    busy.reach_single_statement().await;
-
-    assert_eq!(
-        busy.sql("SELECT count(*) FROM t"),
-        (busy.last_id - 1).to_string()
-    );
+    busy.insert("reset").await;
+    busy.insert("a").await;
+    busy.assert_complete();
 }

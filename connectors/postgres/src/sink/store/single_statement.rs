@@ -23,6 +23,7 @@ use super::{
 };
 use crate::{
     error::connector_error,
+    quote::literal,
     sink::offsets::{BEGIN, OffsetAdvance},
 };
 
@@ -141,14 +142,20 @@ impl PgStoreConnection {
     }
 
     /// Returns a statement with one row if it has advanced the offset. I5: the write is joined with
-    /// that row, so it writes nothing otherwise.
+    /// that row, so it writes nothing otherwise. It would still fire statement-level triggers, so with
+    /// those the statement divides by zero instead. Without them, the server has no error to log.
+    ///
+    /// Source: `TRIGGER_TYPE_ROW` in PostgreSQL's `pg_trigger.h`.
     fn single_sql(&self, step: &SqlWriteStep<'_>, write: &PgBoundStatement<'_>) -> String {
         let prepared_at = write.values.len() + 1;
         let advance = OffsetAdvance::sql(&self.offset_table, prepared_at + 1);
         let joined = statement::joined_sql(step, "advanced").concat();
+        let table = literal(&step.table.sql);
         format!(
             "WITH advanced AS ({advance} AND 'now'::pg_catalog.timestamptz = ${prepared_at} RETURNING 1), \
-             written AS ({joined}) SELECT FROM advanced"
+             written AS ({joined}) SELECT FROM advanced HAVING CASE WHEN count(*) = 1 THEN true \
+             ELSE 0 = 1 / (NOT EXISTS (SELECT FROM pg_catalog.pg_trigger \
+             WHERE tgrelid = {table}::pg_catalog.regclass AND tgtype & 1 = 0))::int END"
         )
     }
 }

@@ -7,7 +7,7 @@ use tokio_postgres::{Client, Error, Statement};
 use super::single_statement::SingleStatementState;
 use crate::client::pipeline::pipeline;
 
-/// I9: maximum number of statements. Each takes memory on the server too.
+/// I9: maximum number of texts. Each has up to two statements, which take memory on the server too.
 const STATEMENTS_MAX: usize = 512;
 
 /// Preparing costs a round trip, so a statement first has to be used this often.
