@@ -27,6 +27,7 @@ use super::{
         connect::PgCdcEndpoint,
         connection::{PgTextRow, PgWireConnection},
         error::PgWireError,
+        lookup::{PgQuery, TABLE_OID},
     },
     codec::{
         column_type::{PgTypeInfo, PgTypeMap},
@@ -122,16 +123,26 @@ impl PgCatalog {
     /// # Cancel safety
     /// Dropping the future discards the session.
     pub(crate) async fn query(&mut self, sql: &str) -> Result<Vec<PgTextRow>, ConnectorError> {
-        Ok(self.try_query(sql).await??)
+        Ok(self.try_query(PgQuery::Once(sql)).await??)
+    }
+
+    /// Like [`query`](Self::query), for a [`PgQuery::OfTable`].
+    pub(crate) async fn query_table(
+        &mut self,
+        table: u32,
+        sql: &str,
+    ) -> Result<Vec<PgTextRow>, ConnectorError> {
+        Ok(self.try_query(PgQuery::OfTable { sql, table }).await??)
     }
 
     /// Like [`query`](Self::query), but the inner result has the statement's own error.
     async fn try_query(
         &mut self,
-        sql: &str,
+        query: PgQuery<'_>,
     ) -> Result<Result<Vec<PgTextRow>, PgWireError>, ConnectorError> {
         if let Some(transaction) = &mut self.transaction {
             // I11: the rollback releases the statement's locks, and undoes its settings.
+            let sql = query.to_sql();
             let result = transaction.query(&format!("SAVEPOINT lookup; {sql}")).await;
             transaction
                 .query("ROLLBACK TO lookup; RELEASE lookup")
@@ -140,7 +151,7 @@ impl PgCatalog {
         }
 
         if let Some(mut connection) = self.connection.take() {
-            match connection.query(sql).await {
+            match connection.run(query).await {
                 Err(PgWireError::Io(_)) => {}
                 result => {
                     self.connection = Some(connection);
@@ -149,7 +160,7 @@ impl PgCatalog {
             }
         }
         let mut connection = self.endpoint.connect(PgSessionMode::Sql).await?;
-        let result = connection.query(sql).await;
+        let result = connection.run(query).await;
         self.connection = Some(connection);
         Ok(result)
     }
@@ -228,13 +239,12 @@ impl PgCatalog {
     ) -> Result<Vec<PgCatalogColumn>, ConnectorError> {
         let is_publishable = tables::publishable_columns(self.version().await?);
         let key_index = key_index_join();
-        let rows = self
-            .query(&format!(
-                "SELECT a.attname, a.attnum, a.attnotnull, {IGNORES_CASE}, array_position(k.columns, a.attnum), \
-                 coalesce(k.is_deferrable, false), {is_publishable} FROM pg_class c {key_index} \
-                 JOIN pg_attribute a ON a.attrelid = c.oid WHERE c.oid = {id} AND a.attnum > 0 ORDER BY a.attnum"
-            ))
-            .await?;
+        let sql = format!(
+            "SELECT a.attname, a.attnum, a.attnotnull, {IGNORES_CASE}, array_position(k.columns, a.attnum), \
+             coalesce(k.is_deferrable, false), {is_publishable} FROM pg_class c {key_index} \
+             JOIN pg_attribute a ON a.attrelid = c.oid WHERE c.oid = {TABLE_OID} AND a.attnum > 0 ORDER BY a.attnum"
+        );
+        let rows = self.query_table(id, &sql).await?;
         let parse_column = |row: PgTextRow| {
             let [
                 name,

@@ -8,4 +8,5 @@ pub(crate) mod code_page;
 pub(crate) mod connect;
 pub(crate) mod connection;
 pub(crate) mod error;
+pub(crate) mod lookup;
 pub(crate) mod session_mark;

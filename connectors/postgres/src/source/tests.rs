@@ -12,6 +12,7 @@ mod kills;
 mod layout;
 mod locks;
 mod login;
+mod lookups;
 mod repair;
 mod replica_identity;
 mod resnapshot;

@@ -6,7 +6,10 @@ use hermod_sdk::ConnectorError;
 use super::PgCatalog;
 use crate::{
     quote::{literal, name},
-    source::{client::connection::PgTextRow, codec::relation::PgColumnEncoding},
+    source::{
+        client::{connection::PgTextRow, lookup::TABLE_OID},
+        codec::relation::PgColumnEncoding,
+    },
 };
 
 /// A table's current name and columns, quoted.
@@ -34,20 +37,19 @@ impl CurrentTableNames {
         catalog: &mut PgCatalog,
         table: u32,
     ) -> Result<Option<Self>, ConnectorError> {
-        let rows = catalog
-            .query(&format!(
-                "SELECT quote_ident(n.nspname) || '.' || quote_ident(c.relname), a.attnum, a.atttypid, quote_ident(a.attname), \
-                 (WITH RECURSIVE below (id, base) AS (SELECT oid, typbasetype FROM pg_type WHERE oid = a.atttypid UNION ALL \
-                 SELECT base, (SELECT typbasetype FROM pg_type WHERE oid = base) FROM below WHERE base <> 0) \
-                 SELECT quote_ident(s.nspname) FROM below JOIN pg_opclass o ON o.opcintype = below.id AND o.opcdefault \
-                 JOIN pg_am m ON m.oid = o.opcmethod AND m.amname = 'btree' \
-                 JOIN pg_amop p ON p.amopfamily = o.opcfamily AND p.amopstrategy = 5 AND p.amoplefttype = below.id \
-                 AND p.amoprighttype = below.id JOIN pg_operator x ON x.oid = p.amopopr \
-                 JOIN pg_namespace s ON s.oid = x.oprnamespace AND s.nspname <> 'pg_catalog' WHERE below.base = 0), c.relkind = 'p' \
-                 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid \
-                 WHERE c.oid = {table} AND a.attnum > 0 AND NOT a.attisdropped"
-            ))
-            .await?;
+        let sql = format!(
+            "SELECT quote_ident(n.nspname) || '.' || quote_ident(c.relname), a.attnum, a.atttypid, quote_ident(a.attname), \
+             (WITH RECURSIVE below (id, base) AS (SELECT oid, typbasetype FROM pg_type WHERE oid = a.atttypid UNION ALL \
+             SELECT base, (SELECT typbasetype FROM pg_type WHERE oid = base) FROM below WHERE base <> 0) \
+             SELECT quote_ident(s.nspname) FROM below JOIN pg_opclass o ON o.opcintype = below.id AND o.opcdefault \
+             JOIN pg_am m ON m.oid = o.opcmethod AND m.amname = 'btree' \
+             JOIN pg_amop p ON p.amopfamily = o.opcfamily AND p.amopstrategy = 5 AND p.amoplefttype = below.id \
+             AND p.amoprighttype = below.id JOIN pg_operator x ON x.oid = p.amopopr \
+             JOIN pg_namespace s ON s.oid = x.oprnamespace AND s.nspname <> 'pg_catalog' WHERE below.base = 0), c.relkind = 'p' \
+             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_attribute a ON a.attrelid = c.oid \
+             WHERE c.oid = {TABLE_OID} AND a.attnum > 0 AND NOT a.attisdropped"
+        );
+        let rows = catalog.query_table(table, &sql).await?;
         let mut current = None;
         for row in rows {
             let Some((qualified_name, is_partitioned, column)) = parse_column(row) else {

@@ -10,7 +10,7 @@ use super::PgCatalog;
 use crate::{
     quote::literal,
     source::{
-        client::{connection::PgTextRow, error::PgWireError},
+        client::{connection::PgTextRow, error::PgWireError, lookup::PgQuery},
         codec::{
             pgoutput::TupleValue,
             relation::{PgStreamColumn, PgTableSchema},
@@ -171,7 +171,10 @@ impl ComputedColumns {
         catalog: &mut PgCatalog,
         rows: &[Vec<TupleValue<'_>>],
     ) -> Result<Result<Vec<PgTextRow>, String>, ConnectorError> {
-        match catalog.try_query(&self.statement(rows)).await? {
+        match catalog
+            .try_query(PgQuery::Once(&self.statement(rows)))
+            .await?
+        {
             // The message may quote a value, so only the code is reported.
             Err(PgWireError::Server(error))
                 if !TRANSIENT_CLASSES

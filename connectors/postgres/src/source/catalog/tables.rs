@@ -8,7 +8,7 @@ use super::{PgCatalog, generated};
 use crate::{
     quote::{literal, name, table},
     source::{
-        client::connection::PgTextRow,
+        client::{connection::PgTextRow, lookup::TABLE_OID},
         codec::relation::{PgStreamColumn, PgTableSchema},
     },
 };
@@ -108,12 +108,11 @@ pub(crate) async fn find_by_oid(
     catalog: &mut PgCatalog,
     id: u32,
 ) -> Result<Option<PublishedTable>, ConnectorError> {
-    let rows = catalog
-        .query(&format!(
-            "SELECT n.nspname, c.relname, c.relreplident FROM pg_class c \
-             JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = {id}"
-        ))
-        .await?;
+    let sql = format!(
+        "SELECT n.nspname, c.relname, c.relreplident FROM pg_class c \
+         JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = {TABLE_OID}"
+    );
+    let rows = catalog.query_table(id, &sql).await?;
     let published = |row: PgTextRow| {
         let [schema, name, identity] = row.try_into().ok()?;
         Some(PublishedTable {

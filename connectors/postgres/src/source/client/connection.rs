@@ -53,6 +53,8 @@ pub(crate) struct PgWireConnection {
     /// Behind a pooler, the `SET LOCAL` statements that start each transaction.
     pub(super) local_settings: Option<String>,
     is_in_transaction: bool,
+    /// The texts of the session's prepared statements.
+    pub(super) prepared: Vec<String>,
 }
 
 impl PgWireConnection {
@@ -68,6 +70,7 @@ impl PgWireConnection {
             read_timeout: READ_TIMEOUT,
             local_settings: None,
             is_in_transaction: false,
+            prepared: Vec::new(),
         };
         let startup = login.startup()?;
         connection.send(&startup).await?;

@@ -15,6 +15,7 @@ use crate::{
             definition, key_index_join,
             tables::{PublishedProjection, find_by_oid, load_projection},
         },
+        client::lookup::TABLE_OID,
         codec::{
             pgoutput::{TupleData, TupleValue},
             relation::PgTableSchema,
@@ -149,11 +150,15 @@ async fn read_key(
     names: &CurrentTableNames,
 ) -> Result<Vec<(CurrentColumnName, usize)>, ConnectorError> {
     let sql = format!(
-        "SELECT unnest(k.columns) FROM pg_class c {} WHERE c.oid = {}",
-        key_index_join(),
-        table.id
+        "SELECT unnest(k.columns) FROM pg_class c {} WHERE c.oid = {TABLE_OID}",
+        key_index_join()
     );
-    let numbers = catalog.query(&sql).await?.into_iter().flatten().flatten();
+    let numbers = catalog
+        .query_table(table.id, &sql)
+        .await?
+        .into_iter()
+        .flatten()
+        .flatten();
     numbers
         .map(|number| {
             let index = table
