@@ -65,6 +65,14 @@ impl BusySink {
         self.database.sql(sql)
     }
 
+    /// Returns the stored note of the last batch, in quotes.
+    fn last_note(&self) -> String {
+        let id = self.last_id;
+        self.sql(&format!(
+            "SELECT quote_literal(note) FROM t WHERE id = {id}"
+        ))
+    }
+
     fn assert_complete(&self) {
         assert_eq!(
             self.sql("SELECT count(*), max(id), (SELECT max(sequence) FROM hermod_tokens) FROM t"),
@@ -111,8 +119,8 @@ async fn i12_small_batch_notices_a_column_that_would_cut_its_value() {
             busy.sql(alteration);
 
             // The server would silently drop the trailing spaces.
-            busy.insert("b  ").await;
-            assert_eq!(busy.sql("SELECT count(*) FROM t WHERE note = 'b'"), "0");
+            assert_eq!(busy.insert("b  ").await, "w");
+            assert_eq!(busy.last_note(), "'b  '");
         }
     }
 }
@@ -137,7 +145,7 @@ async fn i12_small_batch_that_waits_for_an_alteration_cuts_no_value() {
             wait_for("the table's lock", || database.sql(&held) == "1");
             tokio::task::block_in_place(|| Handle::current().block_on(write(sink, &batch)));
         });
-        assert_eq!(busy.sql("SELECT count(*) FROM t WHERE note = 'b'"), "0");
+        assert_eq!(busy.last_note(), "'b  '");
     }
 }
 
