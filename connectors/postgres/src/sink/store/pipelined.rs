@@ -1,6 +1,7 @@
 //! Sends the whole transaction of a small batch at once.
 //!
 //! Every check is a statement that fails the transaction, which turns its `COMMIT` into a rollback.
+//! A frequent insert or upsert is first tried as a single statement, which needs no such checks.
 
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use hermod_connectors_sql::sink::{

@@ -1,5 +1,5 @@
-//! Catalog queries that are repeated for each table. The server takes several times as long to plan
-//! them as to run them, so a session prepares each once.
+//! Catalog queries that are repeated for each table. The server takes longer to plan them than to
+//! run them, so a session prepares each once. The server decides whether it reuses the plan.
 
 use super::{
     connection::{PgTextRow, PgWireConnection},
