@@ -4,15 +4,18 @@ use std::{
     fs::Metadata,
     os::unix::{ffi::OsStrExt, fs::MetadataExt},
     path::Path,
-    time::UNIX_EPOCH,
+    time::{SystemTime, UNIX_EPOCH},
 };
 
 use hermod_connectors_kit::text::lines::EncodedLines;
 use hermod_sdk::{Batch, RecordOutcome, SinkWriteResult};
 use twox_hash::XxHash3_128;
 
+/// Follows an intent once its write has returned.
+pub(super) const CONFIRMATION: &[u8] = &[0];
+
 const FORMAT: u8 = 1;
-const HEADER_BYTES: usize = 41;
+const HEADER_BYTES: usize = 49;
 const LINE_BYTES: usize = 36;
 
 /// The lines that a sink is about to append, and where.
@@ -22,7 +25,7 @@ pub(super) struct AppendIntent {
     pub(super) lines: Vec<LineLabel>,
 }
 
-/// The place of an append.
+/// The place and the time of an append.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct AppendTarget {
     /// The [digest](path_digest) of the sink's `filename`.
@@ -30,6 +33,7 @@ pub(super) struct AppendTarget {
     pub(super) file: FileId,
     /// Where the first line begins.
     pub(super) offset: u64,
+    pub(super) time_ns: u64,
 }
 
 /// Identifies a file whatever its name is.
@@ -64,10 +68,15 @@ pub(super) struct RecordId {
 
 impl AppendIntent {
     pub(super) fn encode(target: AppendTarget, lines: &[LineLabel]) -> Vec<u8> {
-        let AppendTarget { path, file, offset } = target;
+        let AppendTarget {
+            path,
+            file,
+            offset,
+            time_ns,
+        } = target;
         let mut bytes = Vec::with_capacity(HEADER_BYTES + LINE_BYTES * lines.len());
         bytes.push(FORMAT);
-        for number in [path, file.device, file.inode, file.born_ns, offset] {
+        for number in [path, file.device, file.inode, file.born_ns, offset, time_ns] {
             bytes.extend_from_slice(&number.to_le_bytes());
         }
 
@@ -92,6 +101,7 @@ impl AppendIntent {
                 born_ns: take_u64(rest)?,
             },
             offset: take_u64(rest)?,
+            time_ns: take_u64(rest)?,
         };
 
         let mut lines = Vec::with_capacity(rest.len() / LINE_BYTES);
@@ -113,14 +123,10 @@ impl AppendIntent {
 
 impl FileId {
     pub(super) fn of(metadata: &Metadata) -> Self {
-        let born = metadata
-            .created()
-            .ok()
-            .and_then(|time| time.duration_since(UNIX_EPOCH).ok());
         Self {
             device: metadata.dev(),
             inode: metadata.ino(),
-            born_ns: born.map_or(0, |born| born.as_nanos() as u64),
+            born_ns: metadata.created().map_or(0, unix_ns),
         }
     }
 
@@ -185,6 +191,11 @@ pub(super) fn path_digest(path: &Path) -> u64 {
     digest(path.as_os_str().as_bytes())
 }
 
+pub(super) fn unix_ns(time: SystemTime) -> u64 {
+    time.duration_since(UNIX_EPOCH)
+        .map_or(0, |elapsed| elapsed.as_nanos() as u64)
+}
+
 fn take_u64(bytes: &mut &[u8]) -> Option<u64> {
     let (number, rest) = bytes.split_first_chunk()?;
     *bytes = rest;
@@ -205,6 +216,7 @@ mod tests {
     fn format_is_stable() {
         let golden = b"\x01\
             \x02\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04\0\0\0\0\0\0\0\x05\0\0\0\0\0\0\0\x06\0\0\0\0\0\0\0\
+            \x0d\0\0\0\0\0\0\0\
             \x07\0\0\0\0\0\0\0\x08\0\0\0\x09\0\0\0\x0a\0\0\0\0\0\0\0\x0b\0\0\0\x0c\0\0\0\0\0\0\0";
         let target = AppendTarget {
             path: 2,
@@ -214,6 +226,7 @@ mod tests {
                 born_ns: 5,
             },
             offset: 6,
+            time_ns: 13,
         };
         let lines = vec![LineLabel {
             record: RecordId {

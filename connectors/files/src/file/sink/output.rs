@@ -50,6 +50,8 @@ pub(super) struct OutputFile {
 struct LockedOutputFile {
     file: File,
     id: FileId,
+    /// Its state when it was opened.
+    opened: fs::Metadata,
 }
 
 impl OutputFile {
@@ -106,7 +108,10 @@ impl OutputFile {
     /// Finds the lines that earlier runs have written, and logs all further appends. The file must
     /// be open.
     pub(super) fn recover(&mut self, intents: Arc<dyn IntentLog>) {
-        self.redelivery = Some(RedeliveryFilter::recover(intents, &self.path));
+        self.redelivery = self
+            .locked
+            .as_ref()
+            .map(|locked| RedeliveryFilter::recover(intents, &self.path, &locked.opened));
     }
 
     /// Closes the file and releases its lock.
@@ -178,7 +183,7 @@ impl OutputFile {
         if let Some(redelivery) = &self.redelivery {
             redelivery.begin_append(locked.id, length + header.len() as u64, lines);
         }
-        let result = self.write(locked, length, header, text);
+        let result = self.write(locked, length, header, text, lines);
         if let Some(redelivery) = &mut self.redelivery {
             redelivery.end_append(result.is_ok());
         }
@@ -212,6 +217,7 @@ impl OutputFile {
         length: u64,
         header: &[u8],
         text: &[u8],
+        lines: &[LineLabel],
     ) -> Result<(), ConnectorError> {
         let mut file = &locked.file;
         let written = if header.is_empty() {
@@ -226,6 +232,10 @@ impl OutputFile {
             }
             return Err(disk::error("write to", &self.path, source));
         }
+        if let Some(redelivery) = &self.redelivery {
+            redelivery.confirm_append(lines);
+        }
+
         // I1: confirmed only after `fdatasync`.
         if let Err(source) = file.sync_data() {
             // I7: retrying the sync cannot recover pages that the kernel has dropped. Truncate the
@@ -329,6 +339,7 @@ impl LockedOutputFile {
             let locked = Self {
                 file,
                 id: FileId::of(&metadata),
+                opened: metadata,
             };
             // The previous lock holder may have rotated the file between our open and our lock.
             if locked.is_at(path) {

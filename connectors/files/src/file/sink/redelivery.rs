@@ -1,22 +1,31 @@
 //! Recognizes the messages that the sink had already written when its process was killed.
 //!
 //! Before each append, the sink logs an intent: which line of which record goes to which offset of
-//! which file. After a restart, a record is skipped only if its intent is there and the file has that
-//! line at that offset. An equal line is not enough, because another message or another writer may
-//! have produced it.
+//! which file. It confirms the intent when the write has returned. After a restart, a record is skipped
+//! only if its intent is confirmed and the file has that line at that offset. An equal line is not
+//! enough, because another message or another writer may have produced it.
+//!
+//! A kill during the write leaves no confirmation. The file's modification time then stands in for it,
+//! if the file was last changed at the moment of the intent.
 
 use std::{
     collections::HashMap,
-    fs::{self, File},
+    fs::{self, File, Metadata},
     io::{self, BufReader, Read, Seek, SeekFrom},
     path::{Path, PathBuf},
     sync::Arc,
+    time::SystemTime,
 };
 
 use hermod_connectors_kit::disk;
 use hermod_sdk::internal::IntentLog;
 
-use super::intent::{AppendIntent, AppendTarget, FileId, LineLabel, digest, path_digest};
+use super::intent::{
+    AppendIntent, AppendTarget, CONFIRMATION, FileId, LineLabel, digest, path_digest, unix_ns,
+};
+
+/// The longest tick of Linux's clock for file times, with `CONFIG_HZ=100`.
+const FILE_CLOCK_TICK_NS: u64 = 10_000_000;
 
 /// Logs a sink's appends, and knows which lines earlier runs have written.
 pub(super) struct RedeliveryFilter {
@@ -28,39 +37,21 @@ pub(super) struct RedeliveryFilter {
 
 impl RedeliveryFilter {
     /// Checks the logged intents against the file at `path`, which must be locked and repaired.
-    pub(super) fn recover(log: Arc<dyn IntentLog>, path: &Path) -> Self {
+    /// `unrepaired` is its state before the repair.
+    pub(super) fn recover(log: Arc<dyn IntentLog>, path: &Path, unrepaired: &Metadata) -> Self {
         let mut filter = Self {
             log,
             path: path_digest(path),
             written: Vec::new(),
         };
 
-        let mut files = HashMap::new();
-        for bytes in filter.log.read() {
-            let Some(intent) =
-                AppendIntent::decode(&bytes).filter(|intent| intent.target.path == filter.path)
-            else {
-                // It may have overridden any of the earlier ones.
-                filter.written.clear();
-                continue;
-            };
-            filter.forget_overridden(&intent);
-
-            let file = files
-                .entry(intent.target.file)
-                .or_insert_with(|| find_file(path, intent.target.file));
-            if let Some(file) = file
-                && let Err(error) = filter.add_present(&intent, file)
-                && error.kind() != io::ErrorKind::UnexpectedEof
-            {
-                tracing::warn!(
-                    file = %path.display(), %error,
-                    "cannot check the lines from before the restart; they may be written again"
-                );
-                filter.log.clear();
-                filter.written.clear();
-                break;
-            }
+        if let Err(error) = filter.add_logged(path, unrepaired) {
+            tracing::warn!(
+                file = %path.display(), %error,
+                "cannot check the lines from before the restart; they may be written again"
+            );
+            filter.log.clear();
+            filter.written.clear();
         }
         filter
     }
@@ -82,10 +73,18 @@ impl RedeliveryFilter {
             path: self.path,
             file,
             offset,
+            time_ns: unix_ns(SystemTime::now()),
         };
         if let Some(last) = lines.last() {
             self.log
                 .append(last.record.seq, &AppendIntent::encode(target, lines));
+        }
+    }
+
+    /// Logs that the lines of the last intent have been written.
+    pub(super) fn confirm_append(&self, lines: &[LineLabel]) {
+        if let Some(last) = lines.last() {
+            self.log.append(last.record.seq, CONFIRMATION);
         }
     }
 
@@ -109,6 +108,42 @@ impl RedeliveryFilter {
         }
     }
 
+    fn add_logged(&mut self, path: &Path, unrepaired: &Metadata) -> io::Result<()> {
+        let mut files = HashMap::new();
+        let mut entries = self.log.read().into_iter().peekable();
+        while let Some(bytes) = entries.next() {
+            let is_confirmed = entries.next_if(|next| next == CONFIRMATION).is_some();
+            let Some(intent) =
+                AppendIntent::decode(&bytes).filter(|intent| intent.target.path == self.path)
+            else {
+                // It may have overridden any of the earlier ones.
+                self.written.clear();
+                continue;
+            };
+            self.forget_overridden(&intent);
+
+            let target = intent.target;
+            let Some(file) = files
+                .entry(target.file)
+                .or_insert_with(|| find_file(path, target.file))
+            else {
+                continue;
+            };
+            if !is_confirmed && !is_last_change(target, file, unrepaired)? {
+                continue;
+            }
+
+            let present = present_lines(&intent, file)?;
+            self.written.extend_from_slice(present);
+            if !is_confirmed && entries.peek().is_none() {
+                // The next append changes the file's time.
+                self.begin_append(target.file, target.offset, present);
+                self.confirm_append(present);
+            }
+        }
+        Ok(())
+    }
+
     /// An append overrides the earlier intents from its first record on. They were either not carried
     /// out, or their lines now have to be repeated to restore the order (I4).
     fn forget_overridden(&mut self, intent: &AppendIntent) {
@@ -118,25 +153,6 @@ impl RedeliveryFilter {
                 .partition_point(|line| line.record.order() < first.record.order());
             self.written.truncate(kept);
         }
-    }
-
-    /// Adds the lines of an intent, up to the first one that the file lacks.
-    fn add_present(&mut self, intent: &AppendIntent, file: &File) -> io::Result<()> {
-        // I1: the process may have been killed between the write and its sync.
-        file.sync_data()?;
-
-        let mut reader = BufReader::new(file);
-        reader.seek(SeekFrom::Start(intent.target.offset))?;
-        let mut text = Vec::new();
-        for line in &intent.lines {
-            text.resize(line.bytes as usize, 0);
-            reader.read_exact(&mut text)?;
-            if digest(&text) != line.digest {
-                break;
-            }
-            self.written.push(*line);
-        }
-        Ok(())
     }
 
     fn is_written(&self, line: &LineLabel) -> bool {
@@ -160,6 +176,36 @@ impl RedeliveryFilter {
         let end = self.written.partition_point(|line| line.record.seq <= seq);
         (end - start) as u32
     }
+}
+
+/// Returns whether a file was last changed at the time of an append.
+fn is_last_change(append: AppendTarget, file: &File, unrepaired: &Metadata) -> io::Result<bool> {
+    let modified = if FileId::of(unrepaired) == append.file {
+        unrepaired.modified()?
+    } else {
+        file.metadata()?.modified()?
+    };
+    Ok(unix_ns(modified).abs_diff(append.time_ns) <= FILE_CLOCK_TICK_NS)
+}
+
+/// Returns the lines of an intent, up to the first one that the file lacks.
+fn present_lines<'a>(intent: &'a AppendIntent, file: &File) -> io::Result<&'a [LineLabel]> {
+    // I1: the process may have been killed between the write and its sync.
+    file.sync_data()?;
+
+    let mut reader = BufReader::new(file);
+    reader.seek(SeekFrom::Start(intent.target.offset))?;
+    let mut text = Vec::new();
+    for (index, line) in intent.lines.iter().enumerate() {
+        text.clear();
+        (&mut reader)
+            .take(line.bytes.into())
+            .read_to_end(&mut text)?;
+        if digest(&text) != line.digest {
+            return Ok(&intent.lines[..index]);
+        }
+    }
+    Ok(&intent.lines)
 }
 
 /// Opens the file that was at `path`. A rotation may have renamed it within its directory.

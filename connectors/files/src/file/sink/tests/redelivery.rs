@@ -4,11 +4,13 @@ use std::{
     fs::OpenOptions,
     io::Write,
     sync::{Arc, Mutex},
+    time::{Duration, UNIX_EPOCH},
 };
 
 use hermod_sdk::internal::with_intent_log;
 
 use super::*;
+use crate::file::sink::intent::AppendIntent;
 
 #[derive(Debug, Default)]
 struct MemoryIntents(Mutex<Vec<Vec<u8>>>);
@@ -33,16 +35,19 @@ struct Runs {
     path: PathBuf,
     config: FileSinkConfig,
     host: SinkHost,
+    intents: Arc<MemoryIntents>,
 }
 
 impl Runs {
     fn new() -> Self {
         let (directory, path) = temp_output();
+        let intents = Arc::new(MemoryIntents::default());
         Self {
             _directory: directory,
             config: config(&path),
             path,
-            host: with_intent_log(&SinkHost::default(), Arc::new(MemoryIntents::default())),
+            host: with_intent_log(&SinkHost::default(), intents.clone()),
+            intents,
         }
     }
 
@@ -65,6 +70,18 @@ impl Runs {
     fn append(&self, text: &str) {
         let mut file = OpenOptions::new().append(true).open(&self.path).unwrap();
         file.write_all(text.as_bytes()).unwrap();
+    }
+
+    /// Leaves the last write unconfirmed, and the file with a text from some time after its intent.
+    fn kill_during_write(&self, text: &str, delay: Duration) {
+        let mut intents = self.intents.0.lock().unwrap();
+        intents.pop();
+        let intent = AppendIntent::decode(intents.last().unwrap()).unwrap();
+
+        fs::write(&self.path, text).unwrap();
+        let modified = UNIX_EPOCH + Duration::from_nanos(intent.target.time_ns) + delay;
+        let file = OpenOptions::new().append(true).open(&self.path).unwrap();
+        file.set_modified(modified).unwrap();
     }
 
     fn text(&self) -> String {
@@ -114,6 +131,30 @@ async fn i3_an_equal_line_of_another_writer_is_kept_and_proves_nothing() {
     runs.append("b\n");
     runs.run(&[&[(0, "a"), (1, "b")]]).await;
     assert_eq!(runs.text(), "a\nb\nb\n");
+}
+
+#[tokio::test]
+async fn i3_an_equal_line_in_the_place_of_an_unconfirmed_write_proves_nothing() {
+    let runs = Runs::new();
+    runs.run(&[&[(0, "a")]]).await;
+    runs.kill_during_write("a\n", Duration::from_millis(50));
+    runs.run(&[&[(0, "a")]]).await;
+    assert_eq!(runs.text(), "a\na\n");
+}
+
+#[tokio::test]
+async fn a_kill_during_a_write_repeats_nothing_after_any_restart() {
+    let runs = Runs::new();
+    let records = [(0, r#"{"n":0}"#), (1, r#"{"n":1}"#)];
+    runs.run(&[&records]).await;
+    runs.kill_during_write("{\"n\":0}\n{\"n", Duration::ZERO);
+    // Each restart must be later than the clock's tick.
+    tokio::time::sleep(Duration::from_millis(30)).await;
+
+    for _ in 0..2 {
+        runs.run(&[&records]).await;
+        assert_eq!(runs.text(), "{\"n\":0}\n{\"n\":1}\n");
+    }
 }
 
 #[tokio::test]
