@@ -4,6 +4,7 @@ mod contract;
 mod errors;
 mod matrix;
 mod order;
+mod oversized;
 mod values;
 
 use std::{path::Path, sync::Arc, time::Duration};

@@ -33,6 +33,7 @@ use counting::ByteCountingTransport;
 use packets::MysqlPacketStream;
 
 pub(crate) use long_packet::LongPacket;
+use long_packet::PacketFrames;
 pub(crate) use prepared::{MysqlParameter, MysqlParameterList, MysqlPreparedStatement};
 pub(crate) use rows::{MysqlTextRow, quote_identifier, quote_literal, read_length_encoded};
 pub(crate) use script::{MysqlQueryResult, MysqlResponse};
@@ -187,7 +188,7 @@ impl MysqlSession {
 
     /// Starts reading the next packet in parts.
     pub(crate) fn long_packet(&mut self, idle_timeout: Duration) -> LongPacket<'_> {
-        LongPacket::new(&mut self.packets, idle_timeout)
+        LongPacket::new(PacketFrames::new(&mut self.packets, idle_timeout))
     }
 
     /// A packet of one frame is always read whole, which takes at most 16 MiB.

@@ -14,6 +14,7 @@ mod client;
 mod config;
 mod error;
 mod feedback;
+mod long_input;
 mod managed;
 pub mod reader;
 mod scan;

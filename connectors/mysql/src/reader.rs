@@ -255,7 +255,16 @@ impl SqlQueryReader for MysqlReader {
         if !started.map_err(with_hint)? {
             return Ok(());
         }
-        while let Some(row) = self.session.next_row().await.map_err(with_hint)? {
+
+        let exempt = rows.size_limit().exempt.clone();
+        self.session.size_limit = rows.size_limit().limit;
+        // The caller has a timeout for the whole statement.
+        while let Some(row) = self
+            .session
+            .next_limited_row(&exempt, Duration::MAX)
+            .await
+            .map_err(with_hint)?
+        {
             for ((kind, writer), value) in self.columns.iter().zip(row.fields()) {
                 match value {
                     None => rows.null(),
@@ -267,6 +276,7 @@ impl SqlQueryReader for MysqlReader {
                     }
                 }
             }
+            rows.skip(row.skipped_bytes);
             rows.finish_row();
         }
         Ok(())

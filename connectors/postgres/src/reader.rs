@@ -1,6 +1,7 @@
 //! The PostgreSQL backend of the `sql_query` source.
 
 pub mod scan;
+mod size_guard;
 mod table_info;
 
 use std::sync::Arc;
@@ -39,7 +40,7 @@ pub struct PostgresReader {
     client: Arc<PgClient>,
     /// Drives the connection, and closes it when its last reader is dropped.
     connection: Arc<JoinSet<()>>,
-    columns: Vec<(ColumnKind, PgValueEncoder)>,
+    columns: Vec<(Column, PgValueEncoder)>,
     /// OID of the table being read, if the source reads a table.
     relation: Option<u32>,
     is_standby: bool,
@@ -191,13 +192,13 @@ impl PostgresReader {
             let SimpleQueryMessage::Row(row) = message else {
                 continue;
             };
-            for (index, (kind, encoder)) in self.columns.iter().enumerate() {
+            for (index, (column, encoder)) in self.columns.iter().enumerate() {
                 let Some(value) = row.get(index) else {
                     rows.null();
                     continue;
                 };
                 rows.value(
-                    || cursor_value(*kind, value),
+                    || cursor_value(column.kind, value),
                     |out| {
                         buffer.clear();
                         let is_json_null = encoder.write(&mut buffer, value.as_bytes());
@@ -206,6 +207,9 @@ impl PostgresReader {
                     },
                 );
             }
+
+            let skipped = row.try_get(self.columns.len()).ok().flatten();
+            rows.skip(skipped.and_then(|bytes| bytes.parse().ok()).unwrap_or(0));
             rows.finish_row();
         }
         Ok(())
@@ -260,12 +264,14 @@ impl SqlQueryReader for PostgresReader {
                     type_name,
                 )
             });
-        let (columns, encoders): (Vec<Column>, Vec<PgValueEncoder>) = described.unzip();
-        let kinds = columns.iter().map(|column| column.kind);
-        self.columns = kinds.zip(encoders).collect();
+        self.columns = described.collect();
         let mut description = SqlResultDescription {
             system: SourceSystem::Postgres,
-            columns,
+            columns: self
+                .columns
+                .iter()
+                .map(|(column, _)| column.clone())
+                .collect(),
             ..SqlResultDescription::default()
         };
         if let Some(row) = server?.first() {
@@ -325,8 +331,11 @@ impl SqlQueryReader for PostgresReader {
         select: &BoundSelect,
         rows: &mut SqlRowEncoder,
     ) -> Result<(), ConnectorError> {
+        let columns: Vec<_> = self.columns.iter().map(|(column, _)| column).collect();
+        let guarded = size_guard::wrap(&select.sql, &columns, rows);
+        let sql = guarded.as_ref().unwrap_or(&select.sql);
         if select.values.is_empty() {
-            let fetched = self.fetch(&select.sql, rows).await;
+            let fetched = self.fetch(sql, rows).await;
             return fetched.map_err(|error| self.parameter_error(error));
         }
 
@@ -337,7 +346,7 @@ impl SqlQueryReader for PostgresReader {
             .iter()
             .map(|text| (text as &(dyn ToSql + Sync), Type::TEXT))
             .collect();
-        let declare = format!("DECLARE hermod_rows NO SCROLL CURSOR FOR {}", select.sql);
+        let declare = format!("DECLARE hermod_rows NO SCROLL CURSOR FOR {sql}");
         let (started, declared, fetched, committed) = tokio::join!(
             biased;
             self.client.batch_execute("BEGIN READ ONLY"),

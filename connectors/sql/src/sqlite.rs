@@ -12,6 +12,7 @@ pub mod reader;
 mod scan;
 pub mod session;
 mod sink;
+mod size_guard;
 mod source;
 mod statement;
 

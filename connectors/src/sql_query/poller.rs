@@ -8,7 +8,7 @@ use hermod_connectors_sql::query::{
     rows::{FetchedSqlRow, SqlRowEncoder},
     select::{BoundSelect, OrderedSelectBuilder},
 };
-use hermod_sdk::{ConnectorError, ErrorKind, Message};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, internal::MessageSizeLimit};
 use tokio::{
     sync::{mpsc::Sender, watch},
     time::{sleep, timeout},
@@ -46,6 +46,7 @@ pub(super) struct SqlQueryPoller {
     pub(super) position: SqlQueryPosition,
     pub(super) status: watch::Sender<SqlPollerStatus>,
     pub(super) config: SqlQueryConfig,
+    size_limit: MessageSizeLimit,
     /// Number of rows to request in the next page.
     page_rows: usize,
 }
@@ -68,6 +69,7 @@ impl SqlQueryPoller {
             position,
             status: watch::Sender::default(),
             config: config.clone(),
+            size_limit: MessageSizeLimit::current(),
             page_rows: INITIAL_PAGE_ROWS,
         })
     }
@@ -88,6 +90,7 @@ impl SqlQueryPoller {
             is_incremental,
         } = self.order.clone();
         SqlRowEncoder::new(&self.description, key, columns, !is_incremental)
+            .with_size_limit(self.size_limit)
     }
 
     pub(super) async fn run(mut self, events: Sender<Result<SqlPollEvent, ConnectorError>>) {
@@ -157,9 +160,12 @@ impl SqlQueryPoller {
         loop {
             // Fetch one extra row to learn whether more follow, and to detect duplicate sort keys
             // across pages.
-            let select =
-                self.select_builder()
-                    .page(&self.position.after, upper_bound, self.page_rows + 1);
+            let select = self.select_builder().page(
+                &self.position.after,
+                upper_bound,
+                self.page_rows + 1,
+                rows.size_limit(),
+            );
             self.read(&select, &mut rows).await?;
             let (mut page, bytes) = rows.take();
             // Describing after the read catches any column that was added before these rows were

@@ -3,7 +3,9 @@
 use async_trait::async_trait;
 use hermod_sdk::{Column, ColumnKind, ConnectorError, Dataset, SourceSystem, Text};
 
-use super::{cursor::SqlCursorValue, rows::SqlRowEncoder, select::BoundSelect};
+use super::{
+    cursor::SqlCursorValue, rows::SqlRowEncoder, select::BoundSelect, size_limit::RowSizeLimit,
+};
 use crate::name::SqlTableName;
 
 /// The table or query that rows are read from.
@@ -51,6 +53,15 @@ pub trait SqlQueryReader: Send {
     /// Returns the expression for a column in a select list.
     fn select_item(&self, column: &Column) -> String {
         self.quote_identifier(&column.name)
+    }
+
+    /// Returns the select list for rows that are [read](Self::read) with a size limit.
+    fn select_list(&self, columns: &[Column], _size_limit: &RowSizeLimit) -> String {
+        let items: Vec<_> = columns
+            .iter()
+            .map(|column| self.select_item(column))
+            .collect();
+        items.join(", ")
     }
 
     /// Returns the types of a statement's `$1`, `$2`, … placeholders, if the database reports them.

@@ -4,10 +4,12 @@ use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use hermod_sdk::{
-    CaptureMethod, Column, Message, Operation, RowMetadata, RowOrigin, RowSchema, Text, fingerprint,
+    CaptureMethod, Column, Message, Operation, RowMetadata, RowOrigin, RowSchema, Text,
+    fingerprint,
+    internal::{MessageSizeLimit, mark_oversized},
 };
 
-use super::{cursor::SqlCursorValue, reader::SqlResultDescription};
+use super::{cursor::SqlCursorValue, reader::SqlResultDescription, size_limit::RowSizeLimit};
 
 /// A row that was read.
 pub struct FetchedSqlRow {
@@ -28,6 +30,9 @@ pub struct SqlRowEncoder {
     key: Vec<usize>,
     /// Whether a changed row keeps its sort key, so that only its values distinguish its versions.
     hash_into_id: bool,
+    size_limit: RowSizeLimit,
+    /// The size of the current row's values that were not read.
+    skipped_bytes: usize,
     out: Vec<u8>,
     value_ranges: Vec<Range<usize>>,
     json_nulls: Vec<u16>,
@@ -77,6 +82,8 @@ impl SqlRowEncoder {
             order,
             key,
             hash_into_id,
+            size_limit: RowSizeLimit::default(),
+            skipped_bytes: 0,
             out: Vec::new(),
             value_ranges: Vec::new(),
             json_nulls: Vec::new(),
@@ -84,6 +91,26 @@ impl SqlRowEncoder {
             rows: Vec::new(),
             bytes: 0,
         }
+    }
+
+    /// Lets the reader [skip](Self::skip) the values of a row that exceeds a limit.
+    #[must_use]
+    pub fn with_size_limit(mut self, limit: MessageSizeLimit) -> Self {
+        self.size_limit = RowSizeLimit {
+            limit,
+            exempt: [&self.key[..], &self.order].concat(),
+        };
+        self
+    }
+
+    /// Returns which values the reader may skip.
+    pub fn size_limit(&self) -> &RowSizeLimit {
+        &self.size_limit
+    }
+
+    /// Returns the indexes of the sort columns.
+    pub fn order(&self) -> &[usize] {
+        &self.order
     }
 
     /// Makes the rows like those of a CDC source's snapshot, whose composite keys are in table order.
@@ -163,6 +190,11 @@ impl SqlRowEncoder {
             .get_or_insert_with(|| (column.name.clone(), problem));
     }
 
+    /// Records that values of this size were added as NULL, because the current row is too large.
+    pub fn skip(&mut self, bytes: usize) {
+        self.skipped_bytes += bytes;
+    }
+
     /// Finishes the current row.
     pub fn finish_row(&mut self) {
         if self.value_ranges.is_empty() {
@@ -187,6 +219,11 @@ impl SqlRowEncoder {
                 message.id
             );
             message = message.with_unreadable(reason);
+        }
+        if let skipped @ 1.. = std::mem::take(&mut self.skipped_bytes) {
+            mark_oversized(&mut message, self.out.len() + skipped);
+            // They take the server as long as others, so the next page must shrink.
+            self.bytes += skipped;
         }
         self.value_ranges.clear();
         self.bytes += self.out.len();

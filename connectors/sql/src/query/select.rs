@@ -5,6 +5,7 @@ use hermod_sdk::Column;
 use super::{
     cursor::SqlCursorValue,
     reader::{SqlQueryOrigin, SqlQueryReader},
+    size_limit::RowSizeLimit,
 };
 
 /// A statement and its bound values, in order.
@@ -55,6 +56,7 @@ impl OrderedSelectBuilder<'_> {
         after: &[SqlCursorValue],
         upper_bound: Option<&SqlCursorValue>,
         limit: usize,
+        size_limit: &RowSizeLimit,
     ) -> BoundSelect {
         let mut values = Vec::new();
         let mut bind = |index: usize, value: &SqlCursorValue| {
@@ -87,11 +89,7 @@ impl OrderedSelectBuilder<'_> {
         if !keyset.is_empty() {
             conditions.push(keyset + &")".repeat(open_parens));
         }
-        let select_list = self
-            .columns
-            .iter()
-            .map(|column| self.reader.select_item(column));
-        let select_list = select_list.collect::<Vec<_>>().join(", ");
+        let select_list = self.reader.select_list(self.columns, size_limit);
         let order = self.order.iter().map(|index| self.name(*index));
         let order = order.collect::<Vec<_>>().join(", ");
         let condition = if conditions.is_empty() {
@@ -127,10 +125,8 @@ impl OrderedSelectBuilder<'_> {
     /// Selects a few arbitrary rows.
     pub fn sample(&self, limit: usize) -> BoundSelect {
         let select_list = self
-            .columns
-            .iter()
-            .map(|column| self.reader.select_item(column));
-        let select_list = select_list.collect::<Vec<_>>().join(", ");
+            .reader
+            .select_list(self.columns, &RowSizeLimit::default());
         BoundSelect::plain(format!(
             "SELECT {select_list} FROM {} LIMIT {limit}",
             self.table_expression()

@@ -25,7 +25,7 @@ use sqlx::{
     sqlite::{SqliteArguments, SqliteConnectOptions, SqliteRow},
 };
 
-use super::{column_type, error::connector_error, file, statement::quote_identifier};
+use super::{column_type, error::connector_error, file, size_guard, statement::quote_identifier};
 use crate::{
     hex::decode_hex,
     query::{
@@ -34,6 +34,7 @@ use crate::{
         reader::{SqlQueryOrigin, SqlQueryReader, SqlResultDescription},
         rows::SqlRowEncoder,
         select::BoundSelect,
+        size_limit::RowSizeLimit,
     },
 };
 
@@ -49,6 +50,8 @@ pub struct SqliteReader {
     columns: Vec<Column>,
     /// Indexes of the columns that had no value from which to infer a kind.
     undetermined: Vec<usize>,
+    /// Indexes of the columns that a query or a view may compute.
+    computed: Vec<usize>,
 }
 
 fn database_path(config: &SqlReaderConfig) -> Result<PathBuf, ConnectorError> {
@@ -182,6 +185,7 @@ impl SqliteReader {
             connection: connection.map_err(connector_error)?,
             columns: Vec::new(),
             undetermined: Vec::new(),
+            computed: Vec::new(),
         })
     }
 
@@ -358,6 +362,7 @@ impl SqlQueryReader for SqliteReader {
         let mut description = SqlResultDescription::default();
         let mut key = Vec::new();
         self.columns.clear();
+        self.computed.clear();
         for row in rows.map_err(query_error)? {
             let (name, declared): (String, String) = (
                 row.try_get(0).map_err(query_error)?,
@@ -373,10 +378,17 @@ impl SqlQueryReader for SqliteReader {
             if column.kind == ColumnKind::Integer {
                 column.size = Some(64);
             }
+            if declared.is_empty() {
+                self.computed.push(self.columns.len());
+            }
             self.columns.push(column);
             if position > 0 {
                 key.push((position, name));
             }
+        }
+        // Only a table has a key.
+        if !key.is_empty() {
+            self.computed.clear();
         }
         key.sort();
         description.system = SourceSystem::Sqlite;
@@ -391,6 +403,13 @@ impl SqlQueryReader for SqliteReader {
 
     fn quote_identifier(&self, name: &str) -> String {
         quote_identifier(name)
+    }
+
+    fn select_list(&self, columns: &[Column], size_limit: &RowSizeLimit) -> String {
+        // To measure a computed value, SQLite would compute it again.
+        let mut size_limit = size_limit.clone();
+        size_limit.exempt.extend(&self.computed);
+        size_guard::select_list(columns, &size_limit)
     }
 
     /// A column can hold values of any type, and its affinity is applied in comparisons where
@@ -451,6 +470,7 @@ impl SqlQueryReader for SqliteReader {
                     ),
                 }
             }
+            rows.skip(size_guard::skipped_bytes(&row, self.columns.len()).map_err(query_error)?);
             rows.finish_row();
         }
         Ok(())

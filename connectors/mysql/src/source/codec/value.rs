@@ -10,6 +10,11 @@ mod number;
 mod temporal;
 mod text;
 
+use std::{
+    hash::{BuildHasher as _, RandomState},
+    sync::LazyLock,
+};
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use super::binlog::{BinlogParseError, bytes::BinlogCursor, decompress};
@@ -18,9 +23,13 @@ use temporal::MysqlDateTime;
 
 pub(crate) use text::{escape, write_json_string};
 
-/// The length that marks a value which was too large to read. Its real length follows, and no data.
-/// No event can hold a value of this length.
-pub(crate) const SKIPPED_LENGTH: u32 = u32::MAX;
+/// Stands for a value that was too large to read, and is followed by its length as a `u32`. It is random,
+/// so that no real value can begin with it.
+pub(crate) static SKIPPED_MARK: LazyLock<[u8; 16]> = LazyLock::new(|| {
+    let random = RandomState::new();
+    (u128::from(random.hash_one(0)) << 64 | u128::from(random.hash_one(1))).to_le_bytes()
+});
+pub(crate) const SKIPPED_VALUE_BYTES: usize = 20;
 
 /// How a column's values are encoded in the binlog.
 #[derive(Clone, Debug)]
@@ -237,11 +246,14 @@ fn read_length_prefixed<'a>(
     prefix: u8,
 ) -> Result<&'a [u8], BinlogParseError> {
     let length = reader.uint_le(usize::from(prefix))? as usize;
-    if length == SKIPPED_LENGTH as usize {
-        reader.skipped_bytes += reader.u32()? as usize;
+    let value = reader.take(length)?;
+    if length == SKIPPED_VALUE_BYTES
+        && let Some(length) = value.strip_prefix(&*SKIPPED_MARK)
+    {
+        reader.skipped_bytes += BinlogCursor::new(length, "a row").u32()? as usize;
         return Ok(&[]);
     }
-    reader.take(length)
+    Ok(value)
 }
 
 /// Writes bytes as a base64 string, zero-padded to `padded_length` bytes as on the server.

@@ -13,7 +13,10 @@ mod transaction;
 use std::collections::{HashMap, VecDeque};
 
 use bytes::Bytes;
-use hermod_sdk::{ConnectorError, Operation, RowMetadata, SchemaChangePolicy, TableNotice};
+use hermod_sdk::{
+    ConnectorError, Operation, RowMetadata, SchemaChangePolicy, TableNotice,
+    internal::MessageSizeLimit,
+};
 
 use crate::source::{
     catalog::{TableName, foreign_keys::CascadingKey, scope::MysqlTableFilter},
@@ -54,6 +57,7 @@ pub(crate) struct DecoderSettings {
     pub(crate) snapshots_automatically: bool,
     /// Whether schema change events carry the table's definition.
     pub(crate) copies_definitions: bool,
+    pub(crate) size_limit: MessageSizeLimit,
 }
 
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -251,7 +255,8 @@ impl BinlogDecoder {
         let Some(compressed) = &mut self.compressed else {
             return Ok(false);
         };
-        let event = compressed.next_event();
+        let event =
+            long_event::next_compressed_event(compressed, &self.tables, self.settings.size_limit);
         self.handle_compressed(event).map_err(|error| {
             let position = format!("{}:{}", self.position.file, self.position.at);
             error.at_position(&position)
@@ -514,7 +519,7 @@ impl BinlogDecoder {
         }
         let decompressed;
         let images = if rows.is_compressed {
-            decompressed = decompress::event(rows.images)?;
+            decompressed = long_event::decompress_rows(table, rows, self.settings.size_limit)?;
             &decompressed[..]
         } else {
             rows.images

@@ -224,6 +224,7 @@ impl BinlogTask {
             is_mariadb: self.is_mariadb,
             snapshots_automatically: self.config.snapshot.is_automatic(),
             copies_definitions: !self.config.copy.is_empty(),
+            size_limit: self.config.size_limit,
         };
         let (scope, charsets) = (self.scope.clone(), self.charsets.clone());
         let position = self.position.clone();
@@ -369,9 +370,8 @@ impl BinlogTask {
         let event = match start {
             Ok(Some(ReceivedEvent::Whole(event))) => Ok(event),
             Ok(Some(ReceivedEvent::Long)) => {
-                let size_limit = stream.size_limit;
                 let packet = stream.long_packet(STREAM_TIMEOUT);
-                Box::pin(decoder.read_long_event(packet, size_limit)).await
+                Box::pin(decoder.read_long_event(packet)).await
             }
             Ok(None) => {
                 let message = format!(

@@ -7,6 +7,8 @@ use super::*;
 const LIMIT_BYTES: usize = 200_000;
 /// Longer than one frame of the protocol.
 const LARGE: &str = "repeat('0123456789', 1700000)";
+/// With its default, MariaDB cannot make such a value.
+const LONG_PACKETS: (&str, &str) = ("max-allowed-packet", "128M");
 
 async fn open_limited(factory: &WatchedFactory) -> CdcReader {
     let limit = MessageSizeLimit::new(LIMIT_BYTES);
@@ -31,11 +33,22 @@ async fn read_rows(reader: &mut CdcReader, count: usize) -> Vec<String> {
 
 #[tokio::test]
 async fn i9_neither_snapshots_nor_the_binlog_hold_an_oversized_row() {
-    // With its default, MariaDB cannot make a value that is longer than one frame.
-    let server = SourceServer::start_with(&[("max-allowed-packet", "128M")]);
+    read_oversized_rows(SourceServer::start_with(&[LONG_PACKETS])).await;
+}
+
+#[tokio::test]
+async fn i9_a_compressed_binlog_does_not_expand_an_oversized_row() {
+    read_oversized_rows(SourceServer::start_either(
+        &[LONG_PACKETS, ("log-bin-compress", "ON")],
+        &[LONG_PACKETS, ("binlog-transaction-compression", "ON")],
+    ))
+    .await;
+}
+
+async fn read_oversized_rows(server: SourceServer) {
     let db = create_database(&server);
     server.run(&format!(
-        "USE {db}; CREATE TABLE keyed (body longtext, note varchar(9), id int PRIMARY KEY, unused longblob);
+        "USE {db}; CREATE TABLE keyed (body longtext, note varchar(9), id int PRIMARY KEY, unused longblob, a mediumtext, b mediumblob);
          CREATE TABLE keyless (body longtext); CREATE TABLE other (body longtext);
          INSERT INTO keyed (id, body) VALUES (1, {LARGE}), (2, 'small');
          INSERT INTO keyless SELECT body FROM keyed ORDER BY id"
@@ -65,10 +78,11 @@ async fn i9_neither_snapshots_nor_the_binlog_hold_an_oversized_row() {
          INSERT INTO keyed (id, unused) VALUES (5, {LARGE});
          UPDATE keyed SET body = 'small' WHERE id = 4;
          UPDATE keyed SET id = 6, body = 'small' WHERE id = 1;
-         DELETE FROM keyed WHERE id = 2"
+         DELETE FROM keyed WHERE id = 2;
+         INSERT INTO keyed (id, a, b) VALUES (7, repeat('a', 9000000), repeat('b', 9000000))"
     ));
     assert_eq!(
-        read_rows(&mut reader, 7).await,
+        read_rows(&mut reader, 8).await,
         [
             "create 3",
             "create 4!",
@@ -76,7 +90,8 @@ async fn i9_neither_snapshots_nor_the_binlog_hold_an_oversized_row() {
             "update 4!",
             "delete 1!",
             "create 6",
-            "delete 2"
+            "delete 2",
+            "create 7!"
         ]
     );
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures_util::TryStreamExt as _;
 use hermod_connectors_kit::unreadable::escaped;
-use hermod_sdk::{ConnectorError, ErrorKind, Message, Text};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, Text, internal::MessageSizeLimit};
 use sqlx::{AssertSqlSafe, Row as _, SqliteConnection, sqlite::SqliteRow};
 use tokio::{
     sync::{
@@ -27,7 +27,9 @@ use crate::{
         BlocksOthers, CHUNK_BYTES, CHUNK_ROWS, OpenedTable, SnapshotListing, SnapshotReader,
         SnapshotRow,
     },
-    sqlite::{error::connector_error, reader::SqliteStoredValue, statement::quote_identifier},
+    sqlite::{
+        error::connector_error, reader::SqliteStoredValue, size_guard, statement::quote_identifier,
+    },
 };
 
 /// Some of a table's rows. An empty chunk follows the last.
@@ -35,6 +37,7 @@ type Chunk = Result<Vec<FetchedSqlRow>, ConnectorError>;
 
 pub(super) struct SqliteSnapshotReader {
     config: SqliteSourceConfig,
+    size_limit: MessageSizeLimit,
     /// Locked by the task that runs the open table's statement.
     connection: Arc<Mutex<SqliteConnection>>,
     names: Vec<String>,
@@ -54,6 +57,7 @@ impl SqliteSnapshotReader {
 
         let reader = Self {
             config,
+            size_limit: MessageSizeLimit::current(),
             connection: Arc::new(Mutex::new(connection)),
             names: listing
                 .tables
@@ -95,7 +99,8 @@ impl SnapshotReader for SqliteSnapshotReader {
 
     async fn start(&mut self, after: &[String]) -> Result<(), ConnectorError> {
         let table = Arc::clone(&self.table);
-        let mut sql = table.select_all();
+        let encoder = encoder(&table).with_size_limit(self.size_limit);
+        let mut sql = table.select_all(encoder.size_limit());
         if table.has_automatic_key {
             let key = quote_identifier(&table.columns[table.key[0]].name);
             if let Some(last) = after.first() {
@@ -112,7 +117,7 @@ impl SnapshotReader for SqliteSnapshotReader {
         self.chunks = Some(chunks);
         self.statement = JoinSet::new();
         self.statement.spawn(async move {
-            let result = send_chunks(&mut connection, sql, &table, &output).await;
+            let result = send_chunks(&mut connection, sql, &table, encoder, &output).await;
             // The reader may have been dropped.
             output.send(result.map(|()| Vec::new())).await.ok();
         });
@@ -156,12 +161,12 @@ pub(super) async fn sample(
 ) -> Result<Vec<Message>, ConnectorError> {
     let mut connection = config.connect().await?.connection;
     let table = describe(&mut connection, name, config).await?;
-    let sql = format!("{} LIMIT {count}", table.select_all());
+    let mut encoder = encoder(&table);
+    let sql = format!("{} LIMIT {count}", table.select_all(encoder.size_limit()));
     let rows = sqlx::query(AssertSqlSafe(sql))
         .fetch_all(&mut connection)
         .await;
 
-    let mut encoder = encoder(&table);
     for row in rows.map_err(connector_error)? {
         encode(&row, &table, &mut encoder).map_err(connector_error)?;
     }
@@ -203,9 +208,9 @@ async fn send_chunks(
     connection: &mut SqliteConnection,
     sql: String,
     table: &SqliteTable,
+    mut encoder: SqlRowEncoder,
     output: &Sender<Chunk>,
 ) -> Result<(), ConnectorError> {
-    let mut encoder = encoder(table);
     let mut rows = sqlx::query(AssertSqlSafe(sql))
         .persistent(false)
         .fetch(connection);
@@ -248,6 +253,7 @@ fn encode(row: &SqliteRow, table: &SqliteTable, encoder: &mut SqlRowEncoder) -> 
             );
         }
     }
+    encoder.skip(size_guard::skipped_bytes(row, table.columns.len())?);
     encoder.finish_row();
     Ok(())
 }

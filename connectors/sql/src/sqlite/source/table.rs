@@ -10,8 +10,10 @@ use super::{
     profile::{ColumnProfile, ValueSort, clock_sql},
 };
 use crate::{
-    query::reader::SqlResultDescription,
-    sqlite::{column_type::IGNORES_CASE, error::connector_error, statement::quote_identifier},
+    query::{reader::SqlResultDescription, size_limit::RowSizeLimit},
+    sqlite::{
+        column_type::IGNORES_CASE, error::connector_error, size_guard, statement::quote_identifier,
+    },
 };
 
 /// A table as the source emits it.
@@ -105,15 +107,10 @@ impl SqliteTable {
     }
 
     /// Returns the statement that reads all rows.
-    pub(super) fn select_all(&self) -> String {
-        let names: Vec<_> = self
-            .columns
-            .iter()
-            .map(|it| quote_identifier(&it.name))
-            .collect();
+    pub(super) fn select_all(&self, size_limit: &RowSizeLimit) -> String {
         format!(
             "SELECT {} FROM {}",
-            names.join(", "),
+            size_guard::select_list(&self.columns, size_limit),
             quote_identifier(&self.name)
         )
     }

@@ -1,30 +1,92 @@
 //! Decompression of MariaDB row and query events, MariaDB columns, and MySQL transaction payloads.
 
-use std::io::{BufRead, BufReader, Cursor, Read as _};
+use std::io::{BufRead, BufReader, Cursor, Read};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use flate2::read::{DeflateDecoder, ZlibDecoder};
 
 use super::{BinlogParseError, bytes::BinlogCursor, event::BinlogEvent};
+use crate::long_input::{LongInput, PartSource};
 
 const TRANSACTION: &str = "a compressed transaction";
+const EVENT: &str = "a compressed event";
+/// The size from which an event is decompressed in parts, like that of a frame of the protocol.
+const LONG_BYTES: u64 = 16 << 20;
+const PART_BYTES: u64 = 256 << 10;
 /// Maximum decompressed size in bytes, equal to the server's maximum packet size.
 const MAX_DECOMPRESSED_BYTES: u64 = 1 << 30;
 
 /// Decompresses the rows or statement text of a MariaDB event.
+pub(crate) fn event(compressed: &[u8]) -> Result<Vec<u8>, BinlogParseError> {
+    let (reader, length) = open_event(compressed)?;
+    read_exact_length(reader, length, EVENT)
+}
+
+/// Like [`event`], but passes long contents to `abridge` instead of holding them.
+pub(crate) fn abridged_event(
+    compressed: &[u8],
+    abridge: impl FnOnce(LongInput<Decompressed<'_>>) -> Result<Vec<u8>, BinlogParseError>,
+) -> Result<Vec<u8>, BinlogParseError> {
+    let (mut reader, length) = open_event(compressed)?;
+    if length < LONG_BYTES {
+        return read_exact_length(reader, length, EVENT);
+    }
+
+    let abridged = abridge(Decompressed::input(&mut reader, length, EVENT))?;
+    // Reaching the end verifies zlib's checksum.
+    read_exact_length(reader, 0, EVENT)?;
+    Ok(abridged)
+}
+
+/// Returns the contents of a MariaDB event, and their size.
 ///
 /// Source: MariaDB, `sql/log_event.cc`, "Compressed Record". The header byte has its high bit set,
 /// the algorithm (0 = zlib) in the next three bits, and the size of the length field in the low
 /// three. The big-endian length and the compressed data follow.
-pub(crate) fn event(compressed: &[u8]) -> Result<Vec<u8>, BinlogParseError> {
-    const CONTEXT: &str = "a compressed event";
-    let mut compressed = BinlogCursor::new(compressed, CONTEXT);
+fn open_event(compressed: &[u8]) -> Result<(impl Read, u64), BinlogParseError> {
+    let mut compressed = BinlogCursor::new(compressed, EVENT);
     let header = compressed.u8()?;
     if header & 0xf0 != 0x80 {
-        return Err(BinlogParseError::Decompression(CONTEXT));
+        return Err(BinlogParseError::Decompression(EVENT));
     }
     let length = compressed.uint_be(usize::from(header & 7))?;
-    read_exact_length(ZlibDecoder::new(compressed.rest), length, CONTEXT)
+    Ok((ZlibDecoder::new(compressed.rest), length))
+}
+
+/// A known number of bytes from a decompressor. It never waits.
+pub(crate) struct Decompressed<'a> {
+    reader: &'a mut dyn Read,
+    bytes_left: u64,
+    context: &'static str,
+}
+
+impl<'a> Decompressed<'a> {
+    fn input(reader: &'a mut dyn Read, bytes: u64, context: &'static str) -> LongInput<Self> {
+        LongInput::new(Self {
+            reader,
+            bytes_left: bytes,
+            context,
+        })
+    }
+}
+
+impl PartSource for Decompressed<'_> {
+    type Error = BinlogParseError;
+
+    async fn receive_more(&mut self, unread: &mut BytesMut) -> Result<bool, BinlogParseError> {
+        let bytes = self.bytes_left.min(PART_BYTES);
+        let start = unread.len();
+        unread.resize(start + bytes as usize, 0);
+        self.reader
+            .read_exact(&mut unread[start..])
+            .map_err(|_| BinlogParseError::Decompression(self.context))?;
+        self.bytes_left -= bytes;
+        Ok(bytes > 0)
+    }
+
+    fn truncated(&self) -> BinlogParseError {
+        BinlogParseError::Truncated(self.context)
+    }
 }
 
 /// Decompresses the value of a MariaDB compressed column. Values too short to compress start with a
@@ -54,7 +116,7 @@ pub(crate) fn column(compressed: &[u8]) -> Result<Option<Vec<u8>>, BinlogParseEr
 }
 
 fn read_exact_length(
-    reader: impl std::io::Read,
+    reader: impl Read,
     length: u64,
     context: &'static str,
 ) -> Result<Vec<u8>, BinlogParseError> {
@@ -115,8 +177,11 @@ impl CompressedTransaction {
     }
 
     /// Decompresses the next event, or returns `None` after the last one. These events have no
-    /// checksum or binlog position.
-    pub(crate) fn next_event(&mut self) -> Result<Option<BinlogEvent>, BinlogParseError> {
+    /// checksum or binlog position. A long one is passed to `abridge`.
+    pub(crate) fn next_event(
+        &mut self,
+        abridge: impl FnOnce(LongInput<Decompressed<'_>>) -> Result<Bytes, BinlogParseError>,
+    ) -> Result<Option<BinlogEvent>, BinlogParseError> {
         const HEADER_LEN: usize = 19;
         let corrupt = |_| BinlogParseError::Decompression(TRANSACTION);
         if self.events.fill_buf().map_err(corrupt)?.is_empty() {
@@ -131,14 +196,21 @@ impl CompressedTransaction {
         let rest = rest.ok_or(BinlogParseError::Truncated(
             "an event in a compressed transaction",
         ))?;
-        // Do not preallocate: the length may be corrupt.
-        let read = (&mut self.events).take(rest as u64).read_to_end(&mut event);
-        if read.map_err(corrupt)? < rest {
-            return Err(BinlogParseError::Truncated(
-                "an event in a compressed transaction",
-            ));
-        }
-        let mut event = BinlogEvent::parse_without_checksum(&Bytes::from(event))?;
+
+        let bytes = if size as u64 >= LONG_BYTES {
+            let mut whole = event.as_slice().chain(&mut self.events);
+            abridge(Decompressed::input(&mut whole, size as u64, TRANSACTION))?
+        } else {
+            // Do not preallocate: the length may be corrupt.
+            let read = (&mut self.events).take(rest as u64).read_to_end(&mut event);
+            if read.map_err(corrupt)? < rest {
+                return Err(BinlogParseError::Truncated(
+                    "an event in a compressed transaction",
+                ));
+            }
+            Bytes::from(event)
+        };
+        let mut event = BinlogEvent::parse_without_checksum(&bytes)?;
         event.end = None;
         Ok(Some(event))
     }
