@@ -94,6 +94,7 @@ impl CopyAttempt {
             follows: request.arguments.follow,
             target_name: request.target_name.clone(),
             text_columns: Vec::new(),
+            not_null_columns: Vec::new(),
             has_target_table: false,
             has_claims: true,
             has_single_source: true,
@@ -173,6 +174,9 @@ impl CopyAttempt {
 
         self.record = earlier.clone();
         self.request.text_columns.clone_from(&earlier.text_columns);
+        self.request
+            .not_null_columns
+            .clone_from(&earlier.not_null_columns);
         self.request.has_target_table = earlier.has_target_table;
         if reclaims {
             self.reclaim(&occupied).await?;
@@ -401,6 +405,10 @@ impl CopyAttempt {
             self.record.has_target_table = fit.exists;
             self.request.has_target_table = fit.exists;
 
+            self.record.not_null_columns = text_columns::not_null(&self.request, &fit)?;
+            self.request
+                .not_null_columns
+                .clone_from(&self.record.not_null_columns);
             self.record.text_columns = Box::pin(text_columns::choose(&self.request, fit)).await?;
             self.request
                 .text_columns

@@ -247,7 +247,10 @@ fn workflow(request: &CopyRequest, id: &str, follow: bool) -> Result<Value, Comm
             unreachable!("a request never has it as its source")
         }
     };
-    let source = with_options(source, &arguments.from_option)?;
+    let mut source = with_options(source, &arguments.from_option)?;
+    if !request.not_null_columns.is_empty() {
+        source["not_null_columns"] = json!(request.not_null_columns);
+    }
 
     let mut document = json!({});
     if let Some(edition) = arguments.edition {

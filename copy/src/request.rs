@@ -50,6 +50,8 @@ pub struct CopyRequest {
     pub(crate) target_name: Option<String>,
     /// The columns of a source file whose target is text, so that their cells keep their spelling.
     pub(crate) text_columns: Vec<String>,
+    /// Those whose target is also `NOT NULL`, so that a blank cell is an empty string.
+    pub(crate) not_null_columns: Vec<String>,
     /// Whether the table that a file is loaded into existed before.
     pub(crate) has_target_table: bool,
     /// Whether the source's files have different columns.
@@ -100,6 +102,7 @@ impl CopyRequest {
             to,
             target_name: arguments.into.clone(),
             text_columns: Vec::new(),
+            not_null_columns: Vec::new(),
             has_target_table: false,
             unites_files: false,
             excluded_tables: Vec::new(),

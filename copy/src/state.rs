@@ -44,6 +44,8 @@ pub(crate) struct CopyRecord {
     pub(crate) target_name: Option<String>,
     #[serde(default)]
     pub(crate) text_columns: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) not_null_columns: Vec<String>,
     /// Whether that table existed before.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_target_table: bool,

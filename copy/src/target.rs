@@ -183,6 +183,8 @@ pub(crate) struct FileFit {
     pub(crate) has_key: bool,
     /// The fields that look like numbers, dates or booleans, but whose column is text.
     pub(crate) text_fields: Vec<TextField>,
+    /// The fields whose column is text and `NOT NULL`, but not part of the key.
+    pub(crate) not_null_fields: Vec<String>,
     /// The table's name in its database.
     pub(crate) table: String,
 }
@@ -212,6 +214,7 @@ pub(crate) async fn check_file_fits(
     let shape = file.and_then(|file| file.shape).unwrap_or_default();
     let target = open(plan, table, shape.columns()).await.at_target()?;
     let mut text_fields = Vec::new();
+    let mut not_null_fields = Vec::new();
     for (field, index) in shape.columns().iter().zip(target.columns) {
         let column = index.and_then(|index| existing.columns.get(index));
         let kind = column.map(|column| column.kind);
@@ -221,6 +224,10 @@ pub(crate) async fn check_file_fits(
                 kind: field.kind,
                 allows_null: column.is_some_and(|column| column.nullable),
             });
+        }
+        let is_key = index.is_some_and(|index| existing.key.contains(&index));
+        if !is_key && column.is_some_and(|column| !column.nullable && holds_any_text(column)) {
+            not_null_fields.push(field.name.to_string());
         }
 
         let has_text = field.kind == ColumnKind::Text && !field.native.is_empty();
@@ -251,8 +258,21 @@ pub(crate) async fn check_file_fits(
         exists: true,
         has_key: !existing.key.is_empty(),
         text_fields,
+        not_null_fields,
         table: existing.table.to_string(),
     })
+}
+
+/// Enums and arrays are also of the kind `Text`, but have no empty string.
+fn holds_any_text(column: &Column) -> bool {
+    const TYPES: &str = "bpchar char character citext longtext lowcardinality mediumtext string text tinytext varchar";
+
+    let name = column.native.split(['(', ' ']).next().unwrap_or_default();
+    let is_known = name.is_empty()
+        || TYPES
+            .split(' ')
+            .any(|known| name.eq_ignore_ascii_case(known));
+    column.kind == ColumnKind::Text && !column.list && is_known
 }
 
 fn has_fractions_or_dates(field: &Column) -> bool {

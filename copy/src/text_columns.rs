@@ -1,4 +1,4 @@
-//! Chooses the fields of a file that are read as written, because their existing column is text.
+//! Chooses how the fields of a file are read whose existing column is text.
 
 use hermod_connectors::internal::{exchange::columns_with_empty_strings, sqlite_session};
 use hermod_host::error::CommandError;
@@ -12,6 +12,23 @@ use super::{
     target::FileFit,
     url::ServerKind,
 };
+
+/// Returns the names for the source's `not_null_columns`, unless the user has said what a blank cell is.
+///
+/// I12: a column is not loosened for a cell that it can hold as an empty string.
+pub(crate) fn not_null(request: &CopyRequest, fit: &FileFit) -> Result<Vec<String>, CommandError> {
+    let is_decided = request.arguments.from_option.iter().any(|option| {
+        matches!(
+            option.split_once('='),
+            Some(("null_if_empty" | "not_null_columns", _))
+        )
+    });
+    let has_cells = request.from.layout() == Some(FileLayout::Cells);
+    if is_decided || !has_cells || !file_source_config(request)?.infer_types {
+        return Ok(Vec::new());
+    }
+    Ok(fit.not_null_fields.clone())
+}
 
 /// Returns the names to add to the source's `text_columns`.
 pub(crate) async fn choose(

@@ -33,9 +33,13 @@ def empty_strings_into_prepared_sqlite(box: Sandbox) -> None:
         copy_files(box, "shop.db")
 
         for table in ["lines", "list", "cells", "nulls"]:
-            required = database.execute('SELECT name FROM pragma_table_info(?) WHERE "notnull"', [table])
-            rows = database.execute(f"SELECT * FROM {table} ORDER BY id")
-            box.observe(table, {"not null": [name for (name,) in required], "values": [repr(row) for row in rows]})
+            observe_prepared_sqlite(box, database, table, table)
+
+
+def observe_prepared_sqlite(box: Sandbox, database: sqlite3.Connection, table: str, label: str) -> None:
+    required = database.execute('SELECT name FROM pragma_table_info(?) WHERE "notnull"', [table])
+    rows = database.execute(f"SELECT * FROM {table} ORDER BY id")
+    box.observe(label, {"not null": [name for (name,) in required], "values": [repr(row) for row in rows]})
 
 
 def observe_prepared(box: Sandbox, sql: Callable[[str], str], table: str) -> None:
@@ -48,6 +52,23 @@ def empty_strings_into_prepared_postgres(box: Sandbox) -> None:
     copy_files(box, "$TARGET")
     for table in ["lines", "list", "cells", "nulls"]:
         observe_prepared(box, target.sql, table)
+
+
+def blank_cells_into_prepared_tables(box: Sandbox) -> None:
+    tables = "".join(PREPARED.format(table) for table in ["blank", "explicit"])
+    target = box.database("TARGET", tables)
+    with closing(sqlite3.connect(box.directory / "shop.db")) as database:
+        database.executescript(tables)
+
+    box.write("blank.csv", CELLS.replace('""', "").replace("true", "paid in full"))
+    for url in ["$TARGET", "shop.db"]:
+        box.command(url, f"copy blank.csv {url}")
+        box.command(f"{url} with NULL", f"copy blank.csv {url} --into explicit --from-option null_if_empty=true")
+
+    with closing(sqlite3.connect(box.directory / "shop.db")) as database:
+        for table in ["blank", "explicit"]:
+            observe_prepared(box, target.sql, table)
+            observe_prepared_sqlite(box, database, table, f"{table} in SQLite")
 
 
 def empty_strings_into_new_tables(box: Sandbox) -> None:
@@ -96,6 +117,7 @@ SCENARIOS: dict[str, Callable[[Sandbox], None]] = {
     for scenario in [
         empty_strings_into_prepared_sqlite,
         empty_strings_into_prepared_postgres,
+        blank_cells_into_prepared_tables,
         empty_strings_into_new_tables,
         empty_strings_from_a_workflow,
         empty_strings_from_a_webhook,

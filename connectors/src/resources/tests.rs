@@ -10,7 +10,7 @@ const PLAIN_KEYS: &str = "access_key allowed_origins application_name auth.usern
     columns.target_column consumer container content_type data_path database dbname delimiter domain durable_name encoding \
     events exchange exclude_columns exclude_tables fallback_ids group group_id history.by history.from history.of history.to id id_header \
     idempotency_namespace inbox_prefix incremental_column index items key key_field key_header key_metadata key_prefix \
-    message_id name null_values pages.parameter pages.path pattern payload_field pipeline primary_id primary_key proxy.username publication_name query \
+    message_id name not_null_columns null_values pages.parameter pages.path pattern payload_field pipeline primary_id primary_key proxy.username publication_name query \
     queue queue_name schedule sheet sink_ids slot_name stream stream_name subject subprotocols suffix table tables tables.name tables.order_by tables.partition_by text_columns time \
     timezone identity.access_key identity.audience identity.client_id identity.external_id identity.profile identity.region \
     identity.role_arn identity.scope identity.service identity.tenant_id include_headers kms_key_id public_url sentinel_master \

@@ -1,5 +1,6 @@
 //! Values arrive exactly, or are rejected with their column's name.
 
+use hermod_sdk::internal::EmptyStringFields;
 use serde_json::json;
 
 use super::{
@@ -149,6 +150,25 @@ async fn missing_fields_get_defaults_and_unknown_ones_can_be_refused() {
     assert_eq!(
         target.query("SELECT n, d, m FROM $.t ORDER BY n"),
         r"1,2,7 2,\N,7"
+    );
+}
+
+#[tokio::test]
+async fn i12_the_users_string_columns_get_the_empty_strings_of_a_file() {
+    let target = Target::with_table(
+        "(n Int8, a String, b Nullable(String), c Nullable(Date)) ENGINE = MergeTree ORDER BY n",
+    );
+    let rows = [(1, false), (2, true)].map(|(n, are_cells)| {
+        let mut row = event(&format!(r#"{{"n":{n},"a":null,"b":null,"c":null}}"#));
+        let names = ["a", "b", "c"].map(String::from).to_vec();
+        EmptyStringFields { names, are_cells }.mark(&mut row);
+        row
+    });
+
+    target.open().await.write(&rows).await;
+    assert_eq!(
+        target.query("SELECT a = '', b IS NULL, c IS NULL FROM $.t ORDER BY n"),
+        "1,0,1 1,1,1"
     );
 }
 

@@ -139,6 +139,7 @@ impl From<FileSourceConfig> for LocalFilesConfig {
             infer_types: false,
             table: None,
             text_columns: Vec::new(),
+            not_null_columns: Vec::new(),
             column_types: std::collections::BTreeMap::new(),
             null_values: Vec::new(),
             date_order: None,

@@ -38,6 +38,7 @@ pub(crate) struct InferenceOptions {
     pub(crate) decimal_comma: Option<bool>,
     pub(crate) date_order: Option<DateOrder>,
     pub(crate) text_columns: Vec<String>,
+    pub(crate) not_null_columns: Vec<String>,
     pub(crate) float_decimals: bool,
     /// Columns that the options may name although no record has them.
     pub(crate) other_columns: Vec<String>,
@@ -197,6 +198,10 @@ impl TableProfile {
     ) -> Result<InferredTable, ConnectorError> {
         let is_own = |name: &&String| !options.other_columns.contains(name);
         self.ensure_columns_exist("text_columns", options.text_columns.iter().filter(is_own))?;
+        self.ensure_columns_exist(
+            "not_null_columns",
+            options.not_null_columns.iter().filter(is_own),
+        )?;
         self.ensure_columns_exist("column_types", self.column_types.keys().filter(is_own))?;
         self.choose_types(options)
     }
@@ -207,11 +212,8 @@ impl TableProfile {
     ) -> Result<InferredTable, ConnectorError> {
         let mut columns = Vec::new();
         let mut notations = Vec::new();
-        let text_columns: Vec<_> = options
-            .text_columns
-            .iter()
-            .filter_map(|name| self.names.spelling_of(name))
-            .collect();
+        let text_columns = self.spellings_of(&options.text_columns);
+        let not_null_columns = self.spellings_of(&options.not_null_columns);
         let mut warnings: Vec<_> = self.header_warning().into_iter().collect();
         for (name, profile) in self.names.iter().zip(&self.columns) {
             let readings = profile.readings;
@@ -254,6 +256,7 @@ impl TableProfile {
                 // Sinks refuse to write declared text such as `007` to a numeric column.
                 column.native = "text".into();
             }
+            notation.is_never_blank = self.delimiter.is_some() && not_null_columns.contains(&name);
             columns.push(column);
             notations.push(notation);
         }
@@ -268,6 +271,13 @@ impl TableProfile {
             notations,
             null_values: self.null_values.clone(),
         })
+    }
+
+    fn spellings_of(&self, names: &[String]) -> Vec<&String> {
+        names
+            .iter()
+            .filter_map(|name| self.names.spelling_of(name))
+            .collect()
     }
 
     fn ensure_columns_exist<'a>(
@@ -304,6 +314,7 @@ impl TableProfile {
         options: &InferenceOptions,
     ) -> Result<Notation, Ambiguity> {
         let mut notation = Notation {
+            is_never_blank: false,
             is_cell: self.delimiter.is_some(),
             is_assigned: false,
             mark: None,
@@ -347,6 +358,7 @@ impl TableProfile {
         use ColumnKind::{Date, DateTime, Decimal, Float, Instant, Integer};
 
         let mut notation = Notation {
+            is_never_blank: false,
             is_cell: self.delimiter.is_some(),
             is_assigned: true,
             mark: None,

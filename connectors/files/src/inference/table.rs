@@ -129,7 +129,10 @@ impl InferredTable {
         let mut nulls = vec![NullCells::default(); self.notations.len()];
         for _ in 0..untyped.rows {
             for (index, column) in self.schema.columns().iter().enumerate() {
-                let field = fields.next()?;
+                let field = match fields.next()? {
+                    NULL_FIELD if self.notations[index].is_never_blank => "",
+                    field => field,
+                };
                 let start = data.len();
                 self.push_field(&mut data, field, column, self.notations[index])?;
                 if &data[start..] == NULL_FIELD {
@@ -266,6 +269,10 @@ impl InferredTable {
         for (index, json) in fields.values.iter().enumerate() {
             let column = &self.schema.columns()[index];
             let notation = self.notations[index];
+            let json = match &**json {
+                "null" if notation.is_never_blank => r#""""#,
+                json => json,
+            };
             if index > 0 {
                 row.push(',');
             }
@@ -278,7 +285,7 @@ impl InferredTable {
                     RowError::OtherType(name)
                 });
             }
-            if *json == r#""""# && row.ends_with("null") {
+            if json == r#""""# && row.ends_with("null") {
                 emptied.push(index);
             }
         }

@@ -15,6 +15,8 @@ pub(super) struct Notation {
     pub(super) is_cell: bool,
     /// Whether the user has set the column's type.
     pub(super) is_assigned: bool,
+    /// Whether a blank cell is read as an empty string.
+    pub(super) is_never_blank: bool,
     pub(super) mark: Option<DecimalMark>,
     pub(super) order: Option<DateOrder>,
 }

@@ -150,6 +150,7 @@ impl EncodedRows {
             None if is_delete => mapping.key_cells(&body)?,
             None => mapping.cells(&body, findings)?,
         };
+        mapping.restore_empty_strings(message, &mut cells);
         mapping.default_nulls(message, &mut cells, findings);
         if depends_on_earlier_row(mapping, message, &cells) {
             self.add_dependent(&mapping.table);

@@ -11,8 +11,8 @@ use hermod_connectors_kit::value::{
 };
 use hermod_connectors_sql::sink::{SqlNewColumn, is_complete_document};
 use hermod_sdk::{
-    Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, internal::for_each_field,
-    temporal::format_instant,
+    Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, internal::EmptyStringFields,
+    internal::for_each_field, temporal::format_instant,
 };
 
 use super::{
@@ -492,6 +492,27 @@ impl RowMapping {
             Replacement::Null => None,
             Replacement::Rounded(value) => Some(value),
         })
+    }
+
+    /// Gives the user's `String` column the empty strings that a file's source has read as null (I12).
+    /// Where NULL is allowed, an empty cell stays NULL.
+    pub(super) fn restore_empty_strings(&self, message: &Message, cells: &mut Cells<'_>) {
+        let Some(emptied) = EmptyStringFields::of(message).filter(|_| !self.table.is_own) else {
+            return;
+        };
+
+        for index in emptied
+            .names
+            .iter()
+            .filter_map(|name| self.table.position(name))
+        {
+            let data_type = &self.table.columns[index].data_type;
+            let takes_null = emptied.are_cells && data_type.is_nullable();
+            if *data_type.base() == DataType::String && !takes_null && cells[index] == Some("null")
+            {
+                cells[index] = Some(r#""""#);
+            }
+        }
     }
 
     /// Lets the default of a column stand in for a NULL that it cannot hold, if the policy allows

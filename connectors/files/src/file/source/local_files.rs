@@ -133,6 +133,11 @@ pub struct LocalFilesConfig {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(length(min = 1)), extend("x-group" = "Types"))]
     pub text_columns: Vec<String>,
+    /// With `infer_types`: columns of CSV or a workbook in which a blank cell is an empty string, even
+    /// with `null_if_empty`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(inner(length(min = 1)), extend("x-group" = "Types"))]
+    pub not_null_columns: Vec<String>,
     /// With `infer_types`: the types of some columns, by name. A record whose value does not have
     /// that type becomes a dead letter.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -246,6 +251,7 @@ impl LocalFilesConfig {
             infer_types: false,
             table: None,
             text_columns: Vec::new(),
+            not_null_columns: Vec::new(),
             column_types: BTreeMap::new(),
             null_values: Vec::new(),
             date_order: None,
@@ -320,6 +326,7 @@ impl LocalFilesConfig {
         for (pointer, is_set) in [
             ("/table", self.table.is_some()),
             ("/text_columns", !self.text_columns.is_empty()),
+            ("/not_null_columns", !self.not_null_columns.is_empty()),
             ("/column_types", !self.column_types.is_empty()),
             ("/null_values", !self.null_values.is_empty()),
             ("/date_order", self.date_order.is_some()),

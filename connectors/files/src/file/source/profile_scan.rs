@@ -85,6 +85,7 @@ impl ProfileScan {
             decimal_comma: self.config.decimal_comma,
             date_order: self.config.date_order,
             text_columns: self.config.text_columns.clone(),
+            not_null_columns: self.config.not_null_columns.clone(),
             float_decimals: self.config.float_decimals,
             other_columns: Vec::new(),
         };
