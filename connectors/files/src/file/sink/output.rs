@@ -2,7 +2,7 @@
 
 use std::{
     fs::{self, File, OpenOptions},
-    io::{self, Write},
+    io::{self, Seek, Write},
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
     sync::Arc,
@@ -233,6 +233,13 @@ impl OutputFile {
             return Err(disk::error("write to", &self.path, source));
         }
         if let Some(redelivery) = &self.redelivery {
+            // Another program may have appended since the length was read.
+            let expected_end = length + (header.len() + text.len()) as u64;
+            if let Ok(end) = file.stream_position()
+                && end > expected_end
+            {
+                redelivery.begin_append(locked.id, end - text.len() as u64, lines);
+            }
             redelivery.confirm_append(lines);
         }
 
