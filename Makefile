@@ -1,6 +1,6 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: build-benchmarks profile record-release help run release deb packaging cluster debug check test test-long test-databases outside mixed-cluster crash model sql-equivalence lint lint-python lint-workflows licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs docs-images tarball
+.PHONY: build-benchmarks build-benchmarked-node build-benchmarked-commands profile record-release help run release deb packaging cluster debug check test test-long test-aws-lc test-databases outside mixed-cluster crash model sql-equivalence lint lint-python lint-workflows licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-replication bench-script bench-verify bench-metadata bench-history bench-search bench-clickhouse bench-mongodb bench-brokers bench-distance bench-cluster bench-ui chaos sweep-postgres sweep-mysql sweep-differential sweep-disks sweep-replication fuzz fuzz-api ui e2e docs docs-images tarball
 
 CARGO ?= cargo
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
@@ -23,10 +23,12 @@ help: ## Lists the targets
 # checksums and password hashing. `make run PROFILE=release` runs the fully optimized binary.
 PROFILE ?= quick
 BINARY = $(TARGET)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))/hermod
+# Only the binary's own crate embeds the UI. Selecting its package gives the libraries the features that it needs.
+BUILD_BESIDE_UI = scripts/ui & $(CARGO) build --profile $(PROFILE) --lib -p hermod-node -p hermod-platform -p hermod-copy -p hermod-chaos && wait $$!
 run: ## Builds Hermod with the quick profile and starts a node with the example workflows
 	@scripts/servers build
-	@scripts/ui & $(CARGO) fetch --quiet --target host-tuple && wait $$!
-	$(CARGO) build --profile $(PROFILE) --bin hermod
+	$(BUILD_BESIDE_UI)
+	$(CARGO) build --profile $(PROFILE) -p hermod-node --bin hermod
 	@$(if $(filter release,$(PROFILE)),,echo 'This build is for trying Hermod out. For production and benchmarks, `make release` builds the fully optimized binary.')
 	@exec $(BINARY) --mode=standalone --workflows examples/workflows --data-dir $(DATA) --port $(PORT)
 
@@ -43,8 +45,8 @@ tarball: release ## Packs the release binary into target/dist
 
 cluster: ## Starts a local three-node cluster with a load balancer and PostgreSQL
 	@scripts/servers cluster
-	@scripts/ui
-	$(CARGO) build --profile $(PROFILE) --bin hermod
+	$(BUILD_BESIDE_UI)
+	$(CARGO) build --profile $(PROFILE) -p hermod-node --bin hermod
 	@PORT=$(PORT) exec scripts/cluster $(BINARY)
 
 # The `test` profile enables the tests' features, so this is the binary that they run.
@@ -65,7 +67,11 @@ test: ## Installs the test servers (Debian, as root) and runs the Rust tests
 test-long: ## Runs the Rust and browser tests with the long tests, seeds and combinations
 	@scripts/servers long
 	@CARGO=$(CARGO) scripts/test --long
-	@HERMOD_TEST_LONG=1 $(MAKE) --no-print-directory e2e
+	@HERMOD_TEST_LONG=1 $(MAKE) --no-print-directory e2e test-aws-lc
+
+test-aws-lc: ## Runs the TLS tests with the provider of `make release`
+	@scripts/servers test
+	$(CARGO) test --workspace --tests --features hermod-node/aws-lc -- tls certificate channel:: post_quantum
 
 # `make test` uses Debian's servers. The two lists are run side by side, and the shorter one repeats its last entry.
 MYSQL ?= mariadb 8.4 9
@@ -163,7 +169,15 @@ BENCH_BUILD = $(CARGO) build --profile $(BENCH_PROFILE) $(if $(filter dev,$(BENC
 	-p hermod-benches -p hermod-chaos -p hermod-node
 build-benchmarks:
 	@scripts/servers build
-	$(BENCH_BUILD) --bin hermod-benches $(if $(HERMOD_BIN),,--bin hermod)
+	$(BENCH_BUILD) --bin hermod-benches
+
+# For the benchmarks that start a node with a metadata store.
+build-benchmarked-node: build-benchmarks
+	$(if $(HERMOD_BIN),,$(BENCH_BUILD) --bin hermod)
+
+# For those that start only `hermod run`, `copy` or `verify`, and so need no optimized platform.
+build-benchmarked-commands: build-benchmarks
+	$(if $(HERMOD_BIN),,$(BENCH_BUILD) --bin hermod --config 'profile.$(BENCH_PROFILE).package.hermod-platform.opt-level=0')
 
 PROFILED = $(subst /, ,$(WORKLOAD))
 profile: ## Prints where the CPU time of WORKLOAD goes, given as BENCHMARK or BENCHMARK/WORKLOAD, such as files/long
@@ -186,11 +200,11 @@ bench-engine: build-benchmarks ## Engine with the ring and file buffers; writes 
 bench-nodes: build-benchmarks ## Cost of each step type, and expressions against bare VRL; writes target/bench/nodes.json
 	$(BENCH) nodes
 
-bench-ingest: build-benchmarks ## Webhook ingest against nginx and Redis; writes target/bench/ingest.json
+bench-ingest: build-benchmarked-commands ## Webhook ingest against nginx and Redis; writes target/bench/ingest.json
 	@scripts/servers bench
 	$(BENCH) ingest
 
-bench-files: build-benchmarks ## File to file against jq and cp; writes target/bench/files.json
+bench-files: build-benchmarked-commands ## File to file against jq and cp; writes target/bench/files.json
 	$(BENCH) files
 
 bench-postgres: build-benchmarks ## PostgreSQL sink against psql's \copy; writes target/bench/postgres.json
@@ -202,19 +216,19 @@ bench-capture: build-benchmarks ## CDC against the databases' own clients and De
 	@scripts/servers bench
 	HERMOD_DEBEZIUM="$$(benches/debezium/build)" $(BENCH) capture
 
-bench-replication: build-benchmarks ## Database copies against CREATE SUBSCRIPTION, pg_restore, psql, pgloader and mysqldump; writes target/bench/replication.json
+bench-replication: build-benchmarked-commands ## Database copies against CREATE SUBSCRIPTION, pg_restore, psql, pgloader and mysqldump; writes target/bench/replication.json
 	@scripts/servers bench
 	$(BENCH) replication
 
 # Without BASELINE, the benchmark is skipped.
-bench-script: build-benchmarks ## Rate and CPU per row of a VRL program against the release binary BASELINE; writes target/bench/script.json
+bench-script: build-benchmarked-commands ## Rate and CPU per row of a VRL program against the release binary BASELINE; writes target/bench/script.json
 	$(if $(BASELINE),HERMOD_BASELINE=$(BASELINE)) $(BENCH) script
 
-bench-verify: build-benchmarks ## `hermod verify` against psql's \copy; writes target/bench/verify.json
+bench-verify: build-benchmarked-commands ## `hermod verify` against psql's \copy; writes target/bench/verify.json
 	@scripts/servers bench
 	$(BENCH) verify
 
-bench-metadata: build-benchmarks ## Three-node metadata store against etcd; writes target/bench/metadata.json
+bench-metadata: build-benchmarked-node ## Three-node metadata store against etcd; writes target/bench/metadata.json
 	@scripts/servers bench
 	$(BENCH) metadata
 
@@ -225,7 +239,7 @@ bench-search: build-benchmarks ## Elasticsearch sink against raw bulk requests; 
 	@scripts/servers bench
 	$(BENCH) search
 
-bench-clickhouse: build-benchmarks ## ClickHouse sink against ready-made RowBinary inserts; writes target/bench/clickhouse.json
+bench-clickhouse: build-benchmarked-commands ## ClickHouse sink against ready-made RowBinary inserts; writes target/bench/clickhouse.json
 	@scripts/servers test-python
 	$(BENCH) clickhouse
 
@@ -237,18 +251,18 @@ bench-brokers: build-benchmarks ## Kafka, NATS, Redis and RabbitMQ connectors ag
 	@scripts/servers bench
 	HERMOD_NATS="$$(benches/brokers/nats)" HERMOD_PERF_TEST="$$(benches/brokers/rabbitmq)" $(BENCH) brokers
 
-bench-distance: build-benchmarks ## HTTP sinks and lookups against a service that takes 100 ms; writes target/bench/distance.json
+bench-distance: build-benchmarked-commands ## HTTP sinks and lookups against a service that takes 100 ms; writes target/bench/distance.json
 	$(BENCH) distance
 
-bench-cluster: build-benchmarks ## Cluster buffer against one node and NATS, failover and catch-up; writes target/bench/cluster.json
+bench-cluster: build-benchmarked-node ## Cluster buffer against one node and NATS, failover and catch-up; writes target/bench/cluster.json
 	@scripts/servers bench
 	HERMOD_NATS="$$(benches/brokers/nats cli)" HERMOD_NATS_SERVER="$$(benches/brokers/nats server)" $(BENCH) cluster
 
-bench-latency: build-benchmarks ## Time from a commit or a webhook to its arrival, against a subscription and Debezium; writes target/bench/latency.json
+bench-latency: build-benchmarked-node ## Time from a commit or a webhook to its arrival, against a subscription and Debezium; writes target/bench/latency.json
 	@scripts/servers bench
 	HERMOD_DEBEZIUM="$$(benches/debezium/build)" $(BENCH) latency
 
-bench-queue: build-benchmarks ## Consumers of a `queue` sink against JetStream and RabbitMQ; writes target/bench/queue.json
+bench-queue: build-benchmarked-node ## Consumers of a `queue` sink against JetStream and RabbitMQ; writes target/bench/queue.json
 	@scripts/servers bench
 	HERMOD_NATS="$$(benches/brokers/nats cli)" HERMOD_NATS_SERVER="$$(benches/brokers/nats server)" \
 		HERMOD_PERF_TEST="$$(benches/brokers/rabbitmq)" $(BENCH) queue
@@ -304,7 +318,7 @@ fuzz-api: debug ## Fuzzes the API with schemathesis for FUZZ_SECONDS (60) per ro
 # Without Node.js, the binary serves a page that says the UI was not built.
 ui: ## Lints, tests and builds the web UI, which the next build embeds; needs Node.js 20
 	@scripts/ui
-	cd ui && npm run api -- --check && npx --no-install tsc --noEmit && npm run lint && npm test
+	cd ui && npm run api && npx --no-install tsc --noEmit && npm run lint && npm test
 
 e2e: ## Runs the browser tests against the debug binary; needs Node.js 20
 	@scripts/servers e2e

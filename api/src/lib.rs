@@ -25,6 +25,7 @@
 //! All limits are in [`Options`] and [`ServerLimits`]. Each has a default, and none is disabled.
 
 mod access;
+mod assets;
 mod clock;
 mod code;
 mod compat;
@@ -76,6 +77,9 @@ pub use ui::Ui;
 /// Items for Hermod's own crates, without a compatibility promise.
 #[doc(hidden)]
 pub mod internal {
+    pub mod assets {
+        pub use crate::assets::{Assets, EmbeddedFile};
+    }
     pub use crate::node::queues::{QueueSecrets, QueueService};
     pub use crate::platform::file_preview::FilePreview;
     pub use crate::platform::outcome::{OutcomePage, OutcomeQuery, ResendCommand, ResendStatus};

@@ -13,7 +13,10 @@ use hyper::{
     header::{CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue, VARY},
 };
 
-use crate::http::compression::accepts_encoding;
+use crate::{
+    assets::{Assets, EmbeddedFile},
+    http::compression::accepts_encoding,
+};
 
 /// The page served for every UI route.
 const INDEX_PAGE: &str = "index.html";
@@ -23,15 +26,6 @@ const HASHED_ASSETS_PREFIX: &str = "assets/";
 
 /// Placeholder page served when the binary was built without the UI.
 const PLACEHOLDER_PAGE: &str = include_str!("ui/absent.html");
-
-struct EmbeddedFile {
-    path: &'static str,
-    bytes: &'static [u8],
-    /// Precompressed variants by content coding, smallest first.
-    packed: &'static [(&'static str, &'static [u8])],
-}
-
-include!(concat!(env!("OUT_DIR"), "/ui.rs"));
 
 /// Location of the web UI's files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,7 +41,10 @@ impl Ui {
     /// Returns whether the UI files are available.
     pub fn is_built(&self) -> bool {
         match self {
-            Self::BuiltIn => FILES.iter().any(|file| file.path == INDEX_PAGE),
+            Self::BuiltIn => Assets::current()
+                .ui
+                .iter()
+                .any(|file| file.path == INDEX_PAGE),
             Self::Directory(directory) => directory.join(INDEX_PAGE).is_file(),
         }
     }
@@ -66,7 +63,8 @@ impl Ui {
         let is_page = !name.rsplit('/').next().unwrap_or_default().contains('.');
         let name = if is_page { INDEX_PAGE } else { name };
         let asset = match self {
-            Self::BuiltIn => FILES
+            Self::BuiltIn => Assets::current()
+                .ui
                 .iter()
                 .find(|file| file.path == name)
                 .map(|file| file.select_encoding(headers)),

@@ -31,6 +31,7 @@ mod compat;
 mod cron;
 mod generator;
 mod group;
+mod registry;
 mod resources;
 mod sql_query;
 
@@ -152,17 +153,17 @@ pub use sql_query::{SqlDriver, SqlQueryConfig, SqlQueryPosition, SqlQuerySource}
 /// Items that are public only for Hermod's other crates. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
-    pub use hermod_connectors_files::{exchange, file::TablePreview};
+    pub use crate::registry::install;
+    pub use hermod_connectors_files::exchange;
     pub use hermod_connectors_kit::{
-        block::expand as expand_block, http_status::retry_after, offset::OFFSET_TABLE,
+        block::expand as expand_block,
+        offset::OFFSET_TABLE,
+        session::{SqlSession, SqlSessionError},
     };
     pub use hermod_connectors_mysql::session as mysql_session;
     pub use hermod_connectors_postgres::session as postgres_session;
+    pub use hermod_connectors_sql::sqlite::session as sqlite_session;
     pub use hermod_connectors_sql::{filter::TablePattern, sink::origins::COPY_SINK_ID};
-    pub use hermod_connectors_sql::{
-        session::{SqlSession, SqlSessionError},
-        sqlite::session as sqlite_session,
-    };
 }
 
 /// All source types, sorted by name.

@@ -68,7 +68,7 @@ def resolve(*selection: str) -> Features:
 
 def find_mismatches() -> Features:
     """Returns the workspace's features of the dependencies that one package alone builds with fewer."""
-    unified = resolve("--workspace", "--all-features")
+    unified = resolve("--workspace")
     metadata = json.loads(cargo("metadata", "--format-version=1", "--no-deps"))
 
     return {

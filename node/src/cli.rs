@@ -549,7 +549,7 @@ mod tests {
         for directory in [
             "copy/src",
             "docs/errors",
-            "lib/host/src",
+            "host/src",
             "node/src",
             "platform/src",
         ] {

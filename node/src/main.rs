@@ -4,9 +4,13 @@
 //! prints the result.
 
 mod allocator;
+mod assets;
 mod cli;
 
 fn main() -> std::process::ExitCode {
     allocator::configure();
+    hermod_tls::provider();
+    hermod_connectors::internal::install();
+    assets::supply();
     cli::main()
 }

@@ -26,6 +26,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_api::{ErrorCode, internal::plain_secrets, platform::SecretMismatch};
 use hermod_engine::TaskGroup;
+use hermod_host::config::{StoreKind, StoreType};
 use hermod_host::{
     admin::audit_log::STORE as STORE_FILE,
     config::{NodeConfig, database},
@@ -76,9 +77,9 @@ pub(crate) fn local_paths(
     if !config.platform_url.is_empty() {
         return Ok(Vec::new());
     }
-    Ok(match config.db_type.as_str() {
-        "raft" => vec![store_dir(data_dir), data_dir.join(CLUSTER_BUFFER_DIRECTORY)],
-        "sqlite" => vec![sqlite::options(config, data_dir)?.path],
+    Ok(match config.db_type.kind() {
+        Some(StoreKind::Raft) => vec![store_dir(data_dir), data_dir.join(CLUSTER_BUFFER_DIRECTORY)],
+        Some(StoreKind::Sqlite) => vec![sqlite::options(config, data_dir)?.path],
         _ => Vec::new(),
     })
 }
@@ -131,10 +132,10 @@ impl SharedStoreBackend {
     /// Opens the database that `db_type` names.
     async fn open(
         config: &NodeConfig,
-        db_type: &str,
+        db_type: &StoreType,
         data_dir: &Path,
     ) -> Result<Self, CommandError> {
-        if db_type == "sqlite" {
+        if *db_type == StoreKind::Sqlite {
             let store = sqlite::open(config, data_dir).await?;
             return Ok(Self::Sqlite(Arc::new(store)));
         }
@@ -224,7 +225,7 @@ impl NodeMetadata {
             return Ok(Self::from_backend(database, channel, tasks, runtime));
         }
         let transport = raft::ClusterTransport::open(config, name, &tasks).await?;
-        let is_shared = config.db_type != "raft";
+        let is_shared = config.db_type != StoreKind::Raft;
         let loopback = (transport.is_none() && is_shared).then(Arc::<LoopbackChannel>::default);
         let channel: Arc<dyn RpcChannel> = match (&transport, &loopback) {
             (Some(transport), _) => Arc::new(RpcConnectionPool::new(&transport.identity)),
@@ -250,19 +251,18 @@ impl NodeMetadata {
             .map(|transport| transport.address.clone());
         // Without peers, the router still serves this node's remote workers.
         let router = transport.map_or_else(Arc::<RpcRouter>::default, |transport| transport.router);
-        let (store, raft, database): (Arc<dyn Store>, _, _) = match config.db_type.as_str() {
-            "raft" => {
+        let (store, raft, database): (Arc<dyn Store>, _, _) =
+            if let Some(StoreKind::Raft) = config.db_type.kind() {
                 let options = raft::options(config, directory, name, &channel, address.as_deref())?;
                 let raft = open_raft(config, directory, options).await?;
                 raft::register_routes(&router, &raft);
                 (raft.clone(), Some(raft), None)
-            }
-            db_type => {
-                let database = SharedStoreBackend::open(config, db_type, directory.path()).await?;
+            } else {
+                let database =
+                    SharedStoreBackend::open(config, &config.db_type, directory.path()).await?;
                 router.set_authorizer(Arc::new(shared::SharedDatabaseGate::new(database.id())));
                 (database.store(), None, Some(database))
-            }
-        };
+            };
         router.set_relay(Arc::new(mesh_relay));
         Ok(Self {
             registry: registry_of(store.clone()),

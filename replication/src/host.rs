@@ -13,6 +13,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
 use hermod_storage::{channel::RpcChannel, internal::Strain};
 use hermod_wal::{
@@ -139,54 +140,56 @@ impl ReplicaHost {
     ///
     /// If the Raft log is corrupt and all groups have a quorum without this node, the replicas are
     /// quarantined, and the host starts empty under a new replica ID.
-    pub async fn open(options: ReplicaHostOptions) -> Result<Self, ReplicationError> {
-        let open = || {
-            let (disk, dir) = (Arc::clone(&options.disk), options.dir.clone());
-            let segment_bytes = options.segment_bytes;
-            blocking(move || open_raft_wal(disk, &dir, segment_bytes))
-        };
-        let (mut opened, mut is_rebuilt) = (open().await, false);
-        if matches!(&opened, Err(error) if error.kind() == io::ErrorKind::InvalidData) {
-            match quarantine::try_quarantine(&options).await {
-                Ok(true) => (opened, is_rebuilt) = (open().await, true),
-                Ok(false) => {}
-                Err(error) => opened = Err(error),
+    pub fn open(options: ReplicaHostOptions) -> BoxFuture<'static, Result<Self, ReplicationError>> {
+        Box::pin(async move {
+            let open = || {
+                let (disk, dir) = (Arc::clone(&options.disk), options.dir.clone());
+                let segment_bytes = options.segment_bytes;
+                blocking(move || open_raft_wal(disk, &dir, segment_bytes))
+            };
+            let (mut opened, mut is_rebuilt) = (open().await, false);
+            if matches!(&opened, Err(error) if error.kind() == io::ErrorKind::InvalidData) {
+                match quarantine::try_quarantine(&options).await {
+                    Ok(true) => (opened, is_rebuilt) = (open().await, true),
+                    Ok(false) => {}
+                    Err(error) => opened = Err(error),
+                }
             }
-        }
-        let (wal, replica) = opened.map_err(|error| match error.kind() {
-            io::ErrorKind::InvalidData => ReplicationError::Damaged {
-                path: options.dir.clone(),
-                reason: error.to_string(),
-            },
-            _ => ReplicationError::Io {
-                path: options.dir.clone(),
-                error,
-            },
-        })?;
+            let (wal, replica) = opened.map_err(|error| match error.kind() {
+                io::ErrorKind::InvalidData => ReplicationError::Damaged {
+                    path: options.dir.clone(),
+                    reason: error.to_string(),
+                },
+                _ => ReplicationError::Io {
+                    path: options.dir.clone(),
+                    error,
+                },
+            })?;
 
-        let host = Self {
-            extensions: Arc::new(LeaseExtensions::new(Arc::clone(&options.strain))),
-            member: GroupMember {
-                replica,
-                node: options.node,
-            },
-            options,
-            wal: Arc::new(wal),
-            groups: Mutex::default(),
-            pacer: Arc::default(),
-            is_rebuilt,
-            tasks: TaskTracker::new(),
-            stop: CancellationToken::new(),
-        };
-        host.grant_extensions();
-        let erasure = erasure::erase_raft_log(
-            Arc::clone(&host.wal),
-            host.options.erase_interval,
-            Arc::clone(&host.options.erasure_failures),
-        );
-        host.tasks
-            .spawn(host.stop.clone().run_until_cancelled_owned(erasure));
-        Ok(host)
+            let host = Self {
+                extensions: Arc::new(LeaseExtensions::new(Arc::clone(&options.strain))),
+                member: GroupMember {
+                    replica,
+                    node: options.node,
+                },
+                options,
+                wal: Arc::new(wal),
+                groups: Mutex::default(),
+                pacer: Arc::default(),
+                is_rebuilt,
+                tasks: TaskTracker::new(),
+                stop: CancellationToken::new(),
+            };
+            host.grant_extensions();
+            let erasure = erasure::erase_raft_log(
+                Arc::clone(&host.wal),
+                host.options.erase_interval,
+                Arc::clone(&host.options.erasure_failures),
+            );
+            host.tasks
+                .spawn(host.stop.clone().run_until_cancelled_owned(erasure));
+            Ok(host)
+        })
     }
 
     fn grant_extensions(&self) {

@@ -86,6 +86,7 @@ pub mod internal {
             renew_leases, strain,
         },
         registry::audit::{AUDIT_RETENTION, UNCHANGED, allow_audit_reserve, expire_audit_entries},
+        registry::audit_kind::AuditKind,
         registry::backlog_update::{backlog_update, save_for_backlog},
         registry::connection::save_connector,
         registry::lease::{leases_of, workflow_leases},

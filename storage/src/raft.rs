@@ -62,6 +62,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::BoxFuture;
 use openraft::SnapshotPolicy;
 use tokio::sync::{Mutex, watch};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -106,8 +107,8 @@ impl RaftStore {
     ///
     /// # Errors
     /// Fails if the data on disk is corrupt or the settings are inconsistent.
-    pub async fn open(options: RaftOptions) -> Result<Arc<Self>, RaftError> {
-        Self::open_with_role(options, true).await
+    pub fn open(options: RaftOptions) -> BoxFuture<'static, Result<Arc<Self>, RaftError>> {
+        Box::pin(async move { Self::open_with_role(options, true).await })
     }
 
     /// Opens a member that joins a cluster as a learner. It replicates everything but does not
@@ -116,8 +117,10 @@ impl RaftStore {
     ///
     /// # Errors
     /// See [`open`](Self::open).
-    pub async fn open_without_vote(options: RaftOptions) -> Result<Arc<Self>, RaftError> {
-        Self::open_with_role(options, false).await
+    pub fn open_without_vote(
+        options: RaftOptions,
+    ) -> BoxFuture<'static, Result<Arc<Self>, RaftError>> {
+        Box::pin(async move { Self::open_with_role(options, false).await })
     }
 
     async fn open_with_role(

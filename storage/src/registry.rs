@@ -14,6 +14,7 @@
 
 mod account;
 pub(crate) mod audit;
+pub(crate) mod audit_kind;
 pub(crate) mod backlog_update;
 pub(crate) mod connection;
 mod credentials;

@@ -27,6 +27,7 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytestring::ByteString;
+use futures_util::future::BoxFuture;
 use sqlx::AnyPool;
 use tokio::time::timeout;
 use tokio_util::{
@@ -76,52 +77,54 @@ impl SqlStore {
     ///
     /// # Errors
     /// A store written by a newer version is left untouched.
-    pub async fn open(
+    pub fn open(
         dialect: SqlStoreDialect,
         conn: &str,
         create: bool,
-    ) -> Result<Self, SqlOpenError> {
-        let mut opened = open::open(dialect, conn, create).await?;
-        writer::prune_idle_writers(&mut opened.connection, &opened.options, opened.clock_ms)
-            .await?;
-        let shared = Arc::new(SharedDatabaseState::new(
-            "the metadata database".to_owned(),
-            opened.head,
-        ));
-        shared.set_clock(opened.clock_ms);
-        let (objects, next_change) =
-            cache::read_all_objects(&mut opened.connection, dialect).await?;
-        let cache = Arc::new(DatabaseObjectCache::new(objects, next_change));
-        let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
-        let (queue, jobs) = DatabaseWriteQueue::new(ENQUEUE_TIMEOUT, closing.clone());
-        let readers = opened.options.read_pool()?;
-        let writer = SqlStoreWriter::new(
-            opened.options,
-            opened.connection,
-            jobs,
-            shared.clone(),
-            cache.clone(),
-        );
-        tasks.spawn(writer.run());
-        let poller = SqlChangePoller {
-            readers: readers.clone(),
-            dialect,
-            shared: shared.clone(),
-            cache: cache.clone(),
-            closing: closing.clone(),
-        };
-        tasks.spawn(poller.run());
-        Ok(Self {
-            id: opened.id,
-            created: opened.created,
-            dialect,
-            shared,
-            cache,
-            readers,
-            queue,
-            tasks,
-            _cancel_on_drop: closing.clone().drop_guard(),
-            closing,
+    ) -> BoxFuture<'_, Result<Self, SqlOpenError>> {
+        Box::pin(async move {
+            let mut opened = open::open(dialect, conn, create).await?;
+            writer::prune_idle_writers(&mut opened.connection, &opened.options, opened.clock_ms)
+                .await?;
+            let shared = Arc::new(SharedDatabaseState::new(
+                "the metadata database".to_owned(),
+                opened.head,
+            ));
+            shared.set_clock(opened.clock_ms);
+            let (objects, next_change) =
+                cache::read_all_objects(&mut opened.connection, dialect).await?;
+            let cache = Arc::new(DatabaseObjectCache::new(objects, next_change));
+            let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
+            let (queue, jobs) = DatabaseWriteQueue::new(ENQUEUE_TIMEOUT, closing.clone());
+            let readers = opened.options.read_pool()?;
+            let writer = SqlStoreWriter::new(
+                opened.options,
+                opened.connection,
+                jobs,
+                shared.clone(),
+                cache.clone(),
+            );
+            tasks.spawn(writer.run());
+            let poller = SqlChangePoller {
+                readers: readers.clone(),
+                dialect,
+                shared: shared.clone(),
+                cache: cache.clone(),
+                closing: closing.clone(),
+            };
+            tasks.spawn(poller.run());
+            Ok(Self {
+                id: opened.id,
+                created: opened.created,
+                dialect,
+                shared,
+                cache,
+                readers,
+                queue,
+                tasks,
+                _cancel_on_drop: closing.clone().drop_guard(),
+                closing,
+            })
         })
     }
 

@@ -26,6 +26,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use sqlx::{SqlitePool, sqlite::SqliteConnectOptions};
 use tokio_util::{sync::CancellationToken, sync::DropGuard, task::TaskTracker};
 
@@ -111,33 +112,35 @@ impl SqliteStore {
     ///
     /// # Errors
     /// A file that is not a store, or that was written by a newer version, is left untouched.
-    pub async fn open(options: SqliteStoreOptions) -> Result<Self, SqliteOpenError> {
-        let opened = open::open(&options).await?;
-        let name = options.path.display().to_string();
-        let shared = Arc::new(SharedDatabaseState::new(name, opened.head));
-        let tasks = TaskTracker::new();
-        let closing = CancellationToken::new();
-        let (queue, jobs) = DatabaseWriteQueue::new(options.busy_timeout, closing.clone());
-        let writer = SqliteStoreWriter::new(
-            opened.connection,
-            jobs,
-            shared.clone(),
-            opened.file.clone(),
-            options.busy_timeout,
-        );
-        tasks.spawn(writer.run());
-        let poller = SqliteChangePoller::new(opened.poller, shared.clone(), closing.clone());
-        tasks.spawn(poller.run());
-        Ok(Self {
-            id: opened.id,
-            created: opened.created,
-            shared,
-            readers: opened.readers,
-            queue,
-            file: opened.file,
-            tasks,
-            _cancel_on_drop: closing.clone().drop_guard(),
-            closing,
+    pub fn open(options: SqliteStoreOptions) -> BoxFuture<'static, Result<Self, SqliteOpenError>> {
+        Box::pin(async move {
+            let opened = open::open(&options).await?;
+            let name = options.path.display().to_string();
+            let shared = Arc::new(SharedDatabaseState::new(name, opened.head));
+            let tasks = TaskTracker::new();
+            let closing = CancellationToken::new();
+            let (queue, jobs) = DatabaseWriteQueue::new(options.busy_timeout, closing.clone());
+            let writer = SqliteStoreWriter::new(
+                opened.connection,
+                jobs,
+                shared.clone(),
+                opened.file.clone(),
+                options.busy_timeout,
+            );
+            tasks.spawn(writer.run());
+            let poller = SqliteChangePoller::new(opened.poller, shared.clone(), closing.clone());
+            tasks.spawn(poller.run());
+            Ok(Self {
+                id: opened.id,
+                created: opened.created,
+                shared,
+                readers: opened.readers,
+                queue,
+                file: opened.file,
+                tasks,
+                _cancel_on_drop: closing.clone().drop_guard(),
+                closing,
+            })
         })
     }
 

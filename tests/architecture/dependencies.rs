@@ -79,6 +79,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-sdk",
             "hermod-storage",
             "hermod-testkit",
+            "hermod-tls",
             "hermod-verify",
             "hermod-wal",
         ],
@@ -90,6 +91,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-alerts",
             "hermod-api",
             "hermod-connectors",
+            "hermod-connectors-kit",
             "hermod-engine",
             "hermod-history",
             "hermod-host",
@@ -118,16 +120,18 @@ const PACKAGE_RULES: &[PackageRule] = &[
     },
     PackageRule {
         package: "hermod-host",
-        directory: "lib/host",
+        directory: "host",
         allowed_dependencies: &[
             "hermod-api",
             "hermod-connection",
             "hermod-connectors",
+            "hermod-connectors-kit",
             "hermod-engine",
             "hermod-replication",
             "hermod-sdk",
             "hermod-storage",
             "hermod-testkit",
+            "hermod-tls",
             "hermod-verify",
             "hermod-wal",
         ],
@@ -155,12 +159,13 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-sdk",
             "hermod-storage",
             "hermod-testkit",
+            "hermod-tls",
             "hermod-verify",
         ],
     },
     PackageRule {
         package: "hermod-verify",
-        directory: "copy/verify",
+        directory: "engine/verify",
         allowed_dependencies: &["hermod-engine", "hermod-sdk"],
     },
     PackageRule {
@@ -171,7 +176,12 @@ const PACKAGE_RULES: &[PackageRule] = &[
     PackageRule {
         package: "hermod-alerts",
         directory: "lib/alerts",
-        allowed_dependencies: &["hermod-connection", "hermod-sdk", "hermod-testkit"],
+        allowed_dependencies: &[
+            "hermod-connection",
+            "hermod-sdk",
+            "hermod-testkit",
+            "hermod-tls",
+        ],
     },
     PackageRule {
         package: "hermod-history",
@@ -191,7 +201,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
     PackageRule {
         package: "hermod-storage",
         directory: "storage",
-        allowed_dependencies: &["hermod-proto", "hermod-testkit", "hermod-wal"],
+        allowed_dependencies: &["hermod-proto", "hermod-testkit", "hermod-tls", "hermod-wal"],
     },
     PackageRule {
         package: "hermod-engine",
@@ -221,6 +231,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-formats",
             "hermod-sdk",
             "hermod-testkit",
+            "hermod-tls",
         ],
     },
     // A family of connectors never uses another one, so changing a connector rebuilds one family.
@@ -301,7 +312,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
     PackageRule {
         package: "hermod-connection",
         directory: "lib/connection",
-        allowed_dependencies: &["hermod-sdk", "hermod-testkit"],
+        allowed_dependencies: &["hermod-sdk", "hermod-testkit", "hermod-tls"],
     },
     PackageRule {
         package: "hermod-language",
@@ -326,6 +337,11 @@ const PACKAGE_RULES: &[PackageRule] = &[
     PackageRule {
         package: "hermod-testkit",
         directory: "lib/testkit",
+        allowed_dependencies: &[],
+    },
+    PackageRule {
+        package: "hermod-tls",
+        directory: "lib/tls",
         allowed_dependencies: &[],
     },
     PackageRule {
@@ -448,6 +464,31 @@ fn dependency_table_is_acyclic() {
             );
         }
     }
+}
+
+#[test]
+fn root_folders_import_one_way() {
+    let folder = |package: &str| {
+        let rule = PACKAGE_RULES.iter().find(|rule| rule.package == package);
+        rule.unwrap().directory.split('/').next().unwrap()
+    };
+    let level = |folder: &str| {
+        let folders = "wal proto sdk lib connectors engine storage replication api host copy platform chaos node";
+        folders.split(' ').position(|listed| listed == folder)
+    };
+
+    let mut findings = Vec::new();
+    for rule in PACKAGE_RULES {
+        let Some(own_level) = level(folder(rule.package)) else {
+            continue;
+        };
+        let upward = rule
+            .allowed_dependencies
+            .iter()
+            .filter(|used| **used != "hermod-testkit" && level(folder(used)) > Some(own_level));
+        findings.extend(upward.map(|used| format!("`{}` may use `{used}`", rule.package)));
+    }
+    assert_no_findings("imports from a higher folder", &findings);
 }
 
 #[test]

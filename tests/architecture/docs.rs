@@ -215,7 +215,7 @@ fn architecture_page_lists_every_top_level_directory() {
         "node/",
         "platform/",
         "copy/",
-        "lib/host/",
+        "host/",
         "src/",
         "api/",
         "storage/",

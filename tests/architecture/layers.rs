@@ -59,7 +59,7 @@ fn engine_modules_depend_one_way() {
 fn api_modules_depend_one_way() {
     assert_layered(
         "api/src",
-        "code clock diagnostic mask log_ring schemas access http node ui ingress platform rest \
+        "assets code clock diagnostic mask log_ring schemas access http node ui ingress platform rest \
  server compat",
     );
 }
@@ -83,7 +83,7 @@ fn rest_modules_form_no_cycles() {
 #[test]
 fn node_modules_depend_one_way() {
     assert_layered(
-        "lib/host/src",
+        "host/src",
         "error bundle data_dir config admin console data_log client node process single_workflow",
     );
     assert_layered(

@@ -119,7 +119,7 @@ fn documented_metrics_match_the_code() {
         "api/src",
         "copy/src",
         "engine/src",
-        "lib/host/src",
+        "host/src",
         "node/src",
         "platform/src",
     ] {

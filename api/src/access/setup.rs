@@ -1,6 +1,7 @@
 //! Initial setup: creates the first administrator.
 
-use hermod_storage::registry::{self, AccessRole, AuditAction, MetadataRegistry, SetupToken, User};
+use hermod_storage::internal::AuditKind;
+use hermod_storage::registry::{self, AccessRole, MetadataRegistry, SetupToken, User};
 
 use super::{generate_token, hash_token};
 use crate::access::{PasswordError, hash_password};
@@ -96,7 +97,7 @@ pub async fn create_first_administrator(
         hash_password(username, password)?,
         registry.store().now_ms(),
     );
-    let audit = AuditAction::of_node("platform.setup");
+    let audit = AuditKind::PlatformSetup.of_node();
     registry.create_first_administrator(&user, &audit).await?;
     Ok(())
 }

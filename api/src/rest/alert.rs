@@ -6,6 +6,7 @@ use hermod_alerts::{
     ALERT_KEY_PREFIX, Alert, AlertNotification, AlertRules, ChannelTestResult, NOTICE_KEY_PREFIX,
     NOTIFICATION_SETTING, NotificationSender, NotificationSettings, RULES_SETTING,
 };
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectKind, ReadConsistency,
     registry::{RegistryEntity, RegistryError},
@@ -107,20 +108,20 @@ pub(crate) async fn silence(
         )
     })?;
     let until_ms = context.registry.store().now_ms() + duration.as_millis() as u64;
-    set_silence(&context, &call, "alert.silence", Some(until_ms)).await
+    set_silence(&context, &call, AuditKind::AlertSilence, Some(until_ms)).await
 }
 
 pub(crate) async fn unsilence(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    set_silence(&context, &request, "alert.unsilence", None).await
+    set_silence(&context, &request, AuditKind::AlertUnsilence, None).await
 }
 
 async fn set_silence(
     context: &ApiContext,
     request: &ApiRequest,
-    action: &'static str,
+    action: AuditKind,
     until_ms: Option<u64>,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = format!("{ALERT_KEY_PREFIX}{}", request.id());
@@ -169,7 +170,7 @@ pub(super) async fn send_test(
         Some(value) => super::secret::decrypt_all(&*context.platform.secrets, &key, &value)?,
         None => Value::Null,
     };
-    let entry = request.audit("notification.test").draft(&key);
+    let entry = request.audit(AuditKind::NotificationTest).draft(&key);
     context.registry.record(entry).await?;
     let sender = NotificationSender::new().map_err(|error| {
         let status = hyper::StatusCode::SERVICE_UNAVAILABLE;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{AuditEntry, AuditQuery};
 use serde_json::Value;
 
@@ -54,7 +55,7 @@ pub(crate) async fn trim(
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let body: TrimAuditRequest = call.body()?;
-    let audit = call.audit("audit.trim");
+    let audit = call.audit(AuditKind::AuditTrim);
     let first = context.registry.trim_audit_log(body.first, &audit).await?;
     Ok(ApiResponse::json(&TrimAuditResponse { first }))
 }

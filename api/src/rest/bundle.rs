@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use hermod_engine::internal::Edition;
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition,
     internal::{attach_connections, connection_key, object_name, rebase_precondition},
@@ -147,14 +148,14 @@ impl BundleOperation {
         expect: ObjectPrecondition,
     ) -> WorkflowWrite {
         match self {
-            Self::Create => workflow_write(request, document, expect, "workflow.create"),
-            Self::Update => workflow_write(request, document, expect, "workflow.update"),
+            Self::Create => workflow_write(request, document, expect, AuditKind::WorkflowCreate),
+            Self::Update => workflow_write(request, document, expect, AuditKind::WorkflowUpdate),
             Self::Import => WorkflowWrite {
                 document,
                 expect,
                 message: "imported".to_owned(),
                 ends_draft: false,
-                audit: request.audit("workflow.import"),
+                audit: request.audit(AuditKind::WorkflowImport),
             },
         }
     }
@@ -209,7 +210,7 @@ pub(super) async fn save(
     let _claim = super::endpoints::claim(&context, &combined, str::to_owned).await?;
     if !schemas.is_empty() {
         ensure_cluster_support(&context).await?;
-        let audit = request.audit("schema.import");
+        let audit = request.audit(AuditKind::SchemaImport);
         import_schemas(&context.registry, &mut workflow, &schemas, &audit).await?;
     }
     workflow.insert("active".to_owned(), starts.into());
@@ -394,8 +395,8 @@ async fn prepare_connections(
             match prepared {
                 Ok(document) => {
                     let audit = match direction {
-                        ConnectorDirection::Source => request.audit("source.import"),
-                        ConnectorDirection::Sink => request.audit("sink.import"),
+                        ConnectorDirection::Source => request.audit(AuditKind::SourceImport),
+                        ConnectorDirection::Sink => request.audit(AuditKind::SinkImport),
                     };
                     let masked =
                         secret::masked(&*context.platform.connectors, direction, &document);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectPrecondition,
     internal::save_connector,
@@ -186,8 +187,8 @@ pub(crate) async fn create(
     let id = new_id(&document)?;
     let document = prepare(&context, &request, direction, &id, document, None, &[]).await?;
     let audit = match direction {
-        ConnectorDirection::Source => request.audit("source.create"),
-        ConnectorDirection::Sink => request.audit("sink.create"),
+        ConnectorDirection::Source => request.audit(AuditKind::SourceCreate),
+        ConnectorDirection::Sink => request.audit(AuditKind::SinkCreate),
     };
     let audit = with_document(&context, direction, audit, &document);
     let kind = object_kind(direction);
@@ -225,8 +226,8 @@ pub(crate) async fn update(
     let relocate = |pointer: &str| pointer.replacen(&format!("/{list_name}/0"), "", 1);
     let _claim = endpoints::claim(&context, &change, relocate).await?;
     let audit = match direction {
-        ConnectorDirection::Source => request.audit("source.update"),
-        ConnectorDirection::Sink => request.audit("sink.update"),
+        ConnectorDirection::Source => request.audit(AuditKind::SourceUpdate),
+        ConnectorDirection::Sink => request.audit(AuditKind::SinkUpdate),
     };
     let masked = secret::masked(&*context.platform.connectors, direction, &stored.document);
     let audit = with_document(&context, direction, audit.with("before", masked), &document);
@@ -259,8 +260,8 @@ pub(crate) async fn delete(
     direction: ConnectorDirection,
 ) -> Result<ApiResponse, HttpProblem> {
     let audit = match direction {
-        ConnectorDirection::Source => request.audit("source.delete"),
-        ConnectorDirection::Sink => request.audit("sink.delete"),
+        ConnectorDirection::Source => request.audit(AuditKind::SourceDelete),
+        ConnectorDirection::Sink => request.audit(AuditKind::SinkDelete),
     };
     if dependents::is_audit_sink(
         &context,
@@ -318,8 +319,14 @@ pub(crate) async fn discover(
     mut request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let (direction, audit) = match request.path_param("direction") {
-        "source" => (ConnectorDirection::Source, request.audit("source.discover")),
-        "sink" => (ConnectorDirection::Sink, request.audit("sink.discover")),
+        "source" => (
+            ConnectorDirection::Source,
+            request.audit(AuditKind::SourceDiscover),
+        ),
+        "sink" => (
+            ConnectorDirection::Sink,
+            request.audit(AuditKind::SinkDiscover),
+        ),
         _ => return Err(not_found("the direction must be `source` or `sink`")),
     };
     let decrypted = prepare_for_test(&context, &mut request, direction, audit).await?;
@@ -343,8 +350,8 @@ pub(crate) async fn discover(
 
 fn test_audit(request: &ApiRequest, direction: ConnectorDirection) -> AuditAction {
     match direction {
-        ConnectorDirection::Source => request.audit("source.test"),
-        ConnectorDirection::Sink => request.audit("sink.test"),
+        ConnectorDirection::Source => request.audit(AuditKind::SourceTest),
+        ConnectorDirection::Sink => request.audit(AuditKind::SinkTest),
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, registry::AuditAction};
 
 use super::{
@@ -81,7 +82,7 @@ pub(crate) async fn read(
 async fn audited_selection(
     context: &ApiContext,
     request: &ApiRequest,
-    action: &'static str,
+    action: AuditKind,
 ) -> Result<DeadLetterSelection, HttpProblem> {
     context
         .registry
@@ -127,7 +128,7 @@ pub(crate) async fn replay(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let selection = audited_selection(&context, &request, "dead_letter.replay").await?;
+    let selection = audited_selection(&context, &request, AuditKind::DeadLetterReplay).await?;
     Ok(ApiResponse::json(
         &context
             .platform
@@ -141,7 +142,7 @@ pub(crate) async fn discard(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let selection = audited_selection(&context, &request, "dead_letter.discard").await?;
+    let selection = audited_selection(&context, &request, AuditKind::DeadLetterDiscard).await?;
     Ok(ApiResponse::json(
         &context
             .platform
@@ -194,7 +195,7 @@ pub(crate) async fn replay_one(
     let body: DeadLetterReplayRequest = request.body()?;
     let payload = body.message.map(decode_payload).transpose()?;
     let audit = request
-        .audit("dead_letter.replay")
+        .audit(AuditKind::DeadLetterReplay)
         .with("node", node)
         .with("seqs", vec![seq])
         .with("payload_changed", payload.is_some());

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKind, StoreObject,
     registry::{RegistryEntity, WorkerRecord},
@@ -94,7 +95,7 @@ pub(crate) async fn register(
         Ok(Value::Object(fields)) => fields,
         _ => serde_json::Map::new(),
     };
-    let audit = call.audit("worker.register");
+    let audit = call.audit(AuditKind::WorkerRegister);
     context
         .registry
         .report_worker(&id, &fields, Some(&audit))
@@ -123,9 +124,9 @@ async fn set_draining(
     draining: bool,
 ) -> Result<ApiResponse, HttpProblem> {
     let audit = request.audit(if draining {
-        "worker.drain"
+        AuditKind::WorkerDrain
     } else {
-        "worker.resume"
+        AuditKind::WorkerResume
     });
     context
         .registry
@@ -138,7 +139,7 @@ pub(crate) async fn remove_worker(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let audit = request.audit("worker.delete");
+    let audit = request.audit(AuditKind::WorkerDelete);
     let deleted = context
         .registry
         .delete_worker(request.id(), request.precondition(), &audit)
@@ -169,7 +170,9 @@ pub(crate) async fn remove_node(
 ) -> Result<ApiResponse, HttpProblem> {
     let node = request.path_param("name");
     // Write the audit entry first, so that no action goes unrecorded.
-    let entry = request.audit("cluster.remove").draft_of("node", node);
+    let entry = request
+        .audit(AuditKind::ClusterRemove)
+        .draft_of("node", node);
     context.registry.record(entry).await?;
     context.platform.cluster.remove_node(node).await?;
     Ok(ApiResponse::no_content())
@@ -181,7 +184,7 @@ pub(crate) async fn transfer_leader(
 ) -> Result<ApiResponse, HttpProblem> {
     let node = request.path_param("name");
     let entry = request
-        .audit("cluster.transfer_leader")
+        .audit(AuditKind::ClusterTransferLeader)
         .draft_of("node", node);
     context.registry.record(entry).await?;
     context.platform.cluster.transfer_leader(node).await?;
@@ -202,7 +205,7 @@ pub(crate) async fn declare_lost(
 ) -> Result<ApiResponse, HttpProblem> {
     let body: DeclareLostRequest = call.body()?;
     let audit = call
-        .audit("backlog.declare_lost")
+        .audit(AuditKind::BacklogDeclareLost)
         .with("workflow", body.workflow.as_str())
         .with("reason", body.reason.as_str());
     let entry = audit.draft_of("stream", &body.stream);

@@ -7,6 +7,7 @@ use hermod_history::{
     HistoryEvent, HistoryEventKind, HistoryScope, RETENTION_MS, group_across_workflows,
     merge_events,
 };
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     AuditEntry, AuditQuery, ObjectKind, ReadConsistency,
     internal::UNCHANGED,
@@ -178,13 +179,25 @@ fn is_change(entry: &AuditEntry) -> bool {
         return false;
     }
 
-    let (subject, verb) = entry.draft.action.split_once('.').unwrap_or_default();
-    match verb {
-        // `publish` sends a test message. A job is listed at its end, once its effect is known.
-        "test" | "discover" | "publish" | "try" | "job_begin" => false,
-        "job_end" => details.get("changed").and_then(Value::as_u64) > Some(0),
+    match AuditKind::parse(&entry.draft.action) {
+        // A publish sends a test message. A job is listed at its end, once its effect is known.
+        Some(
+            AuditKind::SourceTest
+            | AuditKind::SinkTest
+            | AuditKind::ConnectionTest
+            | AuditKind::DatabaseTest
+            | AuditKind::NotificationTest
+            | AuditKind::SourceDiscover
+            | AuditKind::SinkDiscover
+            | AuditKind::SourcePublish
+            | AuditKind::SinkTry
+            | AuditKind::DeadLetterJobBegin,
+        ) => false,
+        Some(AuditKind::DeadLetterJobEnd) => {
+            details.get("changed").and_then(Value::as_u64) > Some(0)
+        }
         // Deleting a workflow also deletes its internal settings.
-        _ => subject != "workflow" || &*entry.draft.entity_kind != "setting",
+        _ => !entry.draft.action.starts_with("workflow.") || &*entry.draft.entity_kind != "setting",
     }
 }
 
@@ -194,13 +207,25 @@ fn event_from_entry(entry: &AuditEntry) -> HistoryEvent {
     let (kind, id) = (&*draft.entity_kind, &*draft.entity_id);
     let details = details_of(entry);
     let detail = |name: &str| details.get(name).and_then(Value::as_str);
-    let is_deletion = matches!(&*draft.action, "source.delete" | "sink.delete");
-    let event_kind = match &*draft.action {
-        "workflow.create" | "workflow.update" | "workflow.rollback" | "workflow.import"
-        | "workflow.provision" | "workflow.save" => HistoryEventKind::WorkflowPublished,
-        "workflow.start" => HistoryEventKind::WorkflowSwitchedOn,
-        "workflow.stop" | "workflow.drained" => HistoryEventKind::WorkflowSwitchedOff,
-        "workflow.delete" => HistoryEventKind::WorkflowRemoved,
+    let action = AuditKind::parse(&draft.action);
+    let is_deletion = matches!(
+        action,
+        Some(AuditKind::SourceDelete | AuditKind::SinkDelete)
+    );
+    let event_kind = match action {
+        Some(
+            AuditKind::WorkflowCreate
+            | AuditKind::WorkflowUpdate
+            | AuditKind::WorkflowRollback
+            | AuditKind::WorkflowImport
+            | AuditKind::WorkflowProvision
+            | AuditKind::WorkflowSave,
+        ) => HistoryEventKind::WorkflowPublished,
+        Some(AuditKind::WorkflowStart) => HistoryEventKind::WorkflowSwitchedOn,
+        Some(AuditKind::WorkflowStop | AuditKind::WorkflowDrained) => {
+            HistoryEventKind::WorkflowSwitchedOff
+        }
+        Some(AuditKind::WorkflowDelete) => HistoryEventKind::WorkflowRemoved,
         _ if ["source", "sink"].contains(&kind) && !is_deletion => {
             HistoryEventKind::ConnectionChanged
         }
@@ -217,7 +242,7 @@ fn event_from_entry(entry: &AuditEntry) -> HistoryEvent {
                 .part(detail("sink").unwrap_or_default())
                 .with_reason(&*draft.action)
         }
-        HistoryEventKind::Administered if &*draft.action == "dead_letter.job_end" => {
+        HistoryEventKind::Administered if action == Some(AuditKind::DeadLetterJobEnd) => {
             let action = detail("action").unwrap_or_default();
             event.of(id).with_reason(format!("dead_letter.{action}"))
         }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKey, ObjectKind, ReadConsistency, StoreObject};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -108,7 +109,7 @@ pub(crate) async fn start(
         now_ms,
     );
     let audit = call
-        .audit("dead_letter.job_begin")
+        .audit(AuditKind::DeadLetterJobBegin)
         .with("job", job.id.as_str())
         .with("action", serde_json::json!(job.action))
         .with("dry_run", job.dry_run)

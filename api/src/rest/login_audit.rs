@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     AuditEntryDraft, AuditQuery, ObjectKind,
     limits::{ENTRIES_MAX, PAGE_MAX},
@@ -18,7 +19,7 @@ use tokio::time::{sleep, timeout};
 
 use super::request::ApiRequest;
 
-const ACTION: &str = "user.login_failed";
+const ACTION: AuditKind = AuditKind::UserLoginFailed;
 
 /// Recorded as the user when no account matches. It is not a valid username; an empty one would
 /// mean the node itself.
@@ -232,7 +233,7 @@ async fn write(
 ) -> Result<(), registry::RegistryError> {
     let total = registry.store().health().entries;
     let query = AuditQuery {
-        action: Some(ACTION.into()),
+        action: Some(ACTION.as_str().into()),
         limit: MAX_STORED,
         ..AuditQuery::default()
     };
@@ -276,14 +277,14 @@ mod tests {
     #[tokio::test]
     async fn i9_failed_logins_never_fill_the_audit_log() {
         let registry = MetadataRegistry::new(Arc::new(MemoryStore::new()));
-        let entry = AuditAction::of_node(ACTION).draft_of("user", "");
+        let entry = ACTION.of_node().draft_of("user", "");
         for _ in 0..MAX_STORED / 100 {
             let entries = std::iter::repeat_n(entry.clone(), 100);
             let transaction = entries.fold(StoreTransaction::new(), StoreTransaction::record);
             registry.commit(transaction).await.unwrap();
         }
         assert!(write(&registry, entry.clone()).await.is_err());
-        let trim = AuditAction::of_node("audit.trim");
+        let trim = AuditKind::AuditTrim.of_node();
         registry.trim_journal(1, &trim).await.unwrap();
         write(&registry, entry).await.unwrap();
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use hermod_engine::internal::ResendJobRequest;
 use hermod_storage::ObjectKind;
+use hermod_storage::internal::AuditKind;
 
 use super::{
     context::ApiContext,
@@ -81,7 +82,7 @@ pub(crate) async fn resend(
         return Err(invalid_at("/until", "must be greater than `from`"));
     }
     let audit = call
-        .audit("message.send_again")
+        .audit(AuditKind::MessageSendAgain)
         .with("from", body.from)
         .with("until", body.until)
         .with("contains", body.contains.clone())
@@ -137,7 +138,7 @@ pub(crate) async fn start_resend_job(
     }
 
     let audit = request
-        .audit("message.send_again")
+        .audit(AuditKind::MessageSendAgain)
         .with("job", body.id.as_str())
         .with("from", body.from)
         .with("until", body.until)
@@ -163,7 +164,7 @@ pub(crate) async fn cancel_resend_job(
     let id = request.id();
     context.registry.get(ObjectKind::Workflow, id).await?;
     let entry = request
-        .audit("message.resend_cancel")
+        .audit(AuditKind::MessageResendCancel)
         .draft_of("workflow", id);
     context.registry.record(entry).await?;
 

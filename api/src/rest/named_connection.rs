@@ -4,6 +4,7 @@ pub(super) mod definition;
 
 use std::{sync::Arc, time::Instant};
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKind,
     internal::{connection_key, connection_users, list_connections, save_connector},
@@ -127,7 +128,7 @@ pub(crate) async fn delete(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let key = connection_key(request.id());
-    let audit = request.audit("connection.delete");
+    let audit = request.audit(AuditKind::ConnectionDelete);
     context
         .registry
         .delete_connection(key.kind, &key.id, request.precondition(), &audit)
@@ -168,7 +169,7 @@ pub(crate) async fn test(
     let key = connection_key(request.id());
     context
         .registry
-        .record(request.audit("connection.test").draft(&key))
+        .record(request.audit(AuditKind::ConnectionTest).draft(&key))
         .await?;
 
     let users = connection_users(&context.registry, &key).await?;

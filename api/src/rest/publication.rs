@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition,
     internal::is_unchanged_since,
@@ -235,10 +236,10 @@ impl<'a> Publication<'a> {
 
         let connectors = &*context.platform.connectors;
         let mut audit = request.audit(match (direction, previous) {
-            (ConnectorDirection::Source, None) => "source.create",
-            (ConnectorDirection::Source, Some(_)) => "source.update",
-            (ConnectorDirection::Sink, None) => "sink.create",
-            (ConnectorDirection::Sink, Some(_)) => "sink.update",
+            (ConnectorDirection::Source, None) => AuditKind::SourceCreate,
+            (ConnectorDirection::Source, Some(_)) => AuditKind::SourceUpdate,
+            (ConnectorDirection::Sink, None) => AuditKind::SinkCreate,
+            (ConnectorDirection::Sink, Some(_)) => AuditKind::SinkUpdate,
         });
         if let Some(previous) = previous {
             audit = audit.with("before", secret::masked(connectors, direction, previous));
@@ -330,7 +331,7 @@ impl<'a> Publication<'a> {
         let relocate = |pointer: &str| self.locate_endpoint(pointer);
         let _claim = endpoints::claim(context, &self.bundle, relocate).await?;
 
-        let action = base_version.map_or("workflow.create", |_| "workflow.update");
+        let action = base_version.map_or(AuditKind::WorkflowCreate, |_| AuditKind::WorkflowUpdate);
         let write = workflow::workflow_write(self.request, self.workflow, precondition, action);
         let connectors: Vec<_> = self
             .connectors

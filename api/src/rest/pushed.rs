@@ -6,6 +6,7 @@ use bytes::Bytes;
 use hermod_proto::source::grpc::v1::PublishRequest;
 use hermod_sdk::PushProtocol;
 use hermod_storage::ObjectKind;
+use hermod_storage::internal::AuditKind;
 use hmac::{Hmac, KeyInit, Mac};
 use hyper::{Method, header::HeaderValue};
 use prost::Message as _;
@@ -107,7 +108,9 @@ pub(crate) async fn publish(
 ) -> Result<ApiResponse, HttpProblem> {
     let (protocol, path) = push_endpoint(&context, call.id()).await?;
     let forwarded = build_request(protocol, path, call.body()?)?;
-    let entry = call.audit("source.publish").draft_of("source", call.id());
+    let entry = call
+        .audit(AuditKind::SourcePublish)
+        .draft_of("source", call.id());
     context.registry.record(entry).await?;
     // I1: this is the same response that a real client gets.
     match context.platform.workflows.push(forwarded).await?.outcome() {

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use axum::body::Body;
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectPrecondition, Revision,
     registry::{AccessRole, AuditAction},
@@ -141,12 +142,12 @@ impl ApiRequest {
     }
 
     /// Starts the audit log entry for an action.
-    pub(crate) fn audit(&self, action: &'static str) -> AuditAction {
+    pub(crate) fn audit(&self, action: AuditKind) -> AuditAction {
         let user = self.caller.as_ref().map(|caller| caller.user.as_str());
         AuditAction {
             user: user.unwrap_or_default().into(),
             address: self.address.to_string(),
-            action,
+            action: action.as_str(),
             details: Map::new(),
         }
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use hermod_schemas::CompatibilityLevel;
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, ReadConsistency, registry::RegistryEntity};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -206,7 +207,7 @@ pub(crate) async fn register(
 ) -> Result<ApiResponse, HttpProblem> {
     ensure_cluster_support(&context).await?;
     let new_schema = NewSchema::read(&request.take_object()).map_err(SchemaError::from)?;
-    let audit = request.audit("schema.register");
+    let audit = request.audit(AuditKind::SchemaRegister);
     let registration = register_schema(&context.registry, &new_schema, &audit).await?;
     let (document, entity) = with_latest_version(&context, &new_schema.name).await?;
     let response = ApiResponse::json(&document).etag(entity.version);
@@ -263,7 +264,10 @@ pub(crate) async fn update(
         .document;
     settings.extend(document);
     settings.retain(|_, value| !value.is_null());
-    let (precondition, audit) = (request.precondition(), request.audit("schema.update"));
+    let (precondition, audit) = (
+        request.precondition(),
+        request.audit(AuditKind::SchemaUpdate),
+    );
     let saved = context
         .registry
         .save_schema(&name, settings, None, precondition, &audit);
@@ -275,7 +279,10 @@ pub(crate) async fn delete(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let (precondition, audit) = (request.precondition(), request.audit("schema.delete"));
+    let (precondition, audit) = (
+        request.precondition(),
+        request.audit(AuditKind::SchemaDelete),
+    );
     let deleted = context
         .registry
         .delete_schema(request.id(), precondition, &audit);

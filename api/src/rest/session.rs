@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency,
     registry::{self, AccessRole, User},
@@ -67,7 +68,7 @@ pub(crate) async fn setup(
     let password_hash = context.passwords.hash(&body.username, &body.password).await;
     let password_hash = password_hash.map_err(|error| password_problem(error, "/password"))?;
     let user = administrator(&body.username, &body.full_name, password_hash, now_ms);
-    let audit = call.audit("platform.setup");
+    let audit = call.audit(AuditKind::PlatformSetup);
     context
         .registry
         .create_first_administrator(&user, &audit)
@@ -205,7 +206,7 @@ pub(crate) async fn logout(
 ) -> Result<ApiResponse, HttpProblem> {
     let caller = request.caller()?;
     if let CallerCredential::Session { hash, .. } = &caller.credential {
-        let audit = request.audit("user.logout");
+        let audit = request.audit(AuditKind::UserLogout);
         context
             .registry
             .close_session(&caller.user, hash, &audit)
@@ -219,7 +220,7 @@ pub(crate) async fn logout_everywhere(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let audit = request.audit("user.logout_everywhere");
+    let audit = request.audit(AuditKind::UserLogoutEverywhere);
     context
         .registry
         .close_sessions(&request.caller()?.user, &audit)
@@ -303,7 +304,7 @@ pub(crate) async fn change_password(
     let password_hash = context.passwords.hash(&user.username, &body.new).await;
     user.password = password_hash.map_err(|error| password_problem(error, "/new"))?;
     user.password_changed_ms = context.registry.store().now_ms();
-    let audit = call.audit("user.password");
+    let audit = call.audit(AuditKind::UserPassword);
     let saved = context
         .registry
         .save_user(&user, version, Some(hash), &audit)

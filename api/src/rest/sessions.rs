@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::registry::{AccessRole, UserSession};
 
 use super::{
@@ -43,7 +44,7 @@ pub(crate) async fn revoke(
     let Some((user, hash, _)) = session else {
         return Err(not_found("there is no such session"));
     };
-    let audit = request.audit("user.end_session");
+    let audit = request.audit(AuditKind::UserEndSession);
     context.registry.close_session(&user, &hash, &audit).await?;
     Ok(ApiResponse::no_content())
 }

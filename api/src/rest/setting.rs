@@ -4,6 +4,7 @@ mod destination;
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKey, ObjectKind, ObjectPrecondition, registry::RegistryEntity};
 use serde_json::Value;
 
@@ -185,7 +186,7 @@ pub(crate) async fn save(
     }
     let mut masked = value.clone();
     mask_sealed(&mut masked);
-    let audit = call.audit("setting.update").with("after", masked);
+    let audit = call.audit(AuditKind::SettingUpdate).with("after", masked);
     // Version 0 denotes a setting that is at its default.
     let precondition = match call.if_match {
         Some(version) if version.0 == 0 => ObjectPrecondition::Absent,
@@ -230,7 +231,7 @@ pub(crate) async fn delete(
     if name.starts_with('.') {
         return Err(super::error::not_found("there is no such setting"));
     }
-    let audit = request.audit("setting.delete");
+    let audit = request.audit(AuditKind::SettingDelete);
     if name == AccessPolicy::SETTING {
         // Without the setting, Editors would be unrestricted, as on an upgraded installation.
         let (default, registry) = (AccessPolicy::default().to_value(), &context.registry);

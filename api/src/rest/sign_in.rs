@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectPrecondition,
     registry::{self, UserSession},
@@ -62,7 +63,7 @@ pub(super) async fn open(
         seen_ms: now_ms,
         address: request.address.to_string(),
     };
-    let mut audit = request.audit("user.login");
+    let mut audit = request.audit(AuditKind::UserLogin);
     audit.user = user.into();
     let (registry, hash) = (&context.registry, hash_token(&token));
     match registry

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKind, ObjectPrecondition,
     registry::{AuditAction, ConnectorReferences, RegistryError},
@@ -66,9 +67,9 @@ async fn set_paused(
         request.path_param("sink"),
     );
     let action = if is_paused {
-        "sink.pause"
+        AuditKind::SinkPause
     } else {
-        "sink.resume"
+        AuditKind::SinkResume
     };
     for _ in 0..MAX_ATTEMPTS {
         let current = context.registry.latest(ObjectKind::Setting, &name).await?;
@@ -126,7 +127,7 @@ pub(super) async fn clear_paused(context: &ApiContext, workflow: &str, audit: &A
 async fn send_command(
     context: &ApiContext,
     request: &ApiRequest,
-    action: &'static str,
+    action: AuditKind,
     command: &SinkControlCommand,
 ) -> Result<ApiResponse, HttpProblem> {
     ensure_sink_exists(context, request).await?;
@@ -151,7 +152,13 @@ pub(crate) async fn retry_now(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    send_command(&context, &request, "sink.try", &SinkControlCommand::Try).await
+    send_command(
+        &context,
+        &request,
+        AuditKind::SinkTry,
+        &SinkControlCommand::Try,
+    )
+    .await
 }
 
 pub(crate) async fn skip(
@@ -162,7 +169,7 @@ pub(crate) async fn skip(
     send_command(
         &context,
         &request,
-        "sink.skip",
+        AuditKind::SinkSkip,
         &SinkControlCommand::Skip(until),
     )
     .await
@@ -176,7 +183,7 @@ pub(crate) async fn dead_letter(
     send_command(
         &context,
         &request,
-        "sink.dead_letter",
+        AuditKind::SinkDeadLetter,
         &SinkControlCommand::DeadLetter(seq),
     )
     .await

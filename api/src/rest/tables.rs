@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use hermod_storage::ObjectKind;
+use hermod_storage::internal::AuditKind;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -53,7 +54,7 @@ pub(crate) async fn mark_repaired(
     let (id, MarkRepairedRequest { tables }) = (request.id(), request.body()?);
     context.registry.get(ObjectKind::Workflow, id).await?;
     let audit = request
-        .audit("workflow.mark_repaired")
+        .audit(AuditKind::WorkflowMarkRepaired)
         .with("tables", tables.join(", "));
     let entry = audit.draft_of("workflow", id);
     context.registry.record(entry).await?;
@@ -83,7 +84,9 @@ pub(crate) async fn wait(
     let progress = context.platform.workflows.wait(id, wait_id).await?;
     // Only then has it written to the targets.
     if progress.state == WaitState::CaughtUp {
-        let entry = request.audit("workflow.wait").draft_of("workflow", id);
+        let entry = request
+            .audit(AuditKind::WorkflowWait)
+            .draft_of("workflow", id);
         context.registry.record(entry).await?;
     }
     Ok(ApiResponse::json(&progress))

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::registry::{AccessRole, ApiTokenRecord, ScopedToken};
 use hyper::StatusCode;
 
@@ -76,7 +77,7 @@ pub(crate) async fn create(
         .expires_in_days
         .map(|days| now_ms + u64::from(days) * DAY_MS);
     let mut audit = call
-        .audit("token.create")
+        .audit(AuditKind::TokenCreate)
         .with("name", body.name.as_str())
         .with("role", role.as_str());
     if let Some(scopes) = &body.scopes {
@@ -113,7 +114,7 @@ pub(crate) async fn delete(
     if !may_revoke {
         return Err(not_found("there is no such token"));
     }
-    let audit = request.audit("token.delete");
+    let audit = request.audit(AuditKind::TokenDelete);
     context.registry.delete_token(request.id(), &audit).await?;
     Ok(ApiResponse::no_content())
 }

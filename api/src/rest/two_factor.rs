@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectPrecondition,
     registry::{SecondFactor, second_factor_key},
@@ -213,7 +214,7 @@ pub(crate) async fn confirm(
     factor.active = true;
     factor.last_step = step;
     factor.spare = recovery_codes.iter().map(|code| hash_token(code)).collect();
-    let audit = call.audit("user.second_factor");
+    let audit = call.audit(AuditKind::UserSecondFactor);
     let precondition = ObjectPrecondition::Version(version);
     let saved = context
         .registry
@@ -230,7 +231,7 @@ pub(crate) async fn disable(
 ) -> Result<ApiResponse, HttpProblem> {
     let user = session_user(&request)?;
     confirm_password(&context, &request, user).await?;
-    let audit = request.audit("user.second_factor_end");
+    let audit = request.audit(AuditKind::UserSecondFactorEnd);
     context.registry.delete_second_factor(user, &audit).await?;
     Ok(ApiResponse::no_content())
 }
@@ -243,7 +244,7 @@ pub(crate) async fn reset(
     if context.registry.user(request.id()).await?.is_none() {
         return Err(not_found("there is no such user"));
     }
-    let audit = request.audit("user.second_factor_reset");
+    let audit = request.audit(AuditKind::UserSecondFactorReset);
     context
         .registry
         .delete_second_factor(request.id(), &audit)

@@ -6,6 +6,7 @@ use std::{io, sync::Arc, time::Duration};
 
 use axum::body::Body;
 use hermod_sdk::access::{ExternalResource, FileAccess};
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, registry::AccessRole};
 use http_body_util::BodyExt;
 use hyper::{
@@ -102,7 +103,7 @@ pub(crate) async fn create(
     }
 
     let audit = request
-        .audit("upload.create")
+        .audit(AuditKind::UploadCreate)
         .with("name", name)
         .with("bytes", bytes);
     context
@@ -126,7 +127,7 @@ pub(crate) async fn delete(
     }
 
     let audit = request
-        .audit("upload.delete")
+        .audit(AuditKind::UploadDelete)
         .with("name", file.name.as_str());
     context
         .registry
@@ -156,7 +157,7 @@ pub(crate) async fn preview(
 
     request.caller()?.scopes.authorize_route("sources")?;
     // I10: this applies the access policy to the path.
-    let audit = request.audit("source.discover");
+    let audit = request.audit(AuditKind::SourceDiscover);
     let mut source =
         prepare_for_test(&context, &mut request, ConnectorDirection::Source, audit).await?;
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKind, Revision,
     registry::{self, User},
@@ -86,7 +87,9 @@ pub(crate) async fn create(
         password: password_hash.map_err(|error| password_problem(error, "/password"))?,
         password_changed_ms: context.registry.store().now_ms(),
     };
-    let audit = call.audit("user.create").with("role", user.role.as_str());
+    let audit = call
+        .audit(AuditKind::UserCreate)
+        .with("role", user.role.as_str());
     context.registry.add_user(&user, &audit).await?;
     let (user, version) = load_view(&context, &user.username).await?;
     Ok(ApiResponse::created(&user).etag(version))
@@ -117,7 +120,7 @@ pub(crate) async fn update(
         ..before.clone()
     };
     let audit = call
-        .audit("user.update")
+        .audit(AuditKind::UserUpdate)
         .with("role_before", before.role.as_str())
         .with("role", user.role.as_str())
         .with("disabled", user.disabled);
@@ -137,7 +140,7 @@ pub(crate) async fn delete(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let (version, _) = load_for_update(&context, &request).await?;
-    let audit = request.audit("user.delete");
+    let audit = request.audit(AuditKind::UserDelete);
     let deleted = context
         .registry
         .delete_user(request.id(), version, &audit)
@@ -155,7 +158,7 @@ pub(crate) async fn reset_password(
     let password_hash = context.passwords.hash(&user.username, &body.new).await;
     user.password = password_hash.map_err(|error| password_problem(error, "/new"))?;
     user.password_changed_ms = context.registry.store().now_ms();
-    let audit = call.audit("user.password_reset");
+    let audit = call.audit(AuditKind::UserPasswordReset);
     let saved = context
         .registry
         .save_user(&user, version, Some(""), &audit)

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, Revision, registry::RegistryError};
 use hermod_verify::{Verification, VerificationOptions, VerificationState};
 use uuid::Uuid;
@@ -41,7 +42,7 @@ pub(crate) async fn start(
         last => last.map(|(_, version)| version),
     };
     let audit = request
-        .audit("workflow.verify")
+        .audit(AuditKind::WorkflowVerify)
         .with("repair", options.repair);
     let audit = audit.with("tables", options.tables.clone());
     let user = &request.caller()?.user;
@@ -70,7 +71,7 @@ pub(crate) async fn cancel(
         let (mut current, version) = latest(&context, request.id()).await?;
         if current.state == VerificationState::Running {
             current.end(VerificationState::Cancelled, None);
-            let audit = request.audit("workflow.verify_cancel");
+            let audit = request.audit(AuditKind::WorkflowVerifyCancel);
             let entry = audit.draft_of("workflow", request.id());
             let transaction = verification::save(&current, Some(version)).record(entry);
             match context.registry.commit(transaction).await {

@@ -18,6 +18,7 @@ use std::{
 };
 
 use hermod_sdk::SourceCommand;
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     Lease, ObjectKind, ObjectPrecondition, ReadConsistency,
     internal::rebase_precondition,
@@ -229,7 +230,7 @@ pub(super) fn workflow_write(
     request: &ApiRequest,
     document: Map<String, Value>,
     precondition: ObjectPrecondition,
-    action: &'static str,
+    action: AuditKind,
 ) -> WorkflowWrite {
     WorkflowWrite {
         document,
@@ -258,7 +259,7 @@ pub(crate) async fn create(
         &request,
         document,
         ObjectPrecondition::Absent,
-        "workflow.create",
+        AuditKind::WorkflowCreate,
     );
     context.registry.save_workflow(&id, write).await?;
     let (view, entity) = load_view(&context, &request, &id).await?;
@@ -277,7 +278,7 @@ pub(crate) async fn update(
     document.insert("id".to_owned(), id.as_str().into());
     let _claim = validate_and_claim(&context, &request, &document).await?;
     let precondition = rebase_precondition(&context.registry, &id, request.precondition()).await?;
-    let write = workflow_write(&request, document, precondition, "workflow.update");
+    let write = workflow_write(&request, document, precondition, AuditKind::WorkflowUpdate);
     let backlog = backlog::BacklogDecision::for_edit(&context, &request, &id, &write, &[]).await?;
     backlog
         .save(&context, &id, write, Vec::new())
@@ -305,7 +306,9 @@ pub(crate) async fn delete(
 
     let workflows = &context.platform.workflows;
     let discard = request.query_flag("discard");
-    let audit = request.audit("workflow.delete").with("discard", discard);
+    let audit = request
+        .audit(AuditKind::WorkflowDelete)
+        .with("discard", discard);
     let tombstone = workflows.prepare_deletion(id, discard).await?;
     let precondition = rebase_precondition(&context.registry, id, request.precondition()).await?;
     context
@@ -389,7 +392,7 @@ pub(crate) async fn start(
     reject_errors(stored_findings(&context, &document).await?)?;
     let _claim = claim_endpoints(&context, &document).await?;
     ensure_worker_available(&context).await?;
-    let audit = request.audit("workflow.start");
+    let audit = request.audit(AuditKind::WorkflowStart);
     context.registry.set_active(id, true, &audit).await?;
     let (view, entity) = load_view(&context, &request, id).await?;
     Ok(ApiResponse::json(&view).etag(entity.version))
@@ -401,10 +404,10 @@ pub(crate) async fn stop(
 ) -> Result<ApiResponse, HttpProblem> {
     let id = request.id();
     if request.query_flag("drain") {
-        let audit = request.audit("workflow.drain");
+        let audit = request.audit(AuditKind::WorkflowDrain);
         context.registry.drain_workflow(id, &audit).await?;
     } else {
-        let audit = request.audit("workflow.stop");
+        let audit = request.audit(AuditKind::WorkflowStop);
         context.registry.set_active(id, false, &audit).await?;
     }
     let (view, entity) = load_view(&context, &request, id).await?;
@@ -542,7 +545,7 @@ pub(crate) async fn snapshot(
         .get(ObjectKind::Workflow, request.id())
         .await?;
     let audit = request
-        .audit("workflow.snapshot")
+        .audit(AuditKind::WorkflowSnapshot)
         .with("tables", tables.join(", "));
     let command = SourceCommand::snapshot(tables.into_iter().map(Into::into).collect());
     context

@@ -10,6 +10,7 @@
 //! - [`value`]: whether a column holds a value; [`shared_targets`]: tables that overwrite each other.
 //! - [`schedule`]: cron schedules; [`finding`]: errors as preflight findings.
 //! - [`block`] and [`postgres_json`]: conversions of rows that the engine shares.
+//! - [`registry`] and [`session`]: what a node needs of the connectors, without depending on them.
 
 pub use hermod_connection as connection;
 pub use hermod_formats::internal::{block, value_json as postgres_json};
@@ -21,7 +22,9 @@ pub mod http_status;
 pub mod idempotency;
 pub mod offset;
 pub mod outcome;
+pub mod registry;
 pub mod schedule;
+pub mod session;
 pub mod shared_targets;
 pub mod text;
 pub mod unreadable;

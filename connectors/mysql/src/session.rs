@@ -1,7 +1,7 @@
 //! A [`SqlSession`] with MySQL or MariaDB.
 
 use async_trait::async_trait;
-use hermod_connectors_sql::session::{SqlSession, SqlSessionError, SqlTextRows};
+use hermod_connectors_kit::session::{SqlSession, SqlSessionError, SqlTextRows};
 use hermod_sdk::ConnectorError;
 
 use crate::{MysqlOptions, client::MysqlSession, error::MysqlSessionError};

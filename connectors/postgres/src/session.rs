@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
-use hermod_connectors_kit::connection::access::TlsSettings;
-use hermod_connectors_sql::{
+use hermod_connectors_kit::{
+    connection::access::TlsSettings,
     session::{SqlSession, SqlSessionError, SqlTextRows},
-    tls_mode::PostgresTlsMode,
 };
+use hermod_connectors_sql::tls_mode::PostgresTlsMode;
 use hermod_sdk::{ConnectorError, ErrorKind};
 use tokio_postgres::SimpleQueryMessage;
 

@@ -25,7 +25,6 @@ pub mod name;
 pub mod position_pages;
 pub mod query;
 pub mod scan;
-pub mod session;
 pub mod sink;
 pub mod snapshot_only;
 pub mod sqlite;

@@ -6,7 +6,6 @@ use hermod_sdk::{ErrorKind, SinkWriteResult};
 use hermod_testkit::MockHttpServer;
 use rustls::{
     ServerConfig,
-    crypto::ring,
     pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer},
 };
 use serde_json::json;
@@ -41,7 +40,7 @@ impl TlsProxy {
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(
             certified.signing_key.serialize_der(),
         ));
-        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let config = ServerConfig::builder_with_provider(hermod_tls::provider())
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()

@@ -18,6 +18,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures_util::future::BoxFuture;
 use hermod_sdk::{RemoteLogName, SinkHost, Text};
 use hermod_wal::Batch;
 
@@ -223,78 +224,83 @@ impl Engine {
         self.take_over(plan, Some(ownership), None, previous).await
     }
 
-    async fn take_over(
-        &self,
+    /// The future is boxed, or every crate that awaits it would compile the whole pipeline again.
+    fn take_over<'a>(
+        &'a self,
         plan: WorkflowPlan,
         ownership: Option<WorkflowOwnership>,
-        cluster_log: Option<&ClusterLog>,
-        previous: Option<&RemoteBufferRecord>,
-    ) -> Result<Workflow, StartError> {
-        let mut plan = ExecutionPlan::from(plan).without_feedback();
+        cluster_log: Option<&'a ClusterLog>,
+        previous: Option<&'a RemoteBufferRecord>,
+    ) -> BoxFuture<'a, Result<Workflow, StartError>> {
+        Box::pin(async move {
+            let mut plan = ExecutionPlan::from(plan).without_feedback();
 
-        let dead_letter_sink = plan.dead_letter_sink();
-        plan.sinks
-            .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
-        let buffer_sink = plan.buffer_sink();
-        self.ensure_not_running(&plan.id)?;
-        self.ensure_ring_hides_nothing(&plan, ownership.as_ref())?;
-        let has_store = ownership.is_some();
-        let remote_sink = buffer_sink.as_ref().map(|(sink, _)| sink.id.clone());
-        let remote_buffer = match buffer_sink {
-            Some((sink, replicas)) => Some(self.open_remote_buffer(&plan, sink, replicas).await?),
-            None => None,
-        };
-        let current = remote_buffer.as_ref();
-        let drained = self.ensure_remote_buffer_drained(&plan.id, previous, current, has_store);
-        if let Err(error) = drained {
-            if let Some(remote_buffer) = remote_buffer {
-                remote_buffer.close().await;
+            let dead_letter_sink = plan.dead_letter_sink();
+            plan.sinks
+                .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
+            let buffer_sink = plan.buffer_sink();
+            self.ensure_not_running(&plan.id)?;
+            self.ensure_ring_hides_nothing(&plan, ownership.as_ref())?;
+            let has_store = ownership.is_some();
+            let remote_sink = buffer_sink.as_ref().map(|(sink, _)| sink.id.clone());
+            let remote_buffer = match buffer_sink {
+                Some((sink, replicas)) => {
+                    Some(self.open_remote_buffer(&plan, sink, replicas).await?)
+                }
+                None => None,
+            };
+            let current = remote_buffer.as_ref();
+            let drained = self.ensure_remote_buffer_drained(&plan.id, previous, current, has_store);
+            if let Err(error) = drained {
+                if let Some(remote_buffer) = remote_buffer {
+                    remote_buffer.close().await;
+                }
+                return Err(error);
             }
-            return Err(error);
-        }
-        let shared_log = remote_buffer.as_ref().map(|buffer| &buffer.log);
-        let shared_log = shared_log.or(cluster_log.map(|cluster_log| &cluster_log.log));
-        // The previous owner left everything in a shared log, so nothing in it is fenced.
-        let ownership = ownership.map(|ownership| WorkflowOwnership {
-            since: shared_log.map_or(ownership.since, |_| 0),
-            ..ownership
-        });
-        let log = shared_log.cloned().or_else(|| self.log());
-        let dead_letters = match cluster_log {
-            Some(cluster_log) => cluster_log.dead_letters(&plan.id),
-            None => self.local_dead_letters(&plan.id),
-        };
-        // Block replays, which could otherwise go into a buffer that is being retired.
-        let _guard = match &dead_letters {
-            Some(dead_letters) => Some(dead_letters.lock_updates().await),
-            None => None,
-        };
-        let takeover = match &log {
-            Some(log) => self.take_over_log(log, &plan, ownership.as_ref()).await?,
-            None => takeover::in_memory(&plan)?,
-        };
-        if let Some(node_log) = self.log().filter(|_| !has_store) {
-            let stream = takeover.buffer.stream();
-            let record = remote_sink.map(|sink| RemoteBufferRecord::in_use(stream, &sink));
-            RemoteBufferRecord::write(record, &node_log, &plan.id).await?;
-        }
-        takeover.versions.connect(&plan.lookup_sources);
-        let dead_letter_sink = if let (Some(sink), Some(log)) = (dead_letter_sink, &log) {
-            Some((sink, takeover::node_id(log).await?))
-        } else {
-            if let Some(dead_letters) = &dead_letters {
-                dead_letters.clear_closed().await?;
+            let shared_log = remote_buffer.as_ref().map(|buffer| &buffer.log);
+            let shared_log = shared_log.or(cluster_log.map(|cluster_log| &cluster_log.log));
+            // The previous owner left everything in a shared log, so nothing in it is fenced.
+            let ownership = ownership.map(|ownership| WorkflowOwnership {
+                since: shared_log.map_or(ownership.since, |_| 0),
+                ..ownership
+            });
+            let log = shared_log.cloned().or_else(|| self.log());
+            let dead_letters = match cluster_log {
+                Some(cluster_log) => cluster_log.dead_letters(&plan.id),
+                None => self.local_dead_letters(&plan.id),
+            };
+            // Block replays, which could otherwise go into a buffer that is being retired.
+            let _guard = match &dead_letters {
+                Some(dead_letters) => Some(dead_letters.lock_updates().await),
+                None => None,
+            };
+            let takeover = match &log {
+                Some(log) => self.take_over_log(log, &plan, ownership.as_ref()).await?,
+                None => takeover::in_memory(&plan)?,
+            };
+            if let Some(node_log) = self.log().filter(|_| !has_store) {
+                let stream = takeover.buffer.stream();
+                let record = remote_sink.map(|sink| RemoteBufferRecord::in_use(stream, &sink));
+                RemoteBufferRecord::write(record, &node_log, &plan.id).await?;
             }
-            None
-        };
-        self.run(
-            plan,
-            takeover,
-            log,
-            cluster_log,
-            remote_buffer,
-            dead_letter_sink,
-        )
+            takeover.versions.connect(&plan.lookup_sources);
+            let dead_letter_sink = if let (Some(sink), Some(log)) = (dead_letter_sink, &log) {
+                Some((sink, takeover::node_id(log).await?))
+            } else {
+                if let Some(dead_letters) = &dead_letters {
+                    dead_letters.clear_closed().await?;
+                }
+                None
+            };
+            self.run(
+                plan,
+                takeover,
+                log,
+                cluster_log,
+                remote_buffer,
+                dead_letter_sink,
+            )
+        })
     }
 
     async fn take_over_log(
@@ -360,24 +366,32 @@ impl Engine {
     ///
     /// # Errors
     /// See [`Engine::start`].
-    pub async fn drain_orphaned(
-        &self,
+    pub fn drain_orphaned<'a>(
+        &'a self,
         plan: WorkflowPlan,
-        scope: &str,
+        scope: &'a str,
         epoch: u64,
-    ) -> Result<Workflow, StartError> {
-        let backlog_update = self.backlog_updates().remove(scope).unwrap_or(0);
-        self.ensure_not_running(scope)?;
-        let mut plan = ExecutionPlan::from(plan);
-        plan.sinks
-            .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
-        let log = self.log().ok_or(StartError::NoLog)?;
-        let droppable_sinks = &self.inner.options.drop_removed_sinks;
-        let takeover =
-            takeover::take_over_orphan(&log, &plan, droppable_sinks, scope, epoch, backlog_update)
-                .await?;
-        takeover.versions.connect(&plan.lookup_sources);
-        self.run(plan, takeover, Some(log), None, None, None)
+    ) -> BoxFuture<'a, Result<Workflow, StartError>> {
+        Box::pin(async move {
+            let backlog_update = self.backlog_updates().remove(scope).unwrap_or(0);
+            self.ensure_not_running(scope)?;
+            let mut plan = ExecutionPlan::from(plan);
+            plan.sinks
+                .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
+            let log = self.log().ok_or(StartError::NoLog)?;
+            let droppable_sinks = &self.inner.options.drop_removed_sinks;
+            let takeover = takeover::take_over_orphan(
+                &log,
+                &plan,
+                droppable_sinks,
+                scope,
+                epoch,
+                backlog_update,
+            )
+            .await?;
+            takeover.versions.connect(&plan.lookup_sources);
+            self.run(plan, takeover, Some(log), None, None, None)
+        })
     }
 
     /// Lists the buffers on this node's disk, both active and orphaned.

@@ -16,7 +16,7 @@ use rustls::{
         WebPkiServerVerifier,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     },
-    crypto::{self, CryptoProvider, ring},
+    crypto::{self, CryptoProvider},
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
     version::{TLS12, TLS13},
 };
@@ -69,7 +69,7 @@ pub fn build_client_config(
     identity: Option<&TlsClientIdentity>,
     versions: DisabledTlsVersions,
 ) -> Result<ClientConfig, ConnectorError> {
-    let provider = Arc::new(ring::default_provider());
+    let provider = hermod_tls::provider();
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&versions.enabled())
         .map_err(|error| tls_error("cannot set up TLS", error))?;

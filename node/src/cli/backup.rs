@@ -12,6 +12,7 @@ use std::{
 
 use clap::Args;
 use hermod_api::ErrorCode;
+use hermod_host::config::{StoreKind, StoreType};
 use hermod_host::{
     admin::control::{self, ControlRequest, ReplicaListing},
     config::{NodeConfig, database},
@@ -258,10 +259,11 @@ pub(super) fn restore(
         .iter()
         .any(|setting| setting.key.name == "db_conn");
     if let Some((kind, conn)) = database::recorded(from).filter(|_| config.db_conn.is_empty()) {
-        (config.db_type, config.db_conn) = (kind, conn);
+        config.db_type = StoreType::new(kind);
+        config.db_conn = conn;
     }
-    let sqlite =
-        (config.db_type == "sqlite").then(|| SqliteTarget::choose(&config, to, is_explicit));
+    let sqlite = (config.db_type == StoreKind::Sqlite)
+        .then(|| SqliteTarget::choose(&config, to, is_explicit));
     let sqlite = sqlite.transpose()?;
     if let Some(parent) = to.parent() {
         fs::create_dir_all(parent).map_err(io_failure(parent))?;
@@ -322,7 +324,10 @@ fn restore_metadata(
     sqlite: Option<&SqliteTarget>,
     archive: &mut StoreArchive,
 ) -> Result<(), CommandError> {
-    if !["raft", "sqlite"].contains(&&*config.db_type) {
+    if !matches!(
+        config.db_type.kind(),
+        Some(StoreKind::Raft | StoreKind::Sqlite)
+    ) {
         if let Some(reason) = hermod_platform::buffer_records::database_blocker(&archive.state) {
             return Err(CommandError::new(ErrorCode::Configuration, reason)
                 .with_hint("restore without `db_type` and `db_conn`"));

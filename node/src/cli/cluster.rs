@@ -9,6 +9,7 @@ use hermod_api::{
     ErrorCode,
     platform::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus, ReplicaConflict},
 };
+use hermod_host::config::StoreType;
 use hermod_host::{
     admin::control::{self, ControlRequest},
     config::NodeConfig,
@@ -170,10 +171,15 @@ fn carry_over_buffer(
         .block_on(read)
         .map_err(recovery_failed)?;
     fs::remove_dir_all(to).map_err(|error| file_failure(to, &error))?;
-    replicas.carry_over((directory, directory), "raft", &mut archive, |archive| {
-        let write = RaftStore::rewrite(from, to, |_| Ok(archive.state.clone()));
-        control::runtime()?.block_on(write).map_err(recovery_failed)
-    })
+    replicas.carry_over(
+        (directory, directory),
+        &StoreType::new("raft"),
+        &mut archive,
+        |archive| {
+            let write = RaftStore::rewrite(from, to, |_| Ok(archive.state.clone()));
+            control::runtime()?.block_on(write).map_err(recovery_failed)
+        },
+    )
 }
 
 fn recovery_failed(error: RaftRepairError) -> CommandError {

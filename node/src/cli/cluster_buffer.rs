@@ -7,6 +7,7 @@ use std::{
 
 use clap::Args;
 use hermod_api::{ErrorCode, platform::BufferGroupStatus};
+use hermod_host::config::StoreType;
 use hermod_host::{
     admin::control::{self, ControlRequest},
     console::output,
@@ -42,7 +43,7 @@ impl ReplicaSourceArgs {
     pub(super) fn carry_over(
         &self,
         (origin, data_dir): (&Path, &Path),
-        db_type: &str,
+        db_type: &StoreType,
         archive: &mut StoreArchive,
         create_store: impl FnOnce(&mut StoreArchive) -> Result<(), CommandError>,
     ) -> Result<(), CommandError> {

@@ -90,6 +90,8 @@ mod tests {
             "See that (`hermod explain HMD-0012`), the log (docs/log.md#after-damage) and x (https://x.org/).\n"
         );
         for code in ErrorCode::ALL {
+            crate::assets::supply();
+            assert!(code.page().starts_with(&format!("# {}", code.text())));
             assert!(!expand_links(code.page()).contains("]("), "{}", code.text());
         }
     }

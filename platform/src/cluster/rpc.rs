@@ -149,14 +149,28 @@ impl From<NodeRuntimeRequest> for NodeRequest {
 /// An error response from another node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct NodeErrorResponse {
-    kind: String,
+    #[serde(with = "NodeErrorKind")]
+    kind: PlatformErrorKind,
     message: String,
+}
+
+/// How nodes spell the kinds of error.
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "PlatformErrorKind", rename_all = "lowercase")]
+enum NodeErrorKind {
+    Missing,
+    Conflict,
+    Invalid,
+    Unknown,
+    /// Also any kind that a later release adds.
+    #[serde(other)]
+    Unavailable,
 }
 
 impl From<PlatformError> for NodeErrorResponse {
     fn from(error: PlatformError) -> Self {
         Self {
-            kind: format!("{:?}", error.kind).to_lowercase(),
+            kind: error.kind,
             message: error.message,
         }
     }
@@ -190,16 +204,7 @@ pub(crate) async fn call_peer<T: DeserializeOwned>(
         serde_json::from_slice(&body).map_err(invalid_response)?;
     match response {
         Ok(value) => serde_json::from_value(value).map_err(invalid_response),
-        Err(remote_error) => {
-            let kind = match remote_error.kind.as_str() {
-                "missing" => PlatformErrorKind::Missing,
-                "conflict" => PlatformErrorKind::Conflict,
-                "invalid" => PlatformErrorKind::Invalid,
-                "unknown" => PlatformErrorKind::Unknown,
-                _ => PlatformErrorKind::Unavailable,
-            };
-            Err(PlatformError::new(kind, remote_error.message))
-        }
+        Err(NodeErrorResponse { kind, message }) => Err(PlatformError::new(kind, message)),
     }
 }
 

@@ -8,6 +8,7 @@ use std::{
 };
 
 use hermod_api::ErrorCode;
+use hermod_host::config::{StoreKind, StoreType};
 use hermod_host::{
     console::shell,
     data_dir::{self, CLUSTER_BUFFER_DIRECTORY, file_failure},
@@ -66,12 +67,12 @@ impl RebuiltBuffer {
 /// Unless that is allowed, fails without changing anything if a workflow would lose its data (I3).
 pub async fn rebuild(
     data_dir: &Path,
-    db_type: &str,
+    db_type: &StoreType,
     sources: &ReplicaSources,
     archive: &mut StoreArchive,
 ) -> Result<RebuiltBuffer, CommandError> {
     let mut report = RebuiltBuffer::default();
-    if db_type != "raft" {
+    if *db_type != StoreKind::Raft {
         // Otherwise, creating the store fails if the archive has such workflows.
         if sources.allow_missing {
             report.emptied = buffer_records::placed_workflows(&archive.state);

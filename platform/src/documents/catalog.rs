@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::OnceLock};
 
 use hermod_api::platform::{ConnectorDescriptor, ConnectorDirection, DocumentDiagnostic};
-use hermod_connectors::{SINKS, SOURCES};
+use hermod_connectors_kit::registry::ConnectorRegistry;
 use hermod_engine::{ConnectorCatalog, ValidatedWorkflow};
 use hermod_sdk::{ConfigProblem, ConnectorSpec, PushProtocol, SourceOpener};
 use hermod_storage::{ObjectKey, registry};
@@ -15,10 +15,20 @@ use crate::base::assignment::pin_problem;
 /// references are not validated.
 const PLACEHOLDER: &str = "${env:HERMOD_SEALED}";
 
-pub(super) const CATALOG: ConnectorCatalog = ConnectorCatalog {
-    sources: SOURCES,
-    sinks: SINKS,
-};
+/// Returns the connectors that the binary has passed in.
+pub(crate) fn installed() -> &'static dyn ConnectorRegistry {
+    #[cfg(test)]
+    hermod_connectors::internal::install();
+
+    hermod_connectors_kit::registry::installed()
+}
+
+pub(super) fn built() -> ConnectorCatalog {
+    ConnectorCatalog {
+        sources: installed().sources(),
+        sinks: installed().sinks(),
+    }
+}
 
 /// Returns all connectors with one version of the defaults for new documents. An older member would
 /// reject the keys that later versions add.
@@ -62,7 +72,7 @@ pub(crate) fn option_roles(document: &serde_json::Map<String, Value>) -> hermod_
 pub(crate) fn connectors() -> &'static [ConnectorDescriptor] {
     static ALL: OnceLock<Vec<ConnectorDescriptor>> = OnceLock::new();
     ALL.get_or_init(|| {
-        let sources = SOURCES.iter().map(|entry| {
+        let sources = installed().sources().iter().map(|entry| {
             let guarantees = json!({
                 "rereadable": entry.spec.rereadable,
                 "push": entry.push.is_some(),
@@ -77,7 +87,7 @@ pub(crate) fn connectors() -> &'static [ConnectorDescriptor] {
                 guarantees,
             )
         });
-        let sinks = SINKS.iter().map(|entry| {
+        let sinks = installed().sinks().iter().map(|entry| {
             let guarantees = json!({
                 "confirms": entry.spec.confirms,
                 "repeats": entry.spec.repeats,
@@ -134,7 +144,7 @@ pub(crate) fn check_with_unknown_keys(
     Result<ValidatedWorkflow, Vec<DocumentDiagnostic>>,
     Vec<ConfigProblem>,
 ) {
-    let (validated, unknown_keys) = ValidatedWorkflow::ignoring_unknown_keys(bundle, &CATALOG);
+    let (validated, unknown_keys) = ValidatedWorkflow::ignoring_unknown_keys(bundle, &built());
     let validated = validated.map_err(|problems| {
         problems
             .iter()
@@ -314,7 +324,10 @@ pub(crate) fn configure(
 /// Returns the protocol and path of a push source.
 pub(crate) fn push_path(source: &Map<String, Value>) -> Option<(PushProtocol, String)> {
     let kind = source.get("type")?.as_str()?;
-    let entry = SOURCES.iter().find(|entry| entry.spec.kind == kind)?;
+    let entry = installed()
+        .sources()
+        .iter()
+        .find(|entry| entry.spec.kind == kind)?;
     // The source is not opened: its path is reserved even if its secret is missing or another key is invalid.
     let protocol = entry.push?;
     let path = source.get("config").and_then(|config| config.get("path"));
@@ -326,7 +339,8 @@ pub(crate) fn push_path(source: &Map<String, Value>) -> Option<(PushProtocol, St
 /// Returns whether a source can be read again from a position.
 pub(crate) fn is_rereadable(source: &Map<String, Value>) -> bool {
     let kind = source.get("type").and_then(Value::as_str);
-    SOURCES
+    installed()
+        .sources()
         .iter()
         .any(|entry| Some(entry.spec.kind) == kind && entry.spec.rereadable && entry.push.is_none())
 }

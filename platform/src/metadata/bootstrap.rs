@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use hermod_api::ErrorCode;
+use hermod_host::config::StoreKind;
 use hermod_host::{
     config::{NodeConfig, database},
     console::shell,
@@ -38,7 +39,7 @@ pub async fn create_store(
         );
         return Err(CommandError::new(ErrorCode::StoreMismatch, message));
     }
-    if config.db_type != "raft"
+    if config.db_type != StoreKind::Raft
         && let Some(reason) = buffer_records::database_blocker(&archive.state)
     {
         let hint = format!(
@@ -55,7 +56,7 @@ pub async fn create_store(
                 .await;
             created.map_err(to_store_error)?;
         }
-        None if config.db_type == "sqlite" => {
+        None if config.db_type == StoreKind::Sqlite => {
             let options = sqlite::options(config, directory)?;
             let created = SqliteStore::found(options, &archive.state, None).await;
             created.map_err(to_store_error)?;
@@ -84,8 +85,8 @@ pub async fn create_store(
 
 /// Returns the location of the store for display.
 pub fn store_location(config: &NodeConfig) -> String {
-    match (&*config.db_type, redacted_conn(config)) {
-        ("raft", _) => format!("`{}`", store_dir(&config.data_dir).display()),
+    match (config.db_type.kind(), redacted_conn(config)) {
+        (Some(StoreKind::Raft), _) => format!("`{}`", store_dir(&config.data_dir).display()),
         (_, location) if location.is_empty() => "`hermod.db`".to_owned(),
         (_, location) => format!("`{location}`"),
     }
@@ -155,7 +156,7 @@ pub async fn rekey_store(
         let state = edit(state).map_err(rekey_failed)?;
         let created = server_kind.import(&config.db_conn, &state, revision).await;
         created.map_err(store_failed)?;
-    } else if config.db_type == "sqlite" {
+    } else if config.db_type == StoreKind::Sqlite {
         let options = sqlite::options(config, directory)?;
         let store = SqliteStore::open(options.clone())
             .await

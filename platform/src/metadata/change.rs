@@ -13,6 +13,7 @@ use hermod_api::{
         DatabaseChange, DatabaseEffect, PlatformError, PlatformErrorKind, StoreConnectionSettings,
     },
 };
+use hermod_host::config::{StoreKind, StoreType};
 use hermod_host::{
     config::{NodeConfig, database},
     console::shell,
@@ -56,7 +57,7 @@ fn invalid(message: impl Into<String>) -> PlatformError {
 
 fn with_store(config: &NodeConfig, (db_type, db_conn): (String, String)) -> NodeConfig {
     NodeConfig {
-        db_type,
+        db_type: StoreType::new(db_type),
         db_conn,
         ..config.clone()
     }
@@ -77,7 +78,7 @@ impl DatabaseSettings {
     /// Returns the store in use, without its password.
     pub(crate) fn current(&self) -> StoreConnectionSettings {
         StoreConnectionSettings {
-            kind: self.config.db_type.clone(),
+            kind: self.config.db_type.to_string(),
             conn: redacted_conn(&self.config),
         }
     }
@@ -121,7 +122,7 @@ impl DatabaseSettings {
         let target = self.resolve(requested)?;
         let effect = self.effect(metadata, &target, true).await?;
         let directory = &self.config.data_dir;
-        if target.db_type == "sqlite"
+        if target.db_type == StoreKind::Sqlite
             && let Ok(options) = sqlite_options(&target, true)
         {
             hermod_host::process::protection::remember_sqlite_store(directory, &options.path);
@@ -149,17 +150,20 @@ impl DatabaseSettings {
     fn resolve(&self, requested: &StoreConnectionSettings) -> Result<NodeConfig, PlatformError> {
         let (kind, requested_conn) = (requested.kind.trim(), requested.conn.trim());
         let target = |conn: &str| with_store(&self.config, (kind.to_owned(), conn.to_owned()));
-        let Some(server_kind) = server::ServerKind::of(kind) else {
-            return match kind {
-                "raft" => Ok(target("")),
-                "sqlite"
+        let store_type = StoreType::new(kind);
+        let Some(server_kind) = server::ServerKind::of(&store_type) else {
+            return match store_type.kind() {
+                Some(StoreKind::Raft) => Ok(target("")),
+                Some(StoreKind::Sqlite)
                     if requested_conn.is_empty()
                         || SqliteStoreOptions::parse(requested_conn).is_ok() =>
                 {
                     Ok(target(requested_conn))
                 }
                 // I10: the parser's own error quotes the string, which may be a URL with a password.
-                "sqlite" => Err(invalid("for `sqlite`, `conn` must be the path of a file")),
+                Some(StoreKind::Sqlite) => {
+                    Err(invalid("for `sqlite`, `conn` must be the path of a file"))
+                }
                 _ => Err(invalid(
                     "`type` must be `raft`, `sqlite`, `postgres`, `mysql` or `mongodb`",
                 )),
@@ -220,13 +224,15 @@ impl DatabaseSettings {
 
     fn describe(&self, target: &NodeConfig, effect: DatabaseEffect) -> DatabaseChange {
         let database = StoreConnectionSettings {
-            kind: target.db_type.clone(),
+            kind: target.db_type.to_string(),
             conn: redacted_conn(target),
         };
         let mut change = DatabaseChange::new(database, effect);
         let overrides = self.config.db_overrides.iter();
         let overrides: Vec<_> = overrides
-            .filter(|setting| setting.key.name != "db_type" || setting.text != target.db_type)
+            .filter(|setting| {
+                setting.key.name != "db_type" || setting.text != target.db_type.to_string()
+            })
             .map(|setting| format!("`{}` ({})", setting.key.name, setting.origin))
             .collect();
         if effect != DatabaseEffect::Unchanged && !overrides.is_empty() {
@@ -251,7 +257,7 @@ async fn inspect(
             Err(SqlOpenError::Missing) => return Ok(None),
             Err(error) => return Err(invalid(error.to_string())),
         },
-        None if target.db_type == "sqlite" => {
+        None if target.db_type == StoreKind::Sqlite => {
             let options = sqlite_options(target, create).map_err(failed)?;
             match SqliteStore::open(options).await {
                 Ok(store) => (store.id().to_owned(), Arc::new(store)),
@@ -344,7 +350,8 @@ pub(crate) async fn apply_pending_move(
     })?;
     let copied = copy(&source, &previous, config, directory).await;
     source.close().await;
-    let (from, to) = (&previous.db_type, &config.db_type);
+    let from = previous.db_type.to_string();
+    let to = config.db_type.to_string();
     match copied {
         Ok(()) => {
             tracing::info!(from, to, "metadata copied to the new store");
@@ -406,7 +413,7 @@ async fn install(
     directory: &DataDir,
 ) -> Result<(), CommandError> {
     let raft_dir = store_dir(directory.path());
-    if target.db_type == "raft" && raft_dir.exists() {
+    if target.db_type == StoreKind::Raft && raft_dir.exists() {
         // Left over from an earlier move away from Raft.
         std::fs::rename(&raft_dir, shell::unused_path(&raft_dir, "before")).map_err(store_error)?;
     }

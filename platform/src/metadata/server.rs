@@ -6,6 +6,7 @@ use async_trait::async_trait;
 #[cfg(feature = "mongodb")]
 use futures_util::FutureExt;
 use hermod_api::ErrorCode;
+use hermod_host::config::{StoreKind, StoreType};
 use hermod_host::{config::NodeConfig, error::CommandError};
 #[cfg(feature = "mongodb")]
 use hermod_storage::MongodbStore;
@@ -49,12 +50,12 @@ pub(super) trait ServerStore: Store {
 
 impl ServerKind {
     /// Returns the kind for a `db_type`, if that is a database server.
-    pub(super) fn of(db_type: &str) -> Option<Self> {
-        match db_type {
-            "postgres" | "postgresql" => Some(Self::Sql(SqlStoreDialect::Postgres)),
-            "mysql" | "mariadb" => Some(Self::Sql(SqlStoreDialect::MySql)),
+    pub(super) fn of(db_type: &StoreType) -> Option<Self> {
+        match db_type.kind()? {
+            StoreKind::Postgres => Some(Self::Sql(SqlStoreDialect::Postgres)),
+            StoreKind::Mysql => Some(Self::Sql(SqlStoreDialect::MySql)),
             #[cfg(feature = "mongodb")]
-            "mongodb" => Some(Self::Mongodb),
+            StoreKind::Mongodb => Some(Self::Mongodb),
             _ => None,
         }
     }

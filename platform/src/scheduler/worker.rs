@@ -32,7 +32,8 @@ use futures_util::FutureExt;
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
 use hermod_engine::{TaskGroup, WorkflowOutcome, WorkflowRunState, internal::halt_if_superseded};
 use hermod_host::node::{ServerBackend, WorkerMetrics};
-use hermod_storage::{ObjectKind, StoreEvent, StoreWatch, registry::AuditAction};
+use hermod_storage::internal::AuditKind;
+use hermod_storage::{ObjectKind, StoreEvent, StoreWatch};
 use prometheus::{HistogramVec, IntCounterVec, IntGaugeVec};
 use tokio::{
     sync::mpsc,
@@ -602,7 +603,7 @@ impl WorkflowWorker {
                 reporter.report_end(&id, inactive).await;
             }
             if was_draining && !has_failed {
-                let audit = AuditAction::of_node("workflow.drained");
+                let audit = AuditKind::WorkflowDrained.of_node();
                 if let Err(error) = context.registry().end_drain(&id, &audit).await {
                     // The workflow is restarted, finds nothing to deliver, and reports completion
                     // again.

@@ -27,10 +27,11 @@ use hermod_host::{
     node::ServerBackend,
 };
 use hermod_sdk::Secret;
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     AuditEntryDraft, ObjectKey, ObjectKind, ObjectPrecondition, RaftStore, ReadConsistency,
     StoreArchive, StoreTransaction,
-    registry::{self, AuditAction},
+    registry::{self},
 };
 use serde_json::{Value, json};
 
@@ -101,20 +102,20 @@ impl ControlHandler for PlatformControlHandler {
             ControlRequest::RemoveNode { name } => {
                 let node = AuditObject::node(&name);
                 audit_log
-                    .record("cluster.remove", node, Value::Null)
+                    .record(AuditKind::ClusterRemove, node, Value::Null)
                     .await?;
                 self.remove(&name).await
             }
             ControlRequest::Promote { name } => {
                 let node = AuditObject::node(&name);
                 audit_log
-                    .record("cluster.promote", node, Value::Null)
+                    .record(AuditKind::ClusterPromote, node, Value::Null)
                     .await?;
                 self.promote(&name).await
             }
             ControlRequest::TransferLeader { to } => {
                 let node = AuditObject::node(to.as_deref().unwrap_or_default());
-                let action = "cluster.transfer_leader";
+                let action = AuditKind::ClusterTransferLeader;
                 audit_log.record(action, node, Value::Null).await?;
                 self.transfer_leader(to.as_deref()).await
             }
@@ -165,7 +166,7 @@ impl PlatformControlHandler {
             .await
             .map_err(|error| CommandError::new(ErrorCode::Store, error))?;
         audit_log
-            .record("store.release", AuditObject::STORE, Value::Null)
+            .record(AuditKind::StoreRelease, AuditObject::STORE, Value::Null)
             .await?;
         Ok(Value::Null)
     }
@@ -191,7 +192,7 @@ impl PlatformControlHandler {
         hold: bool,
         allow_stale: bool,
     ) -> Result<Value, CommandError> {
-        let (action, object) = ("store.export", AuditObject::STORE);
+        let (action, object) = (AuditKind::StoreExport, AuditObject::STORE);
         let details = json!({"hold": hold});
         if allow_stale {
             self.record_or_defer(audit_log, action, object, details)
@@ -315,7 +316,8 @@ impl PlatformControlHandler {
         let backlog = self.find_unused(stream).await?;
         let messages = backlog.messages();
         // Write the audit entry first, so that nothing is discarded without one.
-        let audit = AuditAction::of_node("backlog.discard")
+        let audit = AuditKind::BacklogDiscard
+            .of_node()
             .with("workflow", backlog.workflow.as_str())
             .with("messages", messages);
         let entry = audit.draft_of("stream", stream);
@@ -346,8 +348,9 @@ impl PlatformControlHandler {
             );
             return Err(CommandError::new(ErrorCode::NoSuchWorkflow, message));
         }
-        let audit =
-            AuditAction::of_node("backlog.release").with("workflow", backlog.workflow.as_str());
+        let audit = AuditKind::BacklogRelease
+            .of_node()
+            .with("workflow", backlog.workflow.as_str());
         let entry = audit.draft_of("stream", stream);
         self.clear_lost_marker(&backlog, Some(entry)).await?;
         Ok(json!({"stream": stream, "messages": backlog.messages()}))

@@ -20,6 +20,7 @@ use hermod_api::platform::{
     extended::ExtendedDeadLetterJob,
 };
 use hermod_host::admin::dead_letters::{SliceOutcome, to_json};
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{AuditEntryDraft, ObjectKind, registry::AuditAction};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
@@ -221,7 +222,7 @@ impl JobService {
 fn final_audit_entry(job: &ExtendedDeadLetterJob) -> AuditEntryDraft {
     let audit = AuditAction {
         user: job.by.as_str().into(),
-        ..AuditAction::of_node("dead_letter.job_end")
+        ..AuditKind::DeadLetterJobEnd.of_node()
     };
     let audit = audit
         .with("job", job.id.as_str())

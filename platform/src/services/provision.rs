@@ -20,12 +20,12 @@ use std::{
 use hermod_api::{ErrorCode, SchemaError, import_schemas, platform::EndpointClaim};
 use hermod_engine::internal::Edition;
 use hermod_host::error::CommandError;
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, StoreErrorKind, StoreKey,
     internal::object_name,
     registry::{
-        self, AuditAction, ConnectorReferences, ConnectorWrite, MANAGED_FIELDS, WorkflowWrite,
-        members_of,
+        self, ConnectorReferences, ConnectorWrite, MANAGED_FIELDS, WorkflowWrite, members_of,
     },
 };
 use serde_json::{Map, Value, json};
@@ -339,7 +339,7 @@ impl DocumentProvisioner<'_> {
         let mut changes = changes;
         let _claim = self.claim_endpoints(&changes).await?;
         if let Some(Value::Array(schemas)) = self.bundle.get("schemas") {
-            let audit = AuditAction::of_node("schema.provision").with("file", self.file.as_str());
+            let audit = self.audit(AuditKind::SchemaProvision);
             import_schemas(registry, &mut changes.workflow, schemas, &audit).await?;
         }
         let message = self.version_message(&changes).await?;
@@ -350,7 +350,7 @@ impl DocumentProvisioner<'_> {
             document: changes.workflow,
             message,
             ends_draft: false,
-            audit: AuditAction::of_node("workflow.provision").with("file", self.file.as_str()),
+            audit: self.audit(AuditKind::WorkflowProvision),
         };
         let saved = registry.declare_bundle(self.id, draft, changes.parts, record_update);
         let version = saved.await?.version;
@@ -362,6 +362,10 @@ impl DocumentProvisioner<'_> {
             "workflow provisioned"
         );
         Ok(())
+    }
+
+    fn audit(&self, kind: AuditKind) -> registry::AuditAction {
+        kind.of_node().with("file", self.file.as_str())
     }
 
     /// Determines which parts of the document changed, and keeps the stored version of the rest.
@@ -479,7 +483,9 @@ impl DocumentProvisioner<'_> {
             changes.replaced.push(format!("{kind} `{id}`"));
         }
         let after = connection.redacted(&document);
-        let mut audit = AuditAction::of_node("connection.provision").with("after", after);
+        let mut audit = AuditKind::ConnectionProvision
+            .of_node()
+            .with("after", after);
         let mut precondition = ObjectPrecondition::Absent;
         if let Some((version, stored)) = &stored {
             audit = audit.with("before", connection.redacted(stored));

@@ -10,7 +10,8 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use hermod_api::platform::verification::{self, SUMMARY_KEY_PREFIX};
 use hermod_engine::{VerificationSchedule, WorkflowRunState};
-use hermod_storage::{ObjectKind, ReadConsistency, StoreObject, registry::AuditAction};
+use hermod_storage::internal::AuditKind;
+use hermod_storage::{ObjectKind, ReadConsistency, StoreObject};
 use hermod_verify::{Verification, VerificationOptions, VerificationState};
 use prometheus::{IntGaugeVec, Opts};
 use tokio::time::sleep;
@@ -182,7 +183,7 @@ impl VerificationService {
                 verification::save(&started, last.map(|(_, object)| object.version));
             if schedule.repair {
                 // A repair writes to the targets.
-                let audit = AuditAction::of_node("workflow.verify").with("repair", true);
+                let audit = AuditKind::WorkflowVerify.of_node().with("repair", true);
                 transaction = transaction.record(audit.draft_of("workflow", id));
             }
             if let Err(error) = self.context.registry().commit(transaction).await {

@@ -165,7 +165,7 @@ fn build_identity(
         roots.add(root.der().clone())?;
     }
     let roots = Arc::new(roots);
-    let provider: Arc<CryptoProvider> = Arc::new(rustls::crypto::ring::default_provider());
+    let provider: Arc<CryptoProvider> = hermod_tls::provider();
 
     let verifier =
         WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))

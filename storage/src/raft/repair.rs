@@ -13,6 +13,7 @@ use std::{
     sync::Arc,
 };
 
+use futures_util::future::BoxFuture;
 use hermod_wal::{LogOpenError, Seq, StreamDumpItem};
 use openraft::{
     CommittedLeaderId, EntryPayload, RaftSnapshotBuilder,
@@ -136,8 +137,11 @@ impl RaftStore {
     ///
     /// # Durability
     /// See [`repair`](Self::repair).
-    pub async fn recover(from: &Path, to: &Path) -> Result<RaftRepairReport, RaftRepairError> {
-        repair(from, to, OtherMembersPolicy::NewCluster).await
+    pub fn recover<'a>(
+        from: &'a Path,
+        to: &'a Path,
+    ) -> BoxFuture<'a, Result<RaftRepairReport, RaftRepairError>> {
+        Box::pin(async move { repair(from, to, OtherMembersPolicy::NewCluster).await })
     }
 }
 

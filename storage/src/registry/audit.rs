@@ -7,7 +7,7 @@ use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{MetadataRegistry, RegistryError, decode, encode};
+use super::{MetadataRegistry, RegistryError, audit_kind::AuditKind, decode, encode};
 use crate::{
     AuditEntry, AuditEntryDraft, AuditQuery, ObjectKey, ObjectKind, OperationOutcome,
     ReadConsistency, Revision, StoreOperation, StoreTransaction,
@@ -187,7 +187,9 @@ pub async fn expire_audit_entries(
     if !registry.entries(&overdue).await?.is_empty()
         && let Some(newest) = registry.entries(&expired).await?.pop()
     {
-        let audit = AuditAction::of_node("audit.trim").with("retention_ms", retention_ms);
+        let audit = AuditKind::AuditTrim
+            .of_node()
+            .with("retention_ms", retention_ms);
         registry.trim_audit_log(newest.sequence + 1, &audit).await?;
     }
     Ok(())

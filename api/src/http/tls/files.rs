@@ -9,7 +9,6 @@ use std::{
 
 use rustls::{
     RootCertStore, ServerConfig,
-    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
     server::{WebPkiClientVerifier, danger::ClientCertVerifier},
     sign::{CertifiedKey, SingleCertAndKey},
@@ -129,7 +128,7 @@ impl LoadedTlsConfig {
             path: files.key.clone(),
             what: "unencrypted private key",
         })?;
-        let provider = ring::default_provider();
+        let provider = hermod_tls::provider();
         let certified = CertifiedKey::from_der(chain, key, &provider).map_err(|error| {
             if let rustls::Error::InconsistentKeys(_) = error {
                 return TlsError::Mismatch {
@@ -151,7 +150,7 @@ impl LoadedTlsConfig {
         // Each configuration has its own session cache, so a session established without a client
         // certificate cannot be resumed where one is required.
         let config = |verifier: Option<&Arc<dyn ClientCertVerifier>>, protocol: &[u8]| {
-            let builder = ServerConfig::builder_with_provider(Arc::new(provider.clone()))
+            let builder = ServerConfig::builder_with_provider(provider.clone())
                 .with_safe_default_protocol_versions()
                 .map_err(|error| unusable(&files.certificate, error))?;
             let builder = match verifier {
@@ -228,7 +227,7 @@ fn build_client_verifier(path: &Path, pem: &[u8]) -> Result<Arc<dyn ClientCertVe
             .add(certificate)
             .map_err(|error| unusable(path, error))?;
     }
-    let provider = Arc::new(ring::default_provider());
+    let provider = hermod_tls::provider();
     WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider)
         .build()
         .map_err(|error| unusable(path, error))

@@ -2,6 +2,7 @@
 
 use hermod_engine::internal::check_connection;
 use hermod_sdk::{OptionRole, OptionRoles};
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectPrecondition,
     internal::connection_key,
@@ -131,9 +132,9 @@ pub(super) async fn prepare(
 
     let audit = match previous {
         Some(previous) => request
-            .audit("connection.update")
+            .audit(AuditKind::ConnectionUpdate)
             .with("before", masked(context, previous)),
-        None => request.audit("connection.create"),
+        None => request.audit(AuditKind::ConnectionCreate),
     };
     Ok(ConnectorWrite {
         key,

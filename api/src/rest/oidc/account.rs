@@ -3,6 +3,7 @@
 //! Only the issuer and subject identify a user (OpenID Connect Core 1.0, section 5.7). Names and
 //! email addresses are mutable and user-controlled, so they are used only to label a new account.
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     Revision,
     registry::{self, AccessRole, AuditAction, User},
@@ -46,7 +47,7 @@ pub(super) async fn resolve(
     let email_check = claims.check_email(settings);
     let role = email_check.and_then(|()| effective_role(settings, &group_role, current_role));
     let audit = request
-        .audit("user.sign_in")
+        .audit(AuditKind::UserSignIn)
         .with("issuer", identity.issuer)
         .with("subject", identity.subject);
     let Some((version, user)) = existing else {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -61,7 +62,7 @@ pub(super) async fn save(
     let (requested, change) = audited_test(&context, &request).await?;
     // Write the audit entry before making the change.
     let audit = request
-        .audit("database.update")
+        .audit(AuditKind::DatabaseUpdate)
         .with("before", json!(context.platform.cluster.database()))
         .with("after", json!(change.database));
     let entry = audit.draft_of("node", &context.platform.cluster.node().name);
@@ -78,7 +79,9 @@ async fn audited_test(
     let DatabaseDraft { kind, conn } = request.body()?;
     let requested = StoreConnectionSettings { kind, conn };
     let result = context.platform.cluster.test_database(&requested).await;
-    let audit = request.audit("database.test").with("ok", result.is_ok());
+    let audit = request
+        .audit(AuditKind::DatabaseTest)
+        .with("ok", result.is_ok());
     // I10: a failing connection string may be malformed, in which case its password cannot be
     // reliably masked.
     let audit = match &result {

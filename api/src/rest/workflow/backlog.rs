@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use hermod_engine::{BottleneckKind, BufferPlan, internal::StepChange};
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKind, ObjectPrecondition,
     internal::{backlog_update, save_for_backlog},
@@ -254,7 +255,7 @@ pub(crate) async fn apply(
         expect: ObjectPrecondition::Version(entity.version),
         message: "applied its steps to the backlog".to_owned(),
         ends_draft: false,
-        audit: request.audit("workflow.update"),
+        audit: request.audit(AuditKind::WorkflowUpdate),
     };
     decision.save(&context, id, write, Vec::new()).await?;
     decision.respond(&context, &request, id).await

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, ObjectPrecondition, registry::WorkflowWrite};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -129,7 +130,9 @@ pub(crate) async fn migrate(
             expect: ObjectPrecondition::Version(entity.version),
             message: format!("migrated to the {kind} buffer"),
             ends_draft: false,
-            audit: request.audit("workflow.migrate").with("buffer", kind),
+            audit: request
+                .audit(AuditKind::WorkflowMigrate)
+                .with("buffer", kind),
         };
         context.registry.save_workflow(id, write).await?;
     }

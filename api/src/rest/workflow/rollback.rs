@@ -9,6 +9,7 @@ mod secrets;
 
 use std::sync::Arc;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition,
     internal::{SnapshotKind, connection_of, snapshot_connectors, version_connectors},
@@ -94,7 +95,9 @@ pub(crate) async fn roll_back(
     let backlog = plan.decide_backlog(&context, id, &options).await?;
     report.backlog.clone_from(&backlog.effect);
 
-    let mut audit = request.audit("workflow.rollback").with("to", report.to);
+    let mut audit = request
+        .audit(AuditKind::WorkflowRollback)
+        .with("to", report.to);
     if !report.not_restored.is_empty() {
         audit = audit.with("not_restored", skipped_names(&report));
     }

@@ -363,6 +363,6 @@ fn ui_openapi_document_is_up_to_date() {
     let stored = std::fs::read_to_string(&file).unwrap();
     assert!(
         stored == current,
-        "ui/openapi.json is stale: run this test with UPDATE=1, then `npm run api` in ui/"
+        "ui/openapi.json is stale: run this test with UPDATE=1"
     );
 }

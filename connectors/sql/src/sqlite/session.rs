@@ -9,7 +9,7 @@ use sqlx::{
 };
 
 use super::error::connector_error;
-use crate::session::{SqlSession, SqlSessionError, SqlTextRows};
+use hermod_connectors_kit::session::{SqlSession, SqlSessionError, SqlTextRows};
 
 /// How long another application may hold the write lock.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(30);

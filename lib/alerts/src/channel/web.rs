@@ -1,11 +1,9 @@
 //! HTTP-based notification channels.
 
-use std::sync::Arc;
-
 use hermod_connection::web::{LimitedBody, SecretRedactor};
 use hermod_sdk::cause_of_request;
 use reqwest::{Client, RequestBuilder, redirect::Policy};
-use rustls::{ClientConfig, crypto::ring};
+use rustls::ClientConfig;
 use rustls_platform_verifier::BuilderVerifierExt;
 use serde_json::{Value, json};
 
@@ -35,7 +33,7 @@ const MAX_RESPONSE_BYTES: usize = 16 << 10;
 /// # Errors
 /// Fails if the system certificate store cannot be read.
 pub fn client() -> Result<Client, String> {
-    let tls = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let tls = ClientConfig::builder_with_provider(hermod_tls::provider())
         .with_safe_default_protocol_versions()
         .and_then(BuilderVerifierExt::with_platform_verifier)
         .map_err(|error| format!("cannot load the system certificate store: {error}"))?

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use hermod_api::ErrorCode;
+use hermod_host::config::StoreKind;
 use hermod_host::{
     admin::control,
     config::NodeConfig,
@@ -25,7 +26,7 @@ pub(super) fn log(config: &NodeConfig) -> Result<PathBuf, CommandError> {
         return Ok(log);
     }
     let data_dir = config.data_dir.display();
-    let (message, hint) = if config.db_type == "sqlite" {
+    let (message, hint) = if config.db_type == StoreKind::Sqlite {
         (
             format!("the metadata store of `{data_dir}` is a SQLite file, which has no Hermod log"),
             "check the file with SQLite's own tools, for example `PRAGMA integrity_check`",

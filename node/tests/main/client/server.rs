@@ -180,7 +180,7 @@ fn serve_one_tls_request(
     let file = directory.join("authority.pem");
     fs::write(&file, authority.pem()).unwrap();
 
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = hermod_tls::provider();
     let key = rustls::pki_types::PrivateKeyDer::try_from(key.serialize_der()).unwrap();
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

@@ -11,12 +11,12 @@ use regex::Regex;
 use serde_json::{Map, Value};
 
 use super::{constraints::Constraints, recorded};
-use crate::documents::catalog::CATALOG;
+use crate::documents::catalog;
 
 /// The keys that decide which other keys an object has.
 const TAGS: [&str; 2] = ["type", "format"];
 
-static CURRENT_SCHEMA: LazyLock<Value> = LazyLock::new(|| document_schema(&CATALOG));
+static CURRENT_SCHEMA: LazyLock<Value> = LazyLock::new(|| document_schema(&catalog::built()));
 
 /// A part of a document that an older release would reject, ignore or misread.
 #[derive(Debug)]

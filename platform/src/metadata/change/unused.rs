@@ -1,5 +1,6 @@
 //! Replaces a store in which nothing was stored yet with the one that the configuration names.
 
+use hermod_host::config::StoreKind;
 use hermod_host::{
     config::{NodeConfig, database},
     console::shell,
@@ -27,17 +28,17 @@ pub(super) async fn replace(config: &NodeConfig, directory: &DataDir, runtime: &
         return;
     };
     let previous = with_store(config, recorded);
-    let is_local = match previous.db_type.as_str() {
-        "raft" => store_dir(directory.path()).exists(),
-        kind => kind == "sqlite",
+    let is_local = match previous.db_type.kind() {
+        Some(StoreKind::Raft) => store_dir(directory.path()).exists(),
+        kind => kind == Some(StoreKind::Sqlite),
     };
     let is_alone = config.cluster_listen.is_none() && config.platform_url.is_empty();
     if !is_local || !is_alone || render_settings(&previous) == render_settings(config) {
         return;
     }
 
-    let from = &previous.db_type;
-    let to = &config.db_type;
+    let from = previous.db_type.to_string();
+    let to = config.db_type.to_string();
     match move_if_unused(&previous, config, directory, runtime).await {
         Ok(true) => tracing::info!(from, to, "replaced a metadata store that was still unused"),
         Ok(false) => {}
@@ -80,7 +81,7 @@ async fn move_if_unused(
 /// Renames the replaced store. It has the same ID as the new one, so a start with the old settings
 /// would otherwise open it, and run no workflows.
 fn set_aside(previous: &NodeConfig, directory: &DataDir) {
-    let path = if previous.db_type == "raft" {
+    let path = if previous.db_type == StoreKind::Raft {
         store_dir(directory.path())
     } else if let Ok(options) = sqlite::options(previous, directory.path()) {
         options.path

@@ -1,10 +1,9 @@
 //! Names the constraints, views and other objects that a workflow's copy of a database leaves out.
 
-use std::{collections::HashSet, path::Path, sync::Arc, time::Duration};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
-use anyhow::Context;
 use async_trait::async_trait;
-use hermod_connectors::internal::{SqlSession, mysql_session, postgres_session, sqlite_session};
+use hermod_connectors_kit::{registry::SqlSystem, session::SqlSession};
 use hermod_engine::{Workflow, WorkflowRunState, internal::apply_connection};
 use hermod_migration::{
     DatabaseEngine, DatabaseSchema, SchemaSession, StatementError, TextRows, copy_omissions,
@@ -182,18 +181,15 @@ impl SqlDatabase {
 
     async fn read_schema(&self) -> anyhow::Result<DatabaseSchema> {
         let options = Value::Object(self.options.clone());
-        let session = match self.engine {
-            DatabaseEngine::Postgres => {
-                postgres_session::open(&serde_json::from_value(options)?, true).await?
-            }
-            DatabaseEngine::Mysql => mysql_session::open(&serde_json::from_value(options)?).await?,
-            DatabaseEngine::Sqlite => {
-                sqlite_session::open(Path::new(
-                    options["path"].as_str().context("it has no `path`")?,
-                ))
-                .await?
-            }
+        let system = match self.engine {
+            DatabaseEngine::Postgres => SqlSystem::Postgres,
+            DatabaseEngine::Mysql => SqlSystem::Mysql,
+            DatabaseEngine::Sqlite => SqlSystem::Sqlite,
         };
+        let session = catalog::installed()
+            .open_catalog(system, options)
+            .await
+            .map_err(anyhow::Error::from_boxed)?;
         Ok(read_schema(&mut CatalogReader(session), self.engine).await?)
     }
 }

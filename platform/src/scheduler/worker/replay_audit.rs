@@ -7,7 +7,7 @@ use std::{
 
 use hermod_engine::internal::{ReplayTrigger, take_automatic_replays};
 use hermod_sdk::Text;
-use hermod_storage::registry::AuditAction;
+use hermod_storage::internal::AuditKind;
 use serde_json::json;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -68,7 +68,8 @@ impl DrainRecorder {
                 continue;
             }
 
-            let entry = AuditAction::of_node("dead_letter.drain")
+            let entry = AuditKind::DeadLetterDrain
+                .of_node()
                 .with("letters", count)
                 .with("trigger", json!(trigger))
                 .with("node", context.name.as_str())

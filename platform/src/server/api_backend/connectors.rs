@@ -6,7 +6,6 @@ use hermod_api::platform::{
     ConnectorDescriptor, ConnectorDirection, ConnectorService, DatasetSampleRequest,
     DiscoveryResponse, DocumentDiagnostic, PlatformError, PlatformErrorKind, extended,
 };
-use hermod_connectors::internal::TablePreview;
 use hermod_host::admin::discovery::{self, DiscoveryTarget};
 use hermod_sdk::access::ResourceUse;
 use hermod_storage::{ObjectKey, ObjectKind};
@@ -46,8 +45,8 @@ impl ConnectorService for ApiBackend {
 
     fn resources(&self, direction: ConnectorDirection, document: &Value) -> Vec<ResourceUse> {
         match direction {
-            ConnectorDirection::Source => hermod_connectors::source_resources(document),
-            ConnectorDirection::Sink => hermod_connectors::sink_resources(document),
+            ConnectorDirection::Source => catalog::installed().source_resources(document),
+            ConnectorDirection::Sink => catalog::installed().sink_resources(document),
         }
     }
 
@@ -85,11 +84,9 @@ impl ConnectorService for ApiBackend {
         let invalid = |error: serde_json::Error| {
             PlatformError::new(PlatformErrorKind::Invalid, error.to_string())
         };
-        let preview = TablePreview::read(serde_json::from_value(config).map_err(invalid)?).await;
+        let preview = catalog::installed().preview_file(config).await;
 
         // The API does not depend on the connectors, so each has its own type for this document.
-        serde_json::to_value(preview)
-            .and_then(serde_json::from_value)
-            .map_err(invalid)
+        preview.and_then(serde_json::from_value).map_err(invalid)
     }
 }

@@ -7,6 +7,7 @@ use hermod_host::{
     admin::audit_log::{AuditObject, LocalAuditLog},
     error::CommandError,
 };
+use hermod_storage::internal::AuditKind;
 use hermod_wal::LogSnapshot;
 use serde_json::{Value, json};
 use tokio::{
@@ -82,7 +83,7 @@ impl PlatformControlHandler {
     pub(super) async fn record_or_defer(
         &self,
         audit_log: &LocalAuditLog<'_>,
-        action: &str,
+        action: AuditKind,
         object: AuditObject<'_>,
         details: Value,
     ) -> Result<(), CommandError> {
@@ -102,8 +103,13 @@ impl PlatformControlHandler {
         &self,
         audit_log: &LocalAuditLog<'_>,
     ) -> Result<Value, CommandError> {
-        self.record_or_defer(audit_log, "backup", AuditObject::node(""), Value::Null)
-            .await?;
+        self.record_or_defer(
+            audit_log,
+            AuditKind::Backup,
+            AuditObject::node(""),
+            Value::Null,
+        )
+        .await?;
         // The log comes first, so that a workflow that moves to the cluster buffer is in either.
         let snapshot = self.context.log.snapshot();
         let files = list_files(&snapshot);

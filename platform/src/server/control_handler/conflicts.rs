@@ -15,6 +15,7 @@ use hermod_host::{
     error::CommandError,
 };
 use hermod_replication::internal::ConflictingReplica;
+use hermod_storage::internal::AuditKind;
 use hermod_storage::internal::{dismiss_kept_copy, kept_copies};
 use hermod_wal::Log;
 use serde::Serialize;
@@ -119,7 +120,7 @@ impl PlatformControlHandler {
         let details = json!({"group": group, "deliver": deliver});
         audit_log
             .record(
-                "cluster.resolve",
+                AuditKind::ClusterResolve,
                 AuditObject::node(&self.context.name),
                 details,
             )

@@ -5,6 +5,7 @@ use hermod_host::{
     admin::audit_log::{AuditObject, LocalAuditLog},
     error::CommandError,
 };
+use hermod_storage::internal::AuditKind;
 use serde_json::{Value, json};
 
 use super::{PlatformControlHandler, store_error};
@@ -39,7 +40,7 @@ impl PlatformControlHandler {
             }
         }
         audit_log
-            .record("store.rekey", AuditObject::STORE, Value::Null)
+            .record(AuditKind::StoreRekey, AuditObject::STORE, Value::Null)
             .await?;
         let secrets = metadata::rotate_key(raft, context.registry(), key).await?;
         Ok(json!({"secrets": secrets}))

@@ -140,7 +140,7 @@ async fn rejects_non_tls_traffic_before_parsing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rejects_tls_1_2() {
     let node = ChannelTestNode::start().await;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = hermod_tls::provider();
     let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&TLS12])
         .unwrap()

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectPrecondition,
     internal::{
@@ -275,14 +276,14 @@ impl RollbackPart {
         Ok(document.as_object().cloned().unwrap_or_default())
     }
 
-    fn audit_action(&self) -> &'static str {
+    fn audit_action(&self) -> AuditKind {
         match (self.target.kind, &self.stored) {
-            (SnapshotKind::Source, None) => "source.create",
-            (SnapshotKind::Source, Some(_)) => "source.update",
-            (SnapshotKind::Sink, None) => "sink.create",
-            (SnapshotKind::Sink, Some(_)) => "sink.update",
-            (SnapshotKind::Connection, None) => "connection.create",
-            (SnapshotKind::Connection, Some(_)) => "connection.update",
+            (SnapshotKind::Source, None) => AuditKind::SourceCreate,
+            (SnapshotKind::Source, Some(_)) => AuditKind::SourceUpdate,
+            (SnapshotKind::Sink, None) => AuditKind::SinkCreate,
+            (SnapshotKind::Sink, Some(_)) => AuditKind::SinkUpdate,
+            (SnapshotKind::Connection, None) => AuditKind::ConnectionCreate,
+            (SnapshotKind::Connection, Some(_)) => AuditKind::ConnectionUpdate,
         }
     }
 }

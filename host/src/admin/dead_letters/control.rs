@@ -1,6 +1,7 @@
 //! Handles dead-letter requests from a local user with access to the data directory.
 
 use hermod_api::{ErrorCode, platform::DeadLetterSelection};
+use hermod_storage::internal::AuditKind;
 use serde_json::{Value, json};
 
 use super::{
@@ -42,8 +43,8 @@ pub async fn handle_request(
         return Err(CommandError::new(ErrorCode::NoSuchWorkflow, message));
     };
     let action = match action_kind {
-        DeadLetterChange::Replay => "dead_letter.replay",
-        DeadLetterChange::Discard => "dead_letter.discard",
+        DeadLetterChange::Replay => AuditKind::DeadLetterReplay,
+        DeadLetterChange::Discard => AuditKind::DeadLetterDiscard,
     };
     let mut details = audit_details(&selection, count_selected(&queue, &selection)?);
     if overwrite {
@@ -79,7 +80,7 @@ async fn prepare_request(
             let details = json!({"seqs": seq.to_string(), "letters": 1});
             let workflow = AuditObject::workflow(workflow.as_str());
             audit_log
-                .record("dead_letter.replay", workflow, details)
+                .record(AuditKind::DeadLetterReplay, workflow, details)
                 .await
         }
         _ => Ok(()),

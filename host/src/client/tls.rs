@@ -1,11 +1,10 @@
 //! Client TLS configuration: the system trust store and an optional client certificate.
 
-use std::{path::Path, sync::Arc};
+use std::path::Path;
 
 use hermod_api::ErrorCode;
 use rustls::{
     ClientConfig, RootCertStore,
-    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
 };
 use rustls_platform_verifier::BuilderVerifierExt as _;
@@ -24,7 +23,7 @@ pub fn client_config(encrypted: bool) -> Result<ClientConfig, CommandError> {
         CommandError::new(ErrorCode::Control, message)
             .with_hint("install `ca-certificates`, or set SSL_CERT_FILE to a CA bundle")
     };
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let builder = ClientConfig::builder_with_provider(hermod_tls::provider())
         .with_safe_default_protocol_versions()
         .map_err(trust_store_error)?;
     let builder = if encrypted {

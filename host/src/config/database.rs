@@ -176,7 +176,7 @@ fn read(path: &Path) -> Option<(String, String)> {
 }
 
 /// Renders the file contents for a store.
-pub fn render(kind: &str, conn: &str) -> String {
+pub fn render(kind: impl std::fmt::Display, conn: &str) -> String {
     let mut text = format!("type: {kind}");
     if !conn.is_empty() {
         text += &format!("\nconn: {}", Value::from(conn));

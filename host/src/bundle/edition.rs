@@ -9,6 +9,7 @@ pub fn describe_changes(bundle: &Value) -> Option<Vec<String>> {
         .ok()
         .filter(|edition| *edition < Edition::LATEST)?;
 
+    let connectors = hermod_connectors_kit::registry::installed();
     let mut lines = Vec::new();
     for (list, role) in [("sources", "source"), ("sinks", "sink")] {
         for connector in bundle[list].as_array().into_iter().flatten() {
@@ -18,8 +19,16 @@ pub fn describe_changes(bundle: &Value) -> Option<Vec<String>> {
                 .unwrap_or_default();
             let kind = connector["type"].as_str().unwrap_or_default();
             let schema = match role {
-                "source" => hermod_connectors::source(kind).map(hermod_sdk::SourceEntry::schema),
-                _ => hermod_connectors::sink(kind).map(hermod_sdk::SinkEntry::schema),
+                "source" => connectors
+                    .sources()
+                    .iter()
+                    .find(|entry| entry.spec.kind == kind)
+                    .map(hermod_sdk::SourceEntry::schema),
+                _ => connectors
+                    .sinks()
+                    .iter()
+                    .find(|entry| entry.spec.kind == kind)
+                    .map(hermod_sdk::SinkEntry::schema),
             };
 
             for change in

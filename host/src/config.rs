@@ -8,6 +8,7 @@ pub mod database;
 mod file;
 pub mod key;
 mod parse;
+mod store_kind;
 pub mod variable;
 
 use std::{
@@ -24,6 +25,7 @@ use serde::Serialize;
 
 use crate::error::ErrorDetail;
 use key::{ConfigKey, KEYS};
+pub use store_kind::{StoreKind, StoreType};
 use variable::{ClassifiedVariables, UnknownVariable};
 
 /// Configuration file that is read by default, if it exists.
@@ -282,7 +284,7 @@ pub struct NodeConfig {
     pub cluster_secret_file: Option<PathBuf>,
     pub peers: Vec<(String, String)>,
     pub join: Option<String>,
-    pub db_type: String,
+    pub db_type: StoreType,
     pub db_conn: String,
     /// The `db_type` and `db_conn` settings that override `db_config.yaml`, if any.
     pub db_overrides: Vec<ConfigSetting>,
@@ -351,7 +353,7 @@ impl NodeConfig {
             cluster_secret_file: parser.value("cluster_secret_file", parse::optional_path),
             peers: parser.value("peers", parse::peers),
             join: parser.value("join", parse::optional_endpoint),
-            db_type: parser.value("db_type", parse::text),
+            db_type: StoreType::new(parser.value("db_type", parse::text)),
             db_conn: parser.value("db_conn", parse::text),
             db_overrides: database::overrides(settings),
             sqlite_busy_timeout: parser.value("sqlite_busy_timeout_ms", parse::milliseconds),
@@ -430,9 +432,9 @@ impl NodeConfig {
     /// Returns the connection string of the metadata database, or an empty string if the store
     /// needs none.
     pub fn store_conn(&self) -> &str {
-        match self.db_type.as_str() {
-            "sqlite" if self.db_conn.is_empty() => "hermod.db",
-            "raft" => "",
+        match self.db_type.kind() {
+            Some(StoreKind::Sqlite) if self.db_conn.is_empty() => "hermod.db",
+            Some(StoreKind::Raft) => "",
             _ => &self.db_conn,
         }
     }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use hermod_sdk::access::ProtectedResources;
 use hermod_storage::SqliteStoreOptions;
 
+use crate::config::StoreKind;
 use crate::{
     bundle,
     config::{
@@ -127,7 +128,7 @@ fn add_state(protected: &mut ProtectedResources, config: &NodeConfig) {
     for store in sqlite_stores(&config.data_dir) {
         protected.add_path_with_sidecars(store);
     }
-    if config.db_type == "sqlite"
+    if config.db_type == StoreKind::Sqlite
         && let Ok(options) = SqliteStoreOptions::parse(&config.db_conn)
     {
         // A relative path may also be resolved against the working directory.

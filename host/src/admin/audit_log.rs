@@ -15,6 +15,7 @@ use std::{
 };
 
 use hermod_api::ErrorCode;
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     AuditEntryDraft, StoreTransaction,
     registry::{AuditAction, MetadataRegistry},
@@ -127,11 +128,12 @@ impl<'a> LocalAuditLog<'a> {
     /// The entry is on disk on return.
     pub async fn record(
         &self,
-        action: &str,
+        action: AuditKind,
         object: AuditObject<'_>,
         details: Value,
     ) -> Result<(), CommandError> {
         let AuditObject { kind, id } = object;
+        let action = action.as_str();
         let user = self.user();
         if !matches!(self.target, AuditLogTarget::Directory(_)) {
             tracing::info!(user, action, kind, id, %details, "change made from the local CLI");
@@ -169,11 +171,11 @@ impl<'a> LocalAuditLog<'a> {
     }
 
     /// Creates the audit entry for a change that commits it in its own transaction.
-    pub fn audit(&self, action: &'static str) -> AuditAction {
+    pub fn audit(&self, action: AuditKind) -> AuditAction {
         let audit = AuditAction {
             user: self.user().into(),
             address: self.address().to_owned(),
-            ..AuditAction::of_node(action)
+            ..action.of_node()
         };
         audit.with("uid", self.uid)
     }
@@ -286,7 +288,7 @@ mod tests {
         );
         let details = json!({"seqs": "17 20-35", "letters": 17});
         audit_log
-            .record("dead_letter.discard", orders, details.clone())
+            .record(AuditKind::DeadLetterDiscard, orders, details.clone())
             .await
             .unwrap();
         assert!(
@@ -296,7 +298,7 @@ mod tests {
 
         fs::write(directory.join(STORE), "raft 1\n").unwrap();
         audit_log
-            .record("dead_letter.discard", orders, details)
+            .record(AuditKind::DeadLetterDiscard, orders, details)
             .await
             .unwrap();
         let mut file = OpenOptions::new()
@@ -305,7 +307,7 @@ mod tests {
             .unwrap();
         write!(file, "{{\"user\": \"cut o").unwrap();
         audit_log
-            .record("dead_letter.replay", orders, json!({"all": true}))
+            .record(AuditKind::DeadLetterReplay, orders, json!({"all": true}))
             .await
             .unwrap();
 

@@ -16,7 +16,7 @@ mod worker_metrics;
 use std::{future::Future, time::Duration};
 
 use hermod_api::ErrorCode;
-use hermod_connectors::IdempotencyKeys;
+use hermod_connectors_kit::idempotency::IdempotencyKeys;
 use hermod_engine::{Engine, EngineMetrics, EngineOptions};
 use hermod_wal::Log;
 

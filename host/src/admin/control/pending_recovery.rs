@@ -10,6 +10,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     StoreKey,
     registry::{AuditAction, PasswordHash},
@@ -39,7 +40,7 @@ pub struct PendingRecovery {
 
 impl PendingRecovery {
     /// The audit log action, whether or not the node was running.
-    pub const ACTION: &str = "user.recover";
+    pub const ACTION: AuditKind = AuditKind::UserRecover;
 
     /// Creates a request on behalf of the operating system user running this process.
     pub fn new(directory: &Path, user: &str, password: PasswordHash) -> Self {
@@ -58,7 +59,7 @@ impl PendingRecovery {
         AuditAction {
             user: self.requested_by.as_str().into(),
             address: self.address.clone(),
-            action: Self::ACTION,
+            action: Self::ACTION.as_str(),
             details: self.details.clone(),
         }
     }

@@ -347,9 +347,13 @@ fn check_document(document: ParsedDocument, report: &mut BundleValidationReport)
 
 /// Returns the catalog of all known connectors.
 pub fn catalog() -> ConnectorCatalog {
+    #[cfg(test)]
+    hermod_connectors::internal::install();
+
+    let connectors = hermod_connectors_kit::registry::installed();
     ConnectorCatalog {
-        sources: hermod_connectors::known_sources(),
-        sinks: hermod_connectors::known_sinks(),
+        sources: connectors.known_sources(),
+        sinks: connectors.known_sinks(),
     }
 }
 

@@ -10,7 +10,7 @@ use hermod_connection::{
     tls::{DisabledTlsVersions, build_client_config},
     web::{LimitedBody, SecretRedactor, describe_request_error},
 };
-use hermod_connectors::internal::retry_after;
+use hermod_connectors_kit::http_status::retry_after;
 use prost::Message as _;
 use rand::RngExt as _;
 use reqwest::{Client, Url};
