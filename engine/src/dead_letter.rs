@@ -6,6 +6,10 @@
 //! holds 8,192 marks. A prefix without open dead letters is trimmed, and [`compaction`] removes
 //! the closed ones behind an open one.
 //!
+//! A dead letter is *open* until it is *replayed* or *discarded*. It is durable before the sink's cursor
+//! passes its message, and it is marked as replayed no earlier than its replay is safe. A crash can
+//! therefore repeat a dead letter or a replay, but loses neither. [`update_lock`] orders the changes of marks.
+//!
 //! [`sink_sync`] copies dead letters to a sink, [`coordinator`] holds the shared state of automatic
 //! replay, and [`crash_guard`] finds the messages to quarantine.
 
@@ -30,6 +34,7 @@ pub(crate) mod replay_tally;
 pub(crate) mod sink_sync;
 pub(crate) mod tables;
 mod transfer;
+mod update_lock;
 mod write;
 
 use std::{
@@ -163,10 +168,7 @@ pub struct DeadLetterQueue {
     log: DataLog,
     workflow: Text,
     stream: StreamId,
-    // Serializes read-modify-write updates of the marks.
-    update_lock: Arc<tokio::sync::Mutex<()>>,
-    /// Held while a compaction step has the update lock. Unlike a replay, it never waits for a sink.
-    compaction_lock: Arc<tokio::sync::RwLock<()>>,
+    update_lock: update_lock::UpdateLock,
     key_queues: Arc<KeyQueues>,
     /// Stream of closed sequence numbers, if a dead-letter sink must be notified of them.
     closed_stream: Arc<OnceLock<StreamId>>,
@@ -209,8 +211,7 @@ impl DeadLetterQueue {
             log,
             workflow,
             stream,
-            update_lock: Arc::default(),
-            compaction_lock: Arc::default(),
+            update_lock: update_lock::UpdateLock::default(),
             key_queues: Arc::default(),
             is_owned_elsewhere: false,
             due_sweeps: None,
@@ -262,7 +263,7 @@ impl DeadLetterQueue {
 
     /// Blocks other dead-letter state changes until the guard is dropped.
     pub(crate) async fn lock_updates(&self) -> tokio::sync::OwnedMutexGuard<()> {
-        self.update_lock.clone().lock_owned().await
+        self.update_lock.lock().await
     }
 
     /// Returns the first retained sequence number and the next one to be assigned.

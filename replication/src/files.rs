@@ -4,6 +4,11 @@
 //! contain committed bytes from later entries without harm. That is why the files need no fsync
 //! between checkpoints, and why they can be copied while they are being written.
 //!
+//! The files are *open* until a write fails or the replica stops. They are then *closed* for good (I7).
+//! An entry is written to its segment, then recorded by the [`CommitMarker`], and only then
+//! acknowledged. A checkpoint syncs the segments before it stores the state that describes them. After
+//! a crash, the replica therefore starts at its checkpoint, and applies the later entries again.
+//!
 //! All methods block on disk I/O.
 
 mod applied_writes;
@@ -44,6 +49,7 @@ use crate::{
 };
 use applied_writes::AppliedWrites;
 pub(crate) use backup::BackupPin;
+use commit_marker::CommitMarker;
 use damage::DamageReports;
 pub(crate) use receive::SegmentChunk;
 pub(crate) use reset::ignore_missing;
@@ -91,7 +97,7 @@ pub(crate) struct ReplicaFiles {
     eraser: Mutex<SegmentEraser>,
     /// Whether a range was read since the last erasure began. All ranges of a copy must come from one file.
     is_being_read: Mutex<bool>,
-    commit_marker: Mutex<commit_marker::CommitMarker>,
+    pub(crate) commit_marker: CommitMarker,
     bytes_since_checkpoint: AtomicU64,
     portion_applied: Notify,
     pub(crate) applied_writes: AppliedWrites,
@@ -134,6 +140,7 @@ impl ReplicaFiles {
 
     fn with_state(disk: Arc<dyn Disk>, dir: PathBuf, state: GroupState) -> Self {
         Self {
+            commit_marker: CommitMarker::new(disk.clone(), dir.clone()),
             disk,
             dir,
             current: Mutex::new(CurrentFiles {
@@ -148,7 +155,7 @@ impl ReplicaFiles {
             checkpoint_lock: Mutex::new(()),
             eraser: Mutex::default(),
             is_being_read: Mutex::default(),
-            commit_marker: Mutex::default(),
+
             bytes_since_checkpoint: AtomicU64::new(0),
             portion_applied: Notify::new(),
             applied_writes: AppliedWrites::default(),
@@ -192,7 +199,7 @@ impl ReplicaFiles {
             }
 
             if let Some(applied) = current.state.applied {
-                self.mark_committed(applied);
+                self.commit_marker.mark(applied);
             }
             // I1: the entries are committed, readable and covered by the commit marker.
             for session in writers {

@@ -60,7 +60,7 @@ pub(crate) async fn run(replica: &Replica, erase_interval: Duration) -> io::Resu
         }
         if std::mem::replace(&mut marked, metrics.last_applied) != metrics.last_applied {
             let files = Arc::clone(&replica.files);
-            tokio::task::spawn_blocking(move || files.sync_commit_marker()).await?;
+            tokio::task::spawn_blocking(move || files.commit_marker.sync()).await?;
         }
         if is_new_checkpoint || measured_at.elapsed() >= SPACE_INTERVAL {
             measured_at = Instant::now();

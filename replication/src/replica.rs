@@ -125,7 +125,7 @@ impl Replica {
         initialize_if_empty(setup, &log, &files).await?;
 
         let marker_files = Arc::clone(&files);
-        let marked = blocking(move || Ok(marker_files.open_commit_marker())).await?;
+        let marked = blocking(move || Ok(marker_files.commit_marker.open())).await?;
         lock(&log.history).commit(checkpointed);
         lock(&log.history).commit(marked);
 

@@ -8,6 +8,15 @@
 //!
 //! The registry does not validate documents, know which fields are secret, or enforce permissions.
 //!
+//! # Design
+//!
+//! All data is in the store, so every node has the same registry and a crash leaves nothing to repair.
+//! Each submodule adds the operations on one kind of object, and has no state.
+//!
+//! A change reads its objects linearizably, and commits on the condition that their versions are
+//! unchanged. Most changes start again after a conflict, a limited number of times. Every commit
+//! passes the write gate, which holds this node's conditions for writing.
+//!
 //! Limits: [`VERSIONS_MAX`], [`SCHEMA_VERSIONS_MAX`], [`REFERENCES_MAX`], [`SESSIONS_MAX`],
 //! [`TOKENS_MAX`], [`DRAFTS_MAX`], [`FAVOURITES_MAX`], [`JOBS_MAX`], [`OBJECTS_MAX`], and those of
 //! the store.
@@ -33,11 +42,9 @@ pub(crate) mod snapshot;
 pub(crate) mod version;
 mod worker;
 mod workflow;
+mod write_gate;
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
-};
+use std::sync::Arc;
 
 use bytestring::ByteString;
 use serde::{Serialize, de::DeserializeOwned};
@@ -63,12 +70,12 @@ pub use workflow::{
     ConnectorReferences, ConnectorWrite, DRAINING, MANAGED_FIELDS, SavedWorkflow, WorkflowWrite,
     auxiliary_sinks, lookup_sources,
 };
+use write_gate::WriteGate;
 
 use crate::{
-    ObjectChange, ObjectKey, ObjectKind, ObjectPrecondition, ObjectRange, OperationOutcome,
-    OperationRejection, ReadConsistency, Revision, Store, StoreError, StoreErrorKind, StoreObject,
-    StoreOperation, StoreTransaction, audit_reserve,
-    limits::{CHANGES_MAX, PAGE_MAX},
+    ObjectKey, ObjectKind, ObjectPrecondition, ObjectRange, OperationOutcome, OperationRejection,
+    ReadConsistency, Revision, Store, StoreError, StoreErrorKind, StoreObject, StoreOperation,
+    StoreTransaction, limits::PAGE_MAX,
 };
 
 /// Maximum number of versions retained per workflow. Saving deletes older ones.
@@ -99,14 +106,9 @@ const ATTEMPTS_MAX: usize = 8;
 #[derive(Clone)]
 pub struct MetadataRegistry {
     store: Arc<dyn Store>,
-    write_check: Option<Arc<WriteCheck>>,
+    gate: WriteGate,
     plain_secrets: Option<snapshot::PlainSecretFinder>,
-    /// Whether every member knows the audit log's reserve.
-    has_audit_reserve: Arc<AtomicBool>,
 }
-
-/// Decides whether an object may be written or deleted; the error says why not.
-type WriteCheck = dyn Fn(&ObjectKey) -> Result<(), String> + Send + Sync;
 
 /// An object whose document is a JSON object.
 #[derive(Clone, Debug, PartialEq)]
@@ -143,6 +145,12 @@ impl RegistryEntity {
         self.document.get(name).and_then(Value::as_str)
     }
 
+    /// Returns the value of a setting.
+    #[doc(hidden)]
+    pub fn setting(&self) -> Option<&Value> {
+        self.document.get("value")
+    }
+
     /// Returns whether a field of the document is `true`.
     pub fn is(&self, name: &str) -> bool {
         self.document.get(name) == Some(&Value::Bool(true))
@@ -154,9 +162,8 @@ impl MetadataRegistry {
     pub fn new(store: Arc<dyn Store>) -> Self {
         Self {
             store,
-            write_check: None,
+            gate: WriteGate::default(),
             plain_secrets: None,
-            has_audit_reserve: Arc::default(),
         }
     }
 
@@ -168,7 +175,7 @@ impl MetadataRegistry {
         check: impl Fn(&ObjectKey) -> Result<(), String> + Send + Sync + 'static,
     ) -> Self {
         Self {
-            write_check: Some(Arc::new(check)),
+            gate: self.gate.with_check(Arc::new(check)),
             ..self.clone()
         }
     }
@@ -273,33 +280,8 @@ impl MetadataRegistry {
     }
 
     /// Commits a transaction and returns the new version of its objects.
-    pub async fn commit(
-        &self,
-        mut transaction: StoreTransaction,
-    ) -> Result<Revision, RegistryError> {
-        if let Some(check) = &self.write_check {
-            for change in &transaction.changes {
-                if let ObjectChange::Put { key, .. } | ObjectChange::Delete { key, .. } = change {
-                    check(key).map_err(|reason| RegistryError::Denied { reason })?;
-                }
-            }
-        }
-        // A transaction of maximum size cannot take the extra precondition.
-        if transaction.item_count() < CHANGES_MAX {
-            transaction = transaction.check(hold::key(), ObjectPrecondition::Absent);
-        } else if self
-            .store
-            .get(&hold::key(), ReadConsistency::Latest)
-            .await?
-            .is_some()
-        {
-            return Err(hold::held_error().into());
-        }
-        if self.has_audit_reserve.load(Ordering::Relaxed) && transaction.item_count() < CHANGES_MAX
-        {
-            transaction = audit_reserve::claim(transaction);
-        }
-
+    pub async fn commit(&self, transaction: StoreTransaction) -> Result<Revision, RegistryError> {
+        let transaction = self.gate.admit(&*self.store, transaction).await?;
         match self.execute(StoreOperation::Commit(transaction)).await? {
             OperationOutcome::Committed { revision } => Ok(revision),
             _ => Err(unexpected_outcome()),

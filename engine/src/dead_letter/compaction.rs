@@ -92,11 +92,7 @@ impl DeadLetterQueue {
     /// # Cancel safety
     /// Like a crash, cancellation leaves at most unused copies.
     pub(crate) async fn compact_step(&self) -> Result<bool, DeadLetterError> {
-        // A replay may hold the lock for as long as a sink is down.
-        let Some(_guard) = self.lock_for_sink().await else {
-            return Ok(false);
-        };
-        let Ok(_compacting) = self.compaction_lock.try_write() else {
+        let Some(_guards) = self.update_lock.lock_for_compaction().await else {
             return Ok(false);
         };
 

@@ -1,9 +1,6 @@
 //! Attributes dead letters to tables, whose copies lack those changes (I12).
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use hermod_sdk::{Message, Text};
 use hermod_wal::Batch;
@@ -19,8 +16,6 @@ use crate::{
 
 /// Number of dead letters to read at a time.
 const SCAN_CHUNK: usize = 256;
-
-const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Maximum size of the names in the register of discarded changes, even if every byte needs an
 /// escape (I9). Tables beyond it are only logged.
@@ -53,11 +48,7 @@ impl DeadLetter {
 impl DeadLetterQueue {
     /// Takes the update lock unless that takes long. A replay holds it while it waits for the sink.
     pub(crate) async fn lock_for_sink(&self) -> Option<tokio::sync::OwnedMutexGuard<()>> {
-        // Time spent behind compaction must not count, or a slow disk would look like a replay.
-        let _no_compaction = self.compaction_lock.read().await;
-        tokio::time::timeout(LOCK_TIMEOUT, self.lock_updates())
-            .await
-            .ok()
+        self.update_lock.lock_unless_replaying().await
     }
 
     /// Discards the changes that a sink failed before it applied a truncate, and returns their count.

@@ -33,8 +33,7 @@ impl DeadLetterQueue {
                 > margin;
         // A replay through a ring buffer frees nothing until the sinks advance, so blocking it
         // would deadlock.
-        let is_replaying =
-            self.update_lock.try_lock().is_err() && self.compaction_lock.try_read().is_ok();
+        let is_replaying = self.update_lock.may_be_replaying();
         (is_over && !is_replaying).then_some(CapacityShortage::Quota {
             used: usage.used_bytes,
             limit: usage.limit_bytes,

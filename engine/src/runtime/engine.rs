@@ -11,10 +11,7 @@ mod transfer;
 
 use std::{
     collections::{BTreeSet, HashMap},
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -22,6 +19,7 @@ use futures_util::future::BoxFuture;
 use hermod_sdk::{RemoteLogName, SinkHost, Text};
 use hermod_wal::Batch;
 
+use super::pipeline::gates::{FormatGates, GatedFormat};
 use super::{
     cluster_log::ClusterLog,
     options::EngineOptions,
@@ -79,36 +77,51 @@ struct EngineInner {
 /// Sets whether the engine writes snapshots to its buffers as blocks, as it does by default. In a
 /// cluster, every member must be able to read them.
 pub fn allow_blocks(engine: &Engine, is_allowed: bool) {
-    let gate = &engine.inner.resources.block_gate;
-    gate.store(is_allowed, Ordering::Relaxed);
+    engine
+        .inner
+        .resources
+        .gates
+        .set(GatedFormat::Blocks, is_allowed);
 }
 
 /// Sets whether a source's position may have pages, as it may by default. In a cluster, every member
 /// must be able to read them.
 pub fn allow_position_pages(engine: &Engine, is_allowed: bool) {
-    let gate = &engine.inner.resources.page_gate;
-    gate.store(is_allowed, Ordering::Relaxed);
+    engine
+        .inner
+        .resources
+        .gates
+        .set(GatedFormat::PositionPages, is_allowed);
 }
 
 /// Sets whether a sink may keep a table's rows until a new snapshot has ended, as it may by default.
 /// In a cluster, every member must be able to finish such a snapshot.
 pub fn allow_deferred_truncates(engine: &Engine, is_allowed: bool) {
-    let gate = &engine.inner.resources.deferred_truncate_gate;
-    gate.store(is_allowed, Ordering::Relaxed);
+    engine
+        .inner
+        .resources
+        .gates
+        .set(GatedFormat::DeferredTruncates, is_allowed);
 }
 
 /// Sets whether sinks may park keys, as they may by default. In a cluster, every member must be able
 /// to deliver parked records.
 pub fn allow_parking(engine: &Engine, is_allowed: bool) {
-    let gate = &engine.inner.resources.parking_gate;
-    gate.store(is_allowed, Ordering::Relaxed);
+    engine
+        .inner
+        .resources
+        .gates
+        .set(GatedFormat::Parking, is_allowed);
 }
 
 /// Sets whether `deduplicate` packs its keys, as it does by default. In a cluster, every member must
 /// be able to read them.
 pub fn allow_packed_keys(engine: &Engine, is_allowed: bool) {
-    let gate = &engine.inner.resources.packed_key_gate;
-    gate.store(is_allowed, Ordering::Relaxed);
+    engine
+        .inner
+        .resources
+        .gates
+        .set(GatedFormat::PackedKeys, is_allowed);
 }
 
 /// Has the next start of a workflow or orphaned buffer apply its steps to the backlog, unless an update
@@ -152,12 +165,10 @@ impl Engine {
         let resources = EngineResources {
             limits,
             rewrites: Arc::default(),
-            packed_key_gate: Arc::new(AtomicBool::new(true)),
-            parking_gate: Arc::new(AtomicBool::new(true)),
+
             host: SinkHost::default(),
-            block_gate: Arc::new(AtomicBool::new(true)),
-            page_gate: Arc::new(AtomicBool::new(true)),
-            deferred_truncate_gate: Arc::new(AtomicBool::new(true)),
+            gates: FormatGates::open(),
+
             replay_tally: Arc::default(),
             compute: Arc::new(ComputePool::new()),
             crash_guard: log_dir.clone().map(CrashGuard::new),

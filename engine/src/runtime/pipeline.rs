@@ -1,4 +1,11 @@
 //! A running workflow: the state that its components share, and its life cycle.
+//!
+//! A [`Pipeline`] is built without starting anything ([`assembly`]), and then runs once. It starts its
+//! tasks ([`components`]), of which any that dies fails the workflow (I13), and stops them in an order
+//! that loses nothing ([`shutdown`]). Handles see only [`PipelineShared`].
+//!
+//! The pipeline itself stores nothing. After a crash, the next run is assembled from the buffer and
+//! the last checkpoint, and delivers again whatever follows the cursors.
 
 mod alignment;
 mod assembly;
@@ -7,6 +14,7 @@ mod blocks;
 mod components;
 pub(crate) mod cutover;
 mod deliveries;
+pub(crate) mod gates;
 mod inputs;
 mod lag;
 mod outcome;
@@ -136,16 +144,7 @@ pub(crate) struct EngineResources {
     pub(crate) crash_guard: Option<Arc<CrashGuard>>,
     /// `None` if the engine has no log.
     pub(crate) intents: Option<Arc<IntentDirectory>>,
-    /// Whether every node that may read this engine's buffers can read blocks.
-    pub(crate) block_gate: Arc<AtomicBool>,
-    /// The same for the pages of a position.
-    pub(crate) page_gate: Arc<AtomicBool>,
-    /// Whether a truncate may be deferred until the end of its snapshot.
-    pub(crate) deferred_truncate_gate: Arc<AtomicBool>,
-    /// Whether every node that may read this engine's buffers delivers parked records.
-    pub(crate) parking_gate: Arc<AtomicBool>,
-    /// The same for the packed keys of `deduplicate`.
-    pub(crate) packed_key_gate: Arc<AtomicBool>,
+    pub(crate) gates: gates::FormatGates,
     /// The requests to trim what operators no longer hold (I15).
     pub(crate) rewrites: Arc<StateRewrites>,
     pub(crate) limits: EngineLimits,
@@ -159,10 +158,7 @@ pub(crate) struct Pipeline {
     options: EngineOptions,
     host: SinkHost,
     intents: SinkIntents,
-    block_gate: Arc<AtomicBool>,
-    page_gate: Arc<AtomicBool>,
-    deferred_truncate_gate: Arc<AtomicBool>,
-    parking_gate: Arc<AtomicBool>,
+    gates: gates::FormatGates,
     limits: EngineLimits,
     /// What earlier runs have parked, by sink. Empty with a ring buffer.
     parked: Vec<ParkingLot>,

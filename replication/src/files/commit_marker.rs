@@ -4,11 +4,15 @@
 //! The file is written before an entry is acknowledged, and synced a moment later. Raft does not
 //! depend on it, so if it cannot be written or read, the checkpoint stands in for it.
 
-use std::{io, sync::Arc};
+use std::{
+    io,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
 
-use hermod_wal::disk::{DiskFile, FileAccessMode};
+use hermod_wal::disk::{Disk, DiskFile, FileAccessMode};
 
-use super::{ReplicaFiles, read_exact};
+use super::read_exact;
 use crate::{codec, sync::lock, type_config::GroupLogId};
 
 pub(super) const FILE: &str = "committed";
@@ -16,17 +20,31 @@ pub(super) const FILE: &str = "committed";
 /// The size of the log ID after padding. A CRC-32 precedes it.
 const BODY_BYTES: usize = 32;
 
+pub(crate) struct CommitMarker {
+    disk: Arc<dyn Disk>,
+    dir: PathBuf,
+    state: Mutex<MarkerState>,
+}
+
 #[derive(Default)]
-pub(super) struct CommitMarker {
+struct MarkerState {
     file: Option<Arc<dyn DiskFile>>,
     written: Option<GroupLogId>,
     is_dirty: bool,
 }
 
-impl ReplicaFiles {
+impl CommitMarker {
+    pub(super) fn new(disk: Arc<dyn Disk>, dir: PathBuf) -> Self {
+        Self {
+            disk,
+            dir,
+            state: Mutex::default(),
+        }
+    }
+
     /// Returns the last entry that was recorded.
-    pub(crate) fn open_commit_marker(&self) -> Option<GroupLogId> {
-        let mut marker = lock(&self.commit_marker);
+    pub(crate) fn open(&self) -> Option<GroupLogId> {
+        let mut marker = lock(&self.state);
         marker.file = self
             .disk
             .open(&self.dir.join(FILE), FileAccessMode::Write)
@@ -35,8 +53,8 @@ impl ReplicaFiles {
         marker.written
     }
 
-    pub(super) fn mark_committed(&self, id: GroupLogId) {
-        let mut marker = lock(&self.commit_marker);
+    pub(super) fn mark(&self, id: GroupLogId) {
+        let mut marker = lock(&self.state);
         // After a restart, entries are applied again from the checkpoint.
         if Some(id) <= marker.written {
             return;
@@ -59,8 +77,8 @@ impl ReplicaFiles {
         }
     }
 
-    pub(crate) fn sync_commit_marker(&self) {
-        let mut marker = lock(&self.commit_marker);
+    pub(crate) fn sync(&self) {
+        let mut marker = lock(&self.state);
         let dirty = marker.file.clone().filter(|_| marker.is_dirty);
         marker.is_dirty = false;
         drop(marker);

@@ -1,7 +1,5 @@
 //! Audit log entries for administrative actions.
 
-use std::sync::atomic::Ordering;
-
 use bytes::Bytes;
 use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
@@ -160,9 +158,7 @@ impl MetadataRegistry {
 
 /// Sets whether urgent actions may exceed the audit log's limit. Every member must know the reserve.
 pub fn allow_audit_reserve(registry: &MetadataRegistry, is_allowed: bool) {
-    registry
-        .has_audit_reserve
-        .store(is_allowed, Ordering::Relaxed);
+    registry.gate.allow_audit_reserve(is_allowed);
 }
 
 /// Removes the entries that are older than the retention. That adds an entry itself, so it waits until

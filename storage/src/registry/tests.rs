@@ -603,8 +603,8 @@ fn workflow_references_include_lookup_sources() {
 async fn maximum_size_transaction_is_accepted_and_held_back_during_store_move() {
     let registry = registry();
     let largest = |name: &str| {
-        let keys =
-            (1..CHANGES_MAX).map(|n| ObjectKey::new(ObjectKind::Setting, format!("{name}-{n}")));
+        let keys = (1..crate::limits::CHANGES_MAX)
+            .map(|n| ObjectKey::new(ObjectKind::Setting, format!("{name}-{n}")));
         let puts = keys.fold(StoreTransaction::new(), |transaction, key| {
             transaction.put(key, ObjectPrecondition::Absent, "{}")
         });

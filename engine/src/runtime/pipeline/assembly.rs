@@ -6,7 +6,8 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    EngineResources, Pipeline, PipelineShared, inputs::open_inputs, lag::SinkLags, tables,
+    EngineResources, Pipeline, PipelineShared, gates::GatedFormat, inputs::open_inputs,
+    lag::SinkLags, tables,
 };
 use crate::{
     buffer::{
@@ -125,10 +126,7 @@ impl Pipeline {
             options,
             host: resources.host,
             intents,
-            block_gate: resources.block_gate,
-            page_gate: resources.page_gate,
-            deferred_truncate_gate: resources.deferred_truncate_gate,
-            parking_gate: resources.parking_gate,
+            gates: resources.gates,
             limits: resources.limits,
             parked: takeover.recovered.lots,
             key_history: takeover.key_history,
@@ -294,7 +292,7 @@ fn operator_runners(
             operator: step,
             state_bytes_max: resources.limits.state_bytes,
             rewrites: resources.rewrites.clone(),
-            packed_key_gate: resources.packed_key_gate.clone(),
+            packed_key_gate: resources.gates.flag(GatedFormat::PackedKeys),
             alignment: shared.alignment.clone(),
             statuses: shared.operator_statuses.clone(),
             index,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use hermod_sdk::{ResumeMode, SinkContext, SinkOwnership, internal::with_intent_log};
 use tokio::sync::{mpsc, watch};
 
-use super::{Pipeline, PipelineShared};
+use super::{Pipeline, PipelineShared, gates::GatedFormat};
 use crate::{
     delivery::{
         self, FeedConsumer, KeyParking, KeyedSetup, SinkDelivery, SinkShutdown, TicketIssuer,
@@ -136,7 +136,7 @@ impl Pipeline {
         let gate = if plan.options.buffer_location.is_remote() {
             Arc::default()
         } else {
-            self.parking_gate.clone()
+            self.gates.flag(GatedFormat::Parking)
         };
         let redelivers = self
             .source

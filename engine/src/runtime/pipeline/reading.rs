@@ -8,7 +8,7 @@ use hermod_sdk::{
 };
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Pipeline, PipelineShared};
+use super::{Pipeline, PipelineShared, gates::GatedFormat};
 use crate::{
     buffer::WorkflowBuffer,
     delivery::probes::StartupProbes,
@@ -54,7 +54,7 @@ impl Pipeline {
             events.contains(&TableEventKind::SnapshotEnd) && stateful_kind(sink.kind).is_none()
         });
         if are_used {
-            SnapshotEnds::marked(self.deferred_truncate_gate.clone())
+            SnapshotEnds::marked(self.gates.flag(GatedFormat::DeferredTruncates))
         } else {
             SnapshotEnds::default()
         }
@@ -97,8 +97,10 @@ impl Pipeline {
             marks_each: plan.acknowledge == AcknowledgmentLevel::Delivered
                 && !transactions
                 && has_transactional_sink,
-            block_gate: self.stores_blocks().then(|| self.block_gate.clone()),
-            page_gate: self.page_gate.clone(),
+            block_gate: self
+                .stores_blocks()
+                .then(|| self.gates.flag(GatedFormat::Blocks)),
+            page_gate: self.gates.flag(GatedFormat::PositionPages),
             block_pacer: BlockPacer::new(self.shared.progress.clone(), &plan.sinks),
             buffer: buffer.clone(),
             log: self.log.clone(),

@@ -37,7 +37,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
                     table,
                     is_truncate: matches!(source.table_event(), Some(TableEvent::Truncate { .. })),
                     route: &self.settings.route,
-                    origins: &self.catalog.origins,
+                    origins: self.catalog.origins.own(),
                 };
                 self.store.admit_replica(&write).await?;
 
@@ -115,7 +115,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         source: &Message,
     ) -> Result<bool, ConnectorError> {
         let pair = origin(&table.sql, source);
-        if self.catalog.origins.has_target(pair) {
+        if self.catalog.origins.own().has_target(pair) {
             return Ok(false);
         }
 
@@ -127,6 +127,6 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
 
         // Another lane records its origin before it writes a row.
         self.sync_origins().await?;
-        Ok(!self.catalog.origins.has_target(pair))
+        Ok(!self.catalog.origins.own().has_target(pair))
     }
 }

@@ -7,20 +7,22 @@ use std::{
 };
 
 use hermod_connectors_kit::offset::OFFSET_TABLE;
-use hermod_sdk::{ConnectorError, ErrorKind, Message, RowSchema, TableEvent, Text};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, RowSchema, TableEvent};
 use tokio::time::Instant;
 
 use super::{
     creation::NewTable,
     definition::IndexNames,
     isolation::UnwritableTables,
+    mapping_cache::MappingCache,
+    origin_ledger::OriginLedger,
     target::{TableManager, no_row_schema_error},
 };
 use crate::{
     name::SqlTableName,
     sink::{
         backend::{
-            origins::{OtherWriter, TableOrigin, TableOriginSet, origin, source_hash},
+            origins::{TableOrigin, origin, source_hash},
             store::SqlSinkConnection,
         },
         model::config::{SqlMapping, SqlWriteSettings},
@@ -32,14 +34,8 @@ use crate::{
     },
 };
 
-/// Cache limit, well above what any target needs. Evicted mappings are looked up again.
-const MAPPINGS_MAX: usize = 10_000;
-
 /// Minimum time after a failure before tables are looked up again, in case a user has fixed one.
 const RECHECK_AFTER: Duration = Duration::from_secs(10);
-
-/// The database, schema and name of a source table, its source's label, and the ID of a row schema.
-type MappingKey = (Text, Text, Text, Option<Text>, u64);
 
 /// Per-connection cache of the target's tables.
 #[derive(Default)]
@@ -63,12 +59,8 @@ pub(crate) struct SqlTableCatalog {
     pub(crate) unwritable: UnwritableTables,
     /// Incremented whenever a table changes, which invalidates its mappings.
     pub(crate) version: u64,
-    mappings: HashMap<MappingKey, ResolvedTableMapping>,
-    /// The source-to-target table pairs, including those that are yet to be recorded.
-    pub(crate) origins: TableOriginSet,
-    pub(crate) other_writers: Vec<OtherWriter>,
-    has_read_origins: bool,
-    unrecorded_origins: TableOriginSet,
+    mappings: MappingCache,
+    pub(crate) origins: OriginLedger,
     /// Whether the cache may hold a problem that a user can fix.
     pub(crate) has_failure: bool,
     expires_at: Option<Instant>,
@@ -121,7 +113,7 @@ impl SqlTableCatalog {
         }
         if known.state.follows_messages {
             // Messages that could not create the table may fit it.
-            self.mappings.retain(|_, resolved| resolved.is_ok());
+            self.mappings.forget_rejections();
         }
         self.tables.insert(known.name.clone(), known.clone());
     }
@@ -130,9 +122,8 @@ impl SqlTableCatalog {
     pub(crate) fn forget(&mut self, name: &SqlTableName) -> bool {
         let was_cached = self.tables.remove(name).is_some();
         if was_cached {
-            self.mappings.retain(
-                |_, resolved| !matches!(resolved, Ok(Some(mapping)) if mapping.target_name == *name),
-            );
+            self.mappings
+                .forget_if(|mapping| mapping.target_name == *name);
         }
         was_cached
     }
@@ -146,24 +137,18 @@ impl SqlTableCatalog {
 
     /// Removes the mappings and rejections of a message's source table.
     pub(crate) fn forget_source(&mut self, source: &Message) {
-        self.mappings.retain(|(database, schema, table, ..), _| {
-            (database, schema, table) != (&source.database, &source.schema, &source.table)
-        });
+        self.mappings.forget_source(source);
     }
 
     /// Removes the mappings that rely on a referenced table not being a copy.
     fn forget_checked_mappings(&mut self) {
-        self.mappings.retain(
-            |_, resolved| !matches!(resolved, Ok(Some(mapping)) if mapping.checks_references),
-        );
+        self.mappings.forget_if(|mapping| mapping.checks_references);
     }
 
     /// Adds an origin, and returns whether it is new.
     pub(crate) fn add_origin(&mut self, pair: TableOrigin) -> bool {
-        let is_new = !self.origins.contains(pair);
+        let is_new = self.origins.add(pair);
         if is_new {
-            self.origins.insert(pair);
-            self.unrecorded_origins.insert(pair);
             self.forget_checked_mappings();
         }
         is_new
@@ -177,7 +162,7 @@ impl SqlTableCatalog {
         if self.expires_at.is_some_and(|time| time <= Instant::now()) {
             self.tables.clear();
             self.surveyed.clear();
-            self.mappings.clear();
+            self.mappings = MappingCache::default();
             self.unwritable = UnwritableTables::default();
             (self.has_failure, self.expires_at) = (false, None);
         }
@@ -211,23 +196,13 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             // A schema change is applied before the messages that follow it are resolved.
             Some(_) => return Ok(is_first.then_some(Ok(None))),
         }
-        let key = (
-            message.database.clone(),
-            message.schema.clone(),
-            message.table.clone(),
-            message.metadata.source().cloned(),
-            message.row().map_or(0, |row| row.shape().id()),
-        );
-        if let Some(cached) = self.catalog.mappings.get(&key) {
+        if let Some(cached) = self.catalog.mappings.get(message) {
             return Ok(Some(cached.clone()));
         }
         let resolved = self.resolve_row(message, is_first).await;
         let resolved = self.isolate(resolved, message)?;
         if let Some(resolved) = &resolved {
-            if self.catalog.mappings.len() >= MAPPINGS_MAX {
-                self.catalog.mappings.clear();
-            }
-            self.catalog.mappings.insert(key, resolved.clone());
+            self.catalog.mappings.insert(message, resolved.clone());
         }
         Ok(resolved)
     }
@@ -247,7 +222,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             Err(TableResolveError::Table(error)) => error,
         };
         let has_other_tables =
-            !self.settings.route.is_fixed() && self.catalog.origins.has_other_source(source);
+            !self.settings.route.is_fixed() && self.catalog.origins.own().has_other_source(source);
         match error.kind() {
             ErrorKind::Rejected => {}
             ErrorKind::Auth if has_other_tables => {}
@@ -260,18 +235,15 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
 
     /// Records new origins, and reads those that other nodes and other sinks have recorded.
     pub(crate) async fn sync_origins(&mut self) -> Result<(), ConnectorError> {
-        let new = std::mem::take(&mut self.catalog.unrecorded_origins);
-        self.catalog.origins = self.store.record_origins(self.cx, &new).await?;
-        if self.settings.route.has_table() {
-            self.catalog.other_writers = self.store.other_writers(self.cx).await?;
-        }
-        self.catalog.has_read_origins = true;
-        Ok(())
+        self.catalog
+            .origins
+            .sync(self.store, self.cx, self.settings)
+            .await
     }
 
     /// Records new origins. This must precede the first row that depends on one.
     pub(crate) async fn record_origins(&mut self) -> Result<(), ConnectorError> {
-        if self.catalog.unrecorded_origins.is_empty() {
+        if self.catalog.origins.is_recorded() {
             return Ok(());
         }
         self.sync_origins().await
@@ -292,7 +264,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
                 candidates[0]
             )));
         }
-        if !self.catalog.has_read_origins {
+        if !self.catalog.origins.is_read() {
             self.sync_origins().await?;
         }
         for name in &candidates {
@@ -301,16 +273,16 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             };
             let pair = origin(&known.table.sql, source);
             let is_free = self.catalog.unclaimed.contains(&pair)
-                && self.catalog.origins.other_sources(pair) == 0;
-            if candidates.len() == 1 || is_free || self.catalog.origins.contains(pair) {
+                && self.catalog.origins.own().other_sources(pair) == 0;
+            if candidates.len() == 1 || is_free || self.catalog.origins.own().contains(pair) {
                 return Ok((name.clone(), Some(known.clone())));
             }
         }
-        if !self.catalog.origins.has_source(source) && self.settings.route.has_table() {
+        if !self.catalog.origins.own().has_source(source) && self.settings.route.has_table() {
             // Another sink may have taken the name in the meantime.
             self.sync_origins().await?;
         }
-        let origins = self.catalog.origins_for_naming(source);
+        let origins = self.catalog.origins.for_naming(source);
         let choice = find_target(&mut *self.store, self.settings, &origins, source);
         let choice = choice.await.map_err(TableResolveError::Table)?;
         if let Some(taken) = &choice.instead_of {

@@ -62,7 +62,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
 
         let earlier = self.stored_state(&new.name).await?;
         // The state of a table that could not be created has no origin.
-        let is_lost = self.catalog.origins.has_source(new.source)
+        let is_lost = self.catalog.origins.own().has_source(new.source)
             && !(earlier.columns.is_empty() && earlier.inferred.is_empty());
         self.save_first_states(tables, &plan).await?;
         self.run_creation(tables, &plan)

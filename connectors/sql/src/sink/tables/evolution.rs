@@ -237,7 +237,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         let settings = self.settings;
         if settings.mapping != SqlMapping::Auto
             || settings.on_schema_change != SchemaChangePolicy::Follow
-            || !self.catalog.origins.has_source(event)
+            || !self.catalog.origins.own().has_source(event)
         {
             return Ok(());
         }
@@ -259,6 +259,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             && self
                 .catalog
                 .origins
+                .own()
                 .contains(origin(&known.table.sql, event))
             && !self.is_shared(&known, event);
         if !is_due || !self.store.is_empty(&known.table).await? {

@@ -72,7 +72,7 @@ impl TableIsolation<'_> {
         fault: TableWriteFault,
     ) -> Result<(), SqlTransactionError> {
         let (catalog, name) = (&mut *self.catalog, &change.mapping.target_name);
-        if self.settings.route.is_fixed() || !catalog.origins.has_other_source(source) {
+        if self.settings.route.is_fixed() || !catalog.origins.own().has_other_source(source) {
             return Err(fault.error.into());
         }
         if !catalog.current.contains(name) {
@@ -82,7 +82,8 @@ impl TableIsolation<'_> {
         }
         let mut failing = self.failing.0.clone();
         failing.insert(source_hash(source));
-        if failing.len() > FAILING_TABLES_MAX || !catalog.origins.has_source_outside(&failing) {
+        if failing.len() > FAILING_TABLES_MAX || !catalog.origins.own().has_source_outside(&failing)
+        {
             // Any other kind would have the sink reopened, which forgets the failed tables.
             let message = format!("several tables accept no rows: {}", fault.error.report());
             return Err(ConnectorError::new(ErrorKind::Unavailable, message).into());

@@ -157,6 +157,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         let is_origin = self
             .catalog
             .origins
+            .own()
             .contains(origin(&known.table.sql, source));
         if !is_origin && (!is_intended || self.is_shared(&known, source)) {
             return Ok(());

@@ -3,18 +3,13 @@
 //! Such rows come from another source table of this sink, from a table of the same name that another
 //! of the workflow's sources captures, or from another sink.
 
-use std::borrow::Cow;
-
 use hermod_connectors_kit::offset::OFFSET_TABLE;
 use hermod_sdk::{ConnectorError, Message, MessageMetadata};
 
-use super::{
-    catalog::SqlTableCatalog,
-    target::{TableManager, follows_earlier_rows},
-};
+use super::target::{TableManager, follows_earlier_rows};
 use crate::sink::{
     backend::{
-        origins::{OtherWriter, TableOriginSet, origin},
+        origins::{OtherWriter, origin},
         store::SqlSinkConnection,
     },
     model::config::SqlMapping,
@@ -37,21 +32,6 @@ pub(crate) fn add_source(sources: &mut Vec<String>, message: &Message) {
     }
 }
 
-impl SqlTableCatalog {
-    /// Returns the origins that decide which table a message's source table gets. One that starts
-    /// with a snapshot also avoids the tables of other sinks. Any other may have been writing to its
-    /// table since before origins were recorded.
-    pub(crate) fn origins_for_naming(&self, source: &Message) -> Cow<'_, TableOriginSet> {
-        let mut origins = Cow::Borrowed(&self.origins);
-        if !origins.has_source(source) && !follows_earlier_rows(source) {
-            for writer in &self.other_writers {
-                origins.to_mut().merge(&writer.origins);
-            }
-        }
-        origins
-    }
-}
-
 impl<S: SqlSinkConnection> TableManager<'_, S> {
     /// Returns whether each source table is meant to have a target of its own.
     pub(crate) fn separates_tables(&self) -> bool {
@@ -65,9 +45,14 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         source: &Message,
     ) -> impl Iterator<Item = &'a OtherWriter> {
         let pair = origin(&known.table.sql, source);
-        self.catalog.other_writers.iter().filter(move |writer| {
-            writer.origins.has_target(pair) && !known.state.former_writers.contains(&writer.id())
-        })
+        self.catalog
+            .origins
+            .other_writers()
+            .iter()
+            .filter(move |writer| {
+                writer.origins.has_target(pair)
+                    && !known.state.former_writers.contains(&writer.id())
+            })
     }
 
     /// Returns whether a table may also hold rows of source tables other than a message's.
@@ -76,7 +61,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         // Another sink with the same source table may be this one's predecessor.
         let has_other_rows =
             |writer: &OtherWriter| self.settings.merge_tables || writer.origins.is_shared(pair);
-        self.catalog.origins.is_shared(pair)
+        self.catalog.origins.own().is_shared(pair)
             || known.state.sources.len() > 1
             || (self.settings.route.has_table()
                 && self.writers_of(known, source).any(has_other_rows))
@@ -96,10 +81,11 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         let descendants = self.store.descendants(&known.table).await?;
         Ok(descendants.into_iter().find(|child| {
             let pair = origin(child, source);
-            self.catalog.origins.is_shared(pair)
+            self.catalog.origins.own().is_shared(pair)
                 || self
                     .catalog
-                    .other_writers
+                    .origins
+                    .other_writers()
                     .iter()
                     .any(|writer| writer.origins.is_shared(pair))
         }))
@@ -146,7 +132,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
         self.report_existing_rows(&known.table, source).await?;
         self.record_source(known, source).await?;
         let pair = origin(&known.table.sql, source);
-        let had_other_target = self.catalog.origins.has_source(source);
+        let had_other_target = self.catalog.origins.own().has_source(source);
         let is_new = self.catalog.add_origin(pair);
         let is_copy = self.settings.mapping == SqlMapping::Auto
             && !self.settings.insert_only

@@ -122,8 +122,8 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
     /// Returns whether an existing table is a source table's target, or is free to become that.
     fn may_take(&mut self, first: &FirstUse<'_>, table: &SqlTargetTable) -> bool {
         let pair = origin(&table.sql, first.source);
-        let origins = self.catalog.origins_for_naming(first.source);
-        if self.catalog.origins.contains(pair) {
+        let origins = self.catalog.origins.for_naming(first.source);
+        if self.catalog.origins.own().contains(pair) {
             return true;
         }
 
@@ -147,7 +147,7 @@ impl<S: SqlSinkConnection> TableManager<'_, S> {
             && !source_columns.is_empty()
             && !is_document(source)
             && !follows_earlier_rows(source)
-            && !self.catalog.origins_for_naming(source).has_source(source)
+            && !self.catalog.origins.for_naming(source).has_source(source)
             && self.catalog.unwritable.reason(&first.name).is_none();
         is_new.then(|| NewTable {
             name: first.name.clone(),
