@@ -29,17 +29,17 @@ mod assets;
 mod clock;
 mod code;
 mod compat;
-mod diagnostic;
 mod http;
 mod ingress;
 mod log_ring;
-mod mask;
 mod node;
 pub mod platform;
 mod rest;
 mod schemas;
 mod server;
 mod ui;
+
+use hermod_model::{diagnostic, mask};
 
 pub use access::{
     AccessPolicy, FirstAdministratorError, PasswordError, SetupOffer, create_first_administrator,
@@ -49,12 +49,13 @@ pub use clock::{rfc3339, rfc3339_ms};
 pub use code::ErrorCode;
 #[doc(hidden)]
 pub use compat::*;
+pub use hermod_model::operations::{LogLevel, LogLine};
 pub use http::accept::BindError;
 pub use http::options::{Options, ServerLimits};
 pub use http::proxies::{InvalidNetworkError, TrustedProxies};
 pub use http::tls::{Tls, TlsError, TlsFiles};
 pub use ingress::push::forward::{handle_forwarded, handle_or_forward};
-pub use log_ring::{LogLevel, LogLine, LogRing};
+pub use log_ring::LogRing;
 pub use node::{
     EngineCounts, LeaseState, LogState, Node, PushSourceLocation, StoreState, WorkerCounts,
     forwarded::{ForwardOutcome, ForwardedRequest, ForwardedResponse},

@@ -5,47 +5,12 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
+use hermod_model::operations::LogLine;
 use hermod_sdk::ErrorCause;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 /// Maximum size of a log message, in bytes. Longer messages are truncated.
 const MAX_MESSAGE_BYTES: usize = 4 << 10;
-
-/// Severity of a log line.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
-#[serde(rename_all = "lowercase")]
-pub enum LogLevel {
-    /// Diagnostic detail for debugging.
-    Debug,
-    /// A normal event.
-    Info,
-    /// A condition that an operator should know about.
-    Warn,
-    /// A failure that needs attention.
-    Error,
-}
-
-/// A log line, with secrets already removed (I10).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct LogLine {
-    /// Sequence number, starting at 0.
-    pub sequence: u64,
-    /// Timestamp, in milliseconds since the Unix epoch.
-    pub at_ms: u64,
-    /// Severity.
-    pub level: LogLevel,
-    /// The module that logged the line.
-    pub target: String,
-    /// The related workflow, if any.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub workflow: Option<String>,
-    /// The message, including its fields.
-    pub message: String,
-}
 
 /// A bounded ring buffer of log lines (I9). Clones share the same buffer.
 #[derive(Clone, Debug)]
@@ -231,6 +196,7 @@ impl LogRing {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::LogLevel;
 
     fn line(message: &str) -> LogLine {
         LogLine {

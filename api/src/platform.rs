@@ -3,76 +3,38 @@
 //!
 //! [`PlatformServices`] holds one trait per area. The other types are their requests and responses.
 
-mod buffer_group;
-mod buffered;
-mod cluster;
-mod cluster_status;
 mod compat;
-mod connector;
-mod database;
-mod dead_letter;
-mod discovery;
 mod error;
-pub mod extended;
-pub(crate) mod file_preview;
 mod history;
-mod job;
-mod message;
-pub(crate) mod outcome;
-mod payload;
-mod replica_conflict;
-mod secret_mismatch;
 pub(crate) mod secret_pointers;
 mod service;
-mod sink_control;
-mod status;
-mod table;
-mod tap;
-mod trace;
 pub mod verification;
 
-pub use crate::diagnostic::DocumentDiagnostic;
-pub use buffer_group::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus};
-pub use buffered::{
-    BufferScanPosition, BufferedMessagePage, BufferedMessageView, MessageQuery,
-    ResendMessagesRequest, ResendMessagesResponse,
-};
-pub use cluster::{ClusterMemberInfo, ClusterOverview, DiskSpace, NodeInfo, StreamBacklog};
-pub use cluster_status::ClusterStatus;
 pub use compat::Platform;
 #[doc(hidden)]
 pub use compat::aliases::*;
-pub use connector::{ConnectionTestResult, ConnectorDescriptor, ConnectorDirection};
-pub use database::{DatabaseChange, DatabaseEffect, StoreConnectionSettings};
-pub use dead_letter::{
-    DeadLetterActionResult, DeadLetterGroup, DeadLetterGroups, DeadLetterOriginView,
-    DeadLetterPage, DeadLetterQuery, DeadLetterReplayRequest, DeadLetterSelection, DeadLetterView,
-    NodeResponseStatus, ReplayedDeadLetter,
-};
-pub use discovery::{
-    ConnectorFindingView, DatasetSampleRequest, DiscoveredDataset, DiscoveryResponse,
-};
 pub use error::{PlatformError, PlatformErrorKind};
-pub use history::{EventHistoryResponse, EventQuery, MetricsHistoryQuery, MetricsHistoryResponse};
-pub use job::{
-    DeadLetterJob, DeadLetterJobOptions, DeadLetterJobRequest, JobAction, JobNodeProgress,
-    JobSinkCount, JobState,
+pub use hermod_model::diagnostic::DocumentDiagnostic;
+pub use hermod_model::operations::{
+    BufferGroupState, BufferGroupStatus, BufferReplicaStatus, BufferScanPosition,
+    BufferedMessagePage, BufferedMessageView, ClusterMemberInfo, ClusterOverview, ClusterStatus,
+    ConnectionTestResult, ConnectorDescriptor, ConnectorDirection, ConnectorFindingView,
+    ConnectorOutageStatus, CopyProgress, DatabaseChange, DatabaseEffect, DatasetSampleRequest,
+    DeadLetterActionResult, DeadLetterBlockingRequest, DeadLetterGroup, DeadLetterGroups,
+    DeadLetterJob, DeadLetterJobOptions, DeadLetterJobRequest, DeadLetterOriginView,
+    DeadLetterPage, DeadLetterQuery, DeadLetterReplayRequest, DeadLetterSelection, DeadLetterView,
+    DiscoveredDataset, DiscoveryResponse, DiskSpace, EdgeMessageCount, EncodedPayload, JobAction,
+    JobNodeProgress, JobSinkCount, JobState, MessageQuery, MessageView, NodeInfo,
+    NodeResponseStatus, PAUSED_SINKS_KEY_PREFIX, PayloadTextEncoding, ReplayedDeadLetter,
+    ReplicaConflict, ResendMessagesRequest, ResendMessagesResponse, SampleMessageInput,
+    SecretMismatch, SinkControlCommand, SinkState, SkipBacklogRequest, SourceState, StepLastError,
+    StepMessageCounts, StoreConnectionSettings, StreamBacklog, TablePage, TableQuery, TapCount,
+    TapEnd, TapPollResponse, TapQuery, TappedMessage, TraceError, TraceOutcome, TraceOutput,
+    TraceStep, WaitProgress, WaitState, WorkflowState, WorkflowStatus, WorkflowTraceView, extended,
 };
-pub use message::{MessageView, SampleMessageInput};
-pub use payload::{EncodedPayload, PayloadTextEncoding};
-pub use replica_conflict::ReplicaConflict;
-pub use secret_mismatch::SecretMismatch;
+pub(crate) use hermod_model::operations::{file_preview, outcome};
+pub use history::{EventHistoryResponse, EventQuery, MetricsHistoryQuery, MetricsHistoryResponse};
 pub use service::{
     ClusterService, ConnectorService, DeadLetterService, EndpointClaim, PlatformServices,
     SecretService, WorkflowService,
 };
-pub use sink_control::{
-    DeadLetterBlockingRequest, PAUSED_SINKS_KEY_PREFIX, SinkControlCommand, SkipBacklogRequest,
-};
-pub use status::{
-    ConnectorOutageStatus, EdgeMessageCount, SinkState, SourceState, StepLastError,
-    StepMessageCounts, WorkflowState, WorkflowStatus,
-};
-pub use table::{CopyProgress, TablePage, TableQuery, WaitProgress, WaitState};
-pub use tap::{TapCount, TapEnd, TapPollResponse, TapQuery, TappedMessage};
-pub use trace::{TraceError, TraceOutcome, TraceOutput, TraceStep, WorkflowTraceView};

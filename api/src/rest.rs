@@ -16,7 +16,6 @@ mod dead_letter;
 mod deferred_versions;
 mod dependents;
 mod draft;
-mod dto;
 mod endpoints;
 mod error;
 mod etag;
@@ -41,6 +40,7 @@ mod publication;
 mod pushed;
 mod request;
 mod resources;
+mod role;
 mod route;
 mod routes;
 mod schema;
@@ -67,6 +67,8 @@ mod user;
 mod validation;
 mod verification;
 mod workflow;
+
+use hermod_model::resources as dto;
 
 use std::sync::{Arc, OnceLock};
 

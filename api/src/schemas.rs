@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_model::document::SchemaRef;
 use hermod_schemas::{CompatibilityLevel, InvalidSchemaError, Schema, SchemaDefinition};
 use hermod_storage::{
     ObjectKind, ObjectPrecondition, ReadConsistency, Revision,
@@ -49,8 +50,7 @@ impl NewSchema {
             .filter_map(|reference| reference.get_mut("schema"))
             .for_each(stringify);
         let definition = SchemaDefinition::deserialize(Value::Object(document.clone()));
-        let name = document.get("name").and_then(Value::as_str);
-        let name = name.unwrap_or_default().to_owned();
+        let name = SchemaRef::from(&document).name().to_owned();
         document.retain(|key, value| SETTINGS.contains(&key.as_str()) && !value.is_null());
         Ok(Self {
             name,
@@ -182,7 +182,7 @@ async fn check(
             .schema_versions(&new_schema.name, ReadConsistency::Latest)
             .await?;
         for version in stored {
-            let number = version.document.get("version").and_then(Value::as_u64);
+            let number = SchemaRef::from(&version.document).version();
             let definition = SchemaDefinition::deserialize(Value::Object(version.document));
             let definition = definition.map_err(|_| registry::RegistryError::Invalid {
                 reason: format!("a version of schema `{}` cannot be read", new_schema.name).into(),
@@ -246,8 +246,9 @@ fn compare(
 }
 
 fn latest_version(schema: &RegistryEntity) -> u64 {
-    let version = schema.document.get("version").and_then(Value::as_u64);
-    version.unwrap_or_default()
+    SchemaRef::from(&schema.document)
+        .version()
+        .unwrap_or_default()
 }
 
 /// Registers the schemas in a bundle, and updates its workflow to reference the local version
@@ -265,7 +266,7 @@ pub async fn import_schemas(
         let new_schema = NewSchema::read(schema)?;
         let registration = register_schema(registry, &new_schema, audit).await?;
         let reference = registry::referenced_schema(workflow);
-        let bundle_version = schema.get("version").and_then(Value::as_u64);
+        let bundle_version = SchemaRef::from(schema).version();
         if reference.is_some_and(|(name, version)| {
             name == new_schema.name && version.is_some() && version == bundle_version
         }) {

@@ -6,11 +6,16 @@ use hermod_connectors::{
     LocalFilesConfig,
     internal::{COPY_SINK_ID, OFFSET_TABLE},
 };
-use hermod_engine::{WorkflowPlan, internal::DEFAULTS_VERSION};
+use hermod_engine::{
+    WorkflowPlan,
+    internal::{DEFAULTS_VERSION, Edition},
+};
 use hermod_host::{bundle, error::CommandError};
 use hermod_sdk::{
-    ConnectorError, ErrorKind, SourceContext, SourceFactory, SourceOpener, schema_of, validate,
+    ConnectorError, ErrorKind, SourceContext, SourceFactory, SourceOpener, internal::OptionSchema,
+    schema_of, validate,
 };
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
@@ -30,14 +35,27 @@ const RECORD_BYTES_MAX: usize = 16 << 20;
 /// Keeps a source that is faster than the target from filling the local disk (I9).
 const BUFFER_BYTES: u64 = 1 << 30;
 
+/// The workflow of a copy, in the short form.
+#[derive(Serialize)]
+struct CopyWorkflow {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    edition: Option<Edition>,
+    id: String,
+    source: Value,
+    sink: Value,
+    buffer: Value,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    acknowledge: Option<&'static str>,
+}
+
 /// Returns the workflow for the user to read and save. Secrets become references (I10).
 pub fn workflow_document(request: &CopyRequest) -> Result<Value, CommandError> {
     plan(request, "copy", request.arguments.follow)?;
 
     let mut document = workflow(request, &request.name(), request.arguments.follow)?;
-    for (section, side, endpoint) in [
-        ("source", CopySide::From, &request.from),
-        ("sink", CopySide::To, &request.to),
+    for (options, side, endpoint) in [
+        (&mut document.source, CopySide::From, &request.from),
+        (&mut document.sink, CopySide::To, &request.to),
     ] {
         if let CopyEndpoint::Server(url) = endpoint
             && url.has_password()
@@ -46,10 +64,10 @@ pub fn workflow_document(request: &CopyRequest) -> Result<Value, CommandError> {
                 ServerKind::ClickHouse => ("password", "PASSWORD"),
                 _ => (url_key(url), "URL"),
             };
-            document[section][key] = format!("${{env:{}_{variable}}}", side.name()).into();
+            options[key] = format!("${{env:{}_{variable}}}", side.name()).into();
         }
     }
-    Ok(document)
+    Ok(json!(document))
 }
 
 /// Returns the plan to run.
@@ -60,27 +78,27 @@ pub(crate) fn plan(
 ) -> Result<WorkflowPlan, CommandError> {
     let mut document = workflow(request, id, follow)?;
     if request.to.server_kind() != Some(ServerKind::Mongodb) {
-        document["sink"]["id"] = COPY_SINK_ID.into();
+        document.sink["id"] = COPY_SINK_ID.into();
     }
     if request.loads_file() && !follow {
         // With `delivered`, every row needs its own position, which is larger than most rows.
-        document["acknowledge"] = "durable".into();
+        document.acknowledge = Some("durable");
     }
     // A header alone gives no types, and a table of text columns would keep them for later rows.
     let knows_types = request.from.layout() == Some(FileLayout::Json);
     let takes_event = matches!(request.to, CopyEndpoint::Export(_))
         || (request.to.is_database() && knows_types && !request.has_target_table);
     if takes_event
-        && document["source"]["infer_types"] == true
-        && document["source"]["create_empty"].is_null()
+        && document.source["infer_types"] == true
+        && document.source["create_empty"].is_null()
     {
-        document["source"]["create_empty"] = true.into();
+        document.source["create_empty"] = true.into();
     }
     if let CopyEndpoint::File(path, _) = &request.to {
-        document["sink"]["filename"] = json!(partial_path(path));
+        document.sink["filename"] = json!(partial_path(path));
     }
 
-    match bundle::validate_value(Path::new("copy"), document) {
+    match bundle::validate_value(Path::new("copy"), json!(document)) {
         Ok(valid) => Ok(valid.plan_with_defaults(DEFAULTS_VERSION)),
         Err(error) => {
             let problems = error
@@ -108,11 +126,11 @@ pub(crate) fn source_of(plan: &WorkflowPlan) -> (Arc<dyn SourceFactory>, SourceC
 
 /// Returns the settings of a source that reads files.
 pub(crate) fn file_source_config(request: &CopyRequest) -> Result<LocalFilesConfig, CommandError> {
-    let mut source = workflow(request, "copy", request.arguments.follow)?["source"].take();
+    let mut source = workflow(request, "copy", request.arguments.follow)?.source;
     let schema = schema_of::<LocalFilesConfig>();
     if let Some(options) = source.as_object_mut() {
         // The others, such as `type`, are the engine's.
-        options.retain(|key, _| schema["properties"].get(key).is_some());
+        options.retain(|key, _| OptionSchema::from(&schema).declared(key).is_some());
     }
     validate(&schema, &source).map_err(failed)
 }
@@ -237,7 +255,7 @@ fn with_text_columns(mut source: Value, names: &[String]) -> Value {
     source
 }
 
-fn workflow(request: &CopyRequest, id: &str, follow: bool) -> Result<Value, CommandError> {
+fn workflow(request: &CopyRequest, id: &str, follow: bool) -> Result<CopyWorkflow, CommandError> {
     let arguments = &request.arguments;
     let source = match &request.from {
         CopyEndpoint::Server(url) => server_source(request, url, follow),
@@ -252,19 +270,16 @@ fn workflow(request: &CopyRequest, id: &str, follow: bool) -> Result<Value, Comm
         source["not_null_columns"] = json!(request.not_null_columns);
     }
 
-    let mut document = json!({});
-    if let Some(edition) = arguments.edition {
-        document["edition"] = json!(edition);
-    }
-    document["id"] = id.into();
-    document["source"] = with_text_columns(source, &request.text_columns);
-    document["sink"] = with_options(sink(request)?, &arguments.to_option)?;
-    document["buffer"] = json!({"type": "file", "bytes": BUFFER_BYTES});
-    if !follow && request.from.server_kind() == Some(ServerKind::Postgres) {
-        // With `delivered`, every row needs its own position, which rules out blocks.
-        document["acknowledge"] = "durable".into();
-    }
-    Ok(document)
+    // With `delivered`, every row needs its own position, which rules out blocks.
+    let is_durable = !follow && request.from.server_kind() == Some(ServerKind::Postgres);
+    Ok(CopyWorkflow {
+        edition: arguments.edition,
+        id: id.to_owned(),
+        source: with_text_columns(source, &request.text_columns),
+        sink: with_options(sink(request)?, &arguments.to_option)?,
+        buffer: json!({"type": "file", "bytes": BUFFER_BYTES}),
+        acknowledge: is_durable.then_some("durable"),
+    })
 }
 
 fn url_key(url: &DatabaseUrl) -> &'static str {

@@ -60,6 +60,11 @@ pub use dead_letter::{
 };
 pub use delivery::OBJECT_SINK_KIND;
 pub use graph::{StepTypeInfo, node_types};
+pub use hermod_model::operations::MessagePreview;
+pub use hermod_model::operations::{
+    DivergenceCause, DivergenceRemedy, TableDivergence, TableSchemaChange, TableStatus,
+    TableSummary, TableVerification, VerificationVerdict,
+};
 pub use import::{ImportOutcome, ImportRemark, ImportRemarkKind, import};
 pub use ingest::idempotency::{IdempotencyStatus, resend::ResendCheck};
 pub use ingest::ingress::{Ingress, SubmitError};
@@ -69,7 +74,6 @@ pub use observe::flow::{BreakerState, QueueDepth, SinkFlow};
 pub use observe::lag::{Bottleneck, BottleneckKind, WorkflowLag};
 pub use observe::metrics::EngineMetrics;
 pub use observe::operators::OperatorStatus;
-pub use observe::preview::MessagePreview;
 pub use observe::spans::{MessageSpan, SpanKind, SpanRecorder};
 pub use observe::status::{
     OngoingError, SinkStatus, SourceStatus, WorkflowRunState, WorkflowRunStatus,
@@ -96,10 +100,7 @@ pub use storage::log::LogError;
 pub use storage::wire::WireError;
 pub use storage::{envelope::ReplayOf, row_records::decode_buffered_message};
 pub use tables::decode_table_statuses;
-pub use tables::status::{
-    DivergenceCause, DivergenceRemedy, TableDivergence, TableSchemaChange, TableStatus,
-    TableSummary, TableTimelineEntry, TableTimelineKind, TableVerification, VerificationVerdict,
-};
+pub use tables::timeline::{TableTimelineEntry, TableTimelineKind};
 pub use validation::check;
 pub use validation::{DryRunOutput, DryRunStep, DryRunTrace, trace};
 pub use validation::{RowSteps, VerificationSchedule};
@@ -125,16 +126,13 @@ pub mod internal {
     };
     pub use crate::runtime::engine::erasure::{ErasureTrimmer, WorkflowDefinitions};
     pub use crate::runtime::engine::repeat::{EarlierRuns, RepeatScope, start_over};
-    pub use crate::runtime::engine::salvage::{RecordDigest, SalvageReport, SurvivingLog, salvage};
+    pub use crate::runtime::engine::salvage::{RecordDigest, SurvivingLog, salvage};
     pub use crate::runtime::engine::take_automatic_replays;
     pub use crate::runtime::engine::{
         allow_blocks, allow_packed_keys, allow_parking, engine_with_limits,
     };
     pub use crate::runtime::engine::{halt_if_superseded, request_backlog_update};
-    pub use crate::runtime::outcomes::{
-        DeliveryOutcome, MessageOutcome, SinkOutcome, run_outcomes, set_run_version,
-        stored_outcomes,
-    };
+    pub use crate::runtime::outcomes::{run_outcomes, set_run_version, stored_outcomes};
     pub use crate::runtime::pipeline::{
         cutover::{
             CutoverError, advance_sequences, copies_alike, finish_copy, wait_for_cutover,
@@ -143,8 +141,7 @@ pub mod internal {
         tables::{has_unsaved_marks, is_reading_snapshot},
     };
     pub use crate::runtime::resend_job::{
-        ResendJob, ResendJobError, ResendJobRequest, ResendJobState, cancel_resend_job, resend_job,
-        run_resend_job, start_resend_job,
+        ResendJobError, cancel_resend_job, resend_job, run_resend_job, start_resend_job,
     };
     pub use crate::storage::epoch::{DEFAULTS_VERSION, defaults_version};
     pub use crate::tables::ended::EndedTables;
@@ -156,4 +153,9 @@ pub mod internal {
         expand_short_form, is_short_form, to_short_form,
     };
     pub use crate::validation::{document_schema, workflow_schema};
+    pub use hermod_model::control::SalvageReport;
+    pub use hermod_model::operations::{
+        ResendJob, ResendJobRequest, ResendJobState,
+        outcome::{DeliveryOutcome, MessageOutcome, SinkOutcome},
+    };
 }

@@ -7,7 +7,6 @@ pub(crate) mod flow;
 pub(crate) mod lag;
 pub(crate) mod metrics;
 pub(crate) mod operators;
-pub(crate) mod preview;
 pub(crate) mod run_series;
 pub(crate) mod spans;
 pub(crate) mod status;

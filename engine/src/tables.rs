@@ -20,8 +20,8 @@ mod entry;
 mod offsets;
 mod snapshot;
 mod state;
-pub(crate) mod status;
 mod stored;
+pub(crate) mod timeline;
 
 use std::{
     collections::BTreeMap,
@@ -29,14 +29,15 @@ use std::{
 };
 
 use bytes::Bytes;
+use hermod_model::operations::{DivergenceCause, TableStatus, TableSummary, TableVerification};
 use hermod_sdk::{Message, Operation, TableNotice, TablePhase, TableReport, Text};
 use tokio::sync::Notify;
 
 use crate::primitives::clock;
+use crate::tables::timeline::TableTimelineEntry;
 use basis::CopyDefinition;
 use copy::CopyEvent;
 use state::TrackerState;
-use status::{DivergenceCause, TableStatus, TableSummary, TableTimelineEntry, TableVerification};
 use stored::StoredTables;
 
 /// The default of `max_tables` (I9). As many again are admitted if they diverge.

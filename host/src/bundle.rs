@@ -19,6 +19,7 @@ use hermod_engine::{
     internal::{Edition, PointerMap, expand_connections, expand_despite_errors, is_short_form},
     run_tests,
 };
+use hermod_model::document::{BundleRef, ConnectorRef, WorkflowRef};
 use hermod_sdk::{ConfigProblem, ConfigProblems};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -154,7 +155,7 @@ pub struct ValidatedBundle {
 impl ValidatedBundle {
     /// Runs the tests embedded in the workflow.
     pub fn test(&self) -> Result<WorkflowTestResults, ConfigProblems> {
-        match self.bundle["workflow"].as_object() {
+        match BundleRef::from(&self.bundle).workflow().members() {
             Some(workflow) => run_tests(workflow, &self.checked.plan),
             None => Ok(WorkflowTestResults::default()),
         }
@@ -185,7 +186,8 @@ impl ValidatedBundle {
                 .into_iter()
                 .flatten()
                 .filter_map(Value::as_object_mut);
-            for document in documents.filter(|document| document.get("type") == Some(&kind.into()))
+            for document in
+                documents.filter(|document| ConnectorRef::from(&**document).kind() == kind)
             {
                 defaults::silence_chosen(document, &schema);
                 hermod_sdk::apply_new_defaults(document, &schema, None);
@@ -311,7 +313,7 @@ fn check_file(file: &Path, report: &mut BundleValidationReport) {
 fn check_document(document: ParsedDocument, report: &mut BundleValidationReport) {
     match check(&document.value, &catalog()) {
         Ok(checked) => {
-            let workflow = document.value["workflow"].as_object();
+            let workflow = BundleRef::from(&document.value).workflow().members();
             let unknown =
                 workflow.map_or_else(Vec::new, |workflow| checked.unknown_test_keys(workflow));
             if !unknown.is_empty() {
@@ -396,7 +398,10 @@ impl ParsedDocument {
     /// Expands as much as possible, and returns the errors in the short form's structure.
     fn expand(&mut self) -> Vec<FileFinding> {
         if !is_short_form(&self.value) {
-            if self.value.get("workflow").is_none() && self.value["connections"].is_object() {
+            let bundle = BundleRef::from(&self.value);
+            if bundle.workflow_section().is_none()
+                && bundle.connections_section().is_some_and(Value::is_object)
+            {
                 self.locations.origins = expand_connections(&mut self.value);
             }
             return Vec::new();
@@ -421,7 +426,7 @@ impl ParsedDocument {
         errors.extend(schema_files::inline(&mut self));
 
         // A workflow that is not wrapped in a bundle already has its edition in place.
-        if self.value.get("nodes").is_none()
+        if WorkflowRef::from(&self.value).steps_section().is_none()
             && let Err(problem) = Edition::move_into_workflow(&mut self.value)
         {
             errors.push(self.finding(FileFindingSeverity::Error, &problem));

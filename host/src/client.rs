@@ -8,6 +8,7 @@ mod address;
 mod diff;
 mod event;
 mod problem;
+mod response;
 mod secret;
 mod session;
 mod tls;
@@ -15,11 +16,14 @@ mod tls;
 use std::time::Duration;
 
 use hermod_api::ErrorCode;
+use hermod_model::resources::UnpagedList;
 use reqwest::{
     Method, StatusCode,
     header::{AUTHORIZATION, CONTENT_TYPE, COOKIE, ETAG, HeaderMap, HeaderValue, IF_MATCH},
 };
-use serde_json::Value;
+use schemars::JsonSchema;
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use crate::{
@@ -32,6 +36,7 @@ pub use address::ServerAddress;
 pub use diff::{DocumentChange, diff_documents};
 pub use event::ServerSentEvent;
 pub use problem::RequestBodyOrigin;
+pub use response::{parse, parse_partial};
 pub use secret::{ClientSecret, PasswordPrompt, read_password};
 pub use session::PasswordSession;
 pub use tls::client_config;
@@ -77,6 +82,13 @@ pub struct ClientResponse {
     pub etag: Option<String>,
     /// The JSON body, or null if there is none.
     pub body: Value,
+}
+
+impl ClientResponse {
+    /// Decodes the body with [`parse`].
+    pub fn parse<T: DeserializeOwned + JsonSchema>(&self) -> Result<T, CommandError> {
+        parse(&self.body)
+    }
 }
 
 /// Resolves the server from the flag, the environment, the saved login or the local default, in
@@ -218,15 +230,13 @@ impl ApiClient {
     ) -> Result<Vec<Value>, CommandError> {
         let mut items = Vec::new();
         for page in 1_usize.. {
-            let mut response = self
+            let UnpagedList { data }: UnpagedList<Value> = self
                 .request(Method::GET, &[collection])
                 .query("page", page)
                 .query("limit", PAGE_SIZE)
                 .query_if("search", search)
-                .send()?;
-            let Value::Array(data) = response.body["data"].take() else {
-                break;
-            };
+                .send()?
+                .parse()?;
             let is_last = data.len() < PAGE_SIZE;
             items.extend(data);
             if is_last {
@@ -308,8 +318,8 @@ impl<'a> ApiRequestBuilder<'a> {
 
     /// Sets the JSON body.
     #[must_use]
-    pub fn body(mut self, body: &Value) -> Self {
-        self.body = Some(body.to_string());
+    pub fn body(mut self, body: &impl Serialize) -> Self {
+        self.body = Some(json!(body).to_string());
         self
     }
 

@@ -68,6 +68,9 @@ use hermod_host::{
     error::{CommandError, ProcessExit},
     process::reload::{HangupHandler, ReloadReceiver},
 };
+use hermod_model::resources::RoleName;
+use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 const ABOUT: &str = "Moves data from sources to sinks without losing acknowledged messages.";
@@ -487,6 +490,19 @@ impl ClientArgs {
             output::CliOutputFormat::Table => table(response),
         }
     }
+
+    /// Like [`print`](Self::print), for a table that is made from the response's type.
+    fn print_as<T: DeserializeOwned + JsonSchema>(
+        &self,
+        response: &Value,
+        table: impl FnOnce(&T),
+    ) -> Result<(), CommandError> {
+        match self.output {
+            output::CliOutputFormat::Json => output::json(response),
+            output::CliOutputFormat::Table => table(&hermod_host::client::parse(response)?),
+        }
+        Ok(())
+    }
 }
 
 /// The role of a user or token.
@@ -500,13 +516,12 @@ enum RoleArg {
     Administrator,
 }
 
-impl RoleArg {
-    /// Returns the role's name in the API.
-    fn name(self) -> &'static str {
-        match self {
-            Self::Viewer => "Viewer",
-            Self::Editor => "Editor",
-            Self::Administrator => "Administrator",
+impl From<RoleArg> for RoleName {
+    fn from(role: RoleArg) -> Self {
+        match role {
+            RoleArg::Viewer => Self::Viewer,
+            RoleArg::Editor => Self::Editor,
+            RoleArg::Administrator => Self::Administrator,
         }
     }
 }

@@ -11,6 +11,7 @@ use hermod_api::platform::{ConnectorDirection, DocumentDiagnostic};
 use hermod_engine::internal::apply_connection;
 use hermod_engine::{Engine, TaskGroup};
 use hermod_host::admin::dead_letters::{self, LocalDeadLetters};
+use hermod_model::document::{BundleRef, ConnectorRef};
 use hermod_sdk::internal::Opaque;
 use hermod_storage::{
     Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Store, StoreKey,
@@ -221,17 +222,13 @@ impl PlatformContext {
     ) -> Result<Value, String> {
         let owner = ObjectKey::new(
             ObjectKind::Source,
-            source["id"].as_str().unwrap_or_default(),
+            ConnectorRef::from(&source).id().unwrap_or_default(),
         );
         if let Value::Object(connector) = &mut source
             && let Some(key) = connection_of(connector)
             && let Some(store_key) = self.key.get()
         {
-            let stored = bundle["connections"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .find(|connection| connection["id"] == object_name(&key).1);
+            let stored = BundleRef::from(bundle).connection(object_name(&key).1);
             let mut connection =
                 self.decrypt_document(&key, stored.cloned().unwrap_or_default())?;
             store_key
@@ -277,18 +274,15 @@ impl PlatformContext {
         for (section, kind) in [("sources", ObjectKind::Source), ("sinks", ObjectKind::Sink)] {
             let connectors = bundle.get_mut(section).and_then(Value::as_array_mut);
             for connector in connectors.into_iter().flatten() {
-                let id = connector
-                    .get("id")
-                    .and_then(Value::as_str)
-                    .unwrap_or_default();
+                let id = ConnectorRef::from(&*connector).id().unwrap_or_default();
                 let owner = ObjectKey::new(kind, id);
                 *connector = self.decrypt_document(&owner, connector.take())?;
             }
         }
 
-        let connections = bundle.get_mut("connections").and_then(Value::as_array_mut);
+        let connections = BundleRef::connections_mut(&mut bundle);
         for connection in connections.into_iter().flatten() {
-            let owner = connection_key(connection["id"].as_str().unwrap_or_default());
+            let owner = connection_key(ConnectorRef::from(&*connection).id().unwrap_or_default());
             *connection = self.decrypt_document(&owner, connection.take())?;
         }
         Ok(bundle)

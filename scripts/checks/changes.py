@@ -48,6 +48,7 @@ TESTED_ELSEWHERE = {
     "copy": ("node", "copy verify"),
     "docs": ("node", "reference"),
     "host": ("node", "client copy dead_letters reference shutdown"),
+    "lib/model": ("api", "rest"),
     "platform": ("node", "cluster history jobs operations platform released"),
     "tests/behavior": ("node", "released"),
     "tests/released": ("node", "released"),

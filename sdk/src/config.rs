@@ -9,6 +9,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Number, Value};
 
 use crate::{
+    option_schema::OptionSchema,
     parse_duration,
     schema::{self, enum_values},
     suggest::intended_option,
@@ -130,7 +131,8 @@ pub(crate) fn non_default_settings<T: ConnectorConfig>(
         return serde_json::Map::new();
     };
     let schema = schema_of::<T>();
-    settings.retain(|key, value| *value != schema["properties"][key]["default"]);
+    settings
+        .retain(|key, value| value != OptionSchema::from(&schema).property(key).default_value());
     settings
 }
 
@@ -144,19 +146,17 @@ pub(crate) fn non_default_settings<T: ConnectorConfig>(
 /// unchanged for validation to report.
 pub fn coerce(value: &mut Value, schema: &Value) {
     let schema = schema::effective(schema, value);
+    let keywords = OptionSchema::from(schema);
     match value {
         Value::Object(fields) => {
             for (name, field) in fields.iter_mut() {
-                let subschema = schema
-                    .pointer("/properties")
-                    .and_then(|properties| properties.get(name.as_str()));
-                if let Some(subschema) = subschema.or_else(|| schema.get("additionalProperties")) {
+                if let Some(subschema) = keywords.declared(name).or(keywords.other_properties()) {
                     coerce(field, subschema);
                 }
             }
         }
         Value::Array(items) => {
-            if let Some(subschema) = schema.get("items") {
+            if let Some(subschema) = keywords.items() {
                 for item in items {
                     coerce(item, subschema);
                 }
@@ -198,7 +198,7 @@ fn coerce_text(text: &str, schema: &Value) -> Option<Value> {
         if let Ok(number) = text.parse::<i64>() {
             return Some(Value::from(number));
         }
-        let unit_ms = match schema.get("x-unit").and_then(Value::as_str) {
+        let unit_ms = match OptionSchema::from(schema).unit().and_then(Value::as_str) {
             Some("ms") => 1,
             Some("s") => 1000,
             _ => return None,
@@ -229,24 +229,20 @@ fn match_enum_value<'a>(text: &str, variants: &[&'a str]) -> Option<&'a str> {
 }
 
 fn schema_allows(schema: &Value, kind: &str) -> bool {
-    match schema.get("type") {
-        Some(Value::String(name)) => name == kind,
-        Some(Value::Array(names)) => names.iter().any(|name| name == kind),
-        _ => false,
-    }
+    OptionSchema::from(schema).types().any(|name| name == kind)
 }
 
 /// Returns whether the schema expects a map of strings.
 fn expects_string_map(schema: &Value) -> bool {
-    let values = schema.get("additionalProperties");
-    schema.get("properties").is_none()
+    let values = OptionSchema::from(schema).other_properties();
+    OptionSchema::from(schema).property_schemas().is_none()
         && schema_allows(schema, "object")
         && values.is_some_and(|values| schema_allows(values, "string"))
 }
 
 /// Returns whether the schema expects an array of strings.
 fn expects_string_array(schema: &Value) -> bool {
-    let items = schema.get("items");
+    let items = OptionSchema::from(schema).items();
     schema_allows(schema, "array")
         && items.is_some_and(|items| enum_values(items).is_some() || schema_allows(items, "string"))
 }
@@ -413,7 +409,7 @@ fn pairs_error(subschema: &Value, value: &Value, pointer: &str) -> Option<String
 
 /// Suggests the closest match for an unknown key, and lists all accepted keys.
 fn unknown_key_hint(unknown: &str, subschema: &Value) -> String {
-    let Some(fields) = subschema.get("properties").and_then(Value::as_object) else {
+    let Some(fields) = OptionSchema::from(subschema).property_schemas() else {
         return String::new();
     };
     let names: Vec<&str> = fields.keys().map(String::as_str).collect();
@@ -425,19 +421,19 @@ fn unknown_key_hint(unknown: &str, subschema: &Value) -> String {
 
 /// Returns whether a missing key is already suggested in the error about an unknown one.
 fn is_misspelled(missing: &str, subschema: &Value, object: &Value) -> bool {
-    let (Some(fields), Some(given)) = (subschema["properties"].as_object(), object.as_object())
-    else {
+    let subschema = OptionSchema::from(subschema);
+    let (Some(fields), Some(given)) = (subschema.property_schemas(), object.as_object()) else {
         return false;
     };
     let names: Vec<&str> = fields.keys().map(String::as_str).collect();
-    subschema["additionalProperties"] == false
+    subschema.other_properties() == Some(&false.into())
         && given
             .keys()
             .any(|key| !fields.contains_key(key) && intended_option(key, &names) == Some(missing))
 }
 
 fn is_secret(subschema: &Value) -> bool {
-    let marked = |schema: &Value| schema.get("x-secret") == Some(&Value::Bool(true));
+    let marked = |schema: &Value| OptionSchema::from(schema).is_secret();
     marked(subschema) || marked(schema::non_null(subschema))
 }
 

@@ -51,6 +51,7 @@ mod new_defaults;
 mod notices;
 mod opaque;
 mod option_role;
+mod option_schema;
 mod origin;
 mod path;
 mod payload;
@@ -82,6 +83,7 @@ mod trace_context;
 mod transform;
 mod unscaled;
 mod validator;
+mod view;
 
 #[cfg(feature = "testkit")]
 pub mod testkit;
@@ -102,12 +104,14 @@ pub mod internal {
     pub use crate::memory::MemoryBudget;
     pub use crate::notices::TableNotices;
     pub use crate::opaque::Opaque;
+    pub use crate::option_schema::{EditionRule, OptionSchema};
     pub use crate::placeholder::{Placeholder, TemplatePiece, names_in_braces, split_template};
     pub use crate::queue::QueueSettings;
     pub use crate::release::{Release, StringSyntax};
     pub use crate::secret::SECRET_URL_SYNTAX;
     pub use crate::size_limit::{MessageSizeLimit, mark_oversized, oversized_bytes};
     pub use crate::snapshot_ends::SnapshotEnds;
+    pub use crate::view::{ViewField, ViewList};
 }
 
 pub use block::{BlockColumn, BlockEncoding, BlockStream, BlockWriteResult, RowBlock};

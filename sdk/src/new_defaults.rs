@@ -21,6 +21,8 @@
 
 use serde_json::{Map, Value};
 
+use crate::option_schema::OptionSchema;
+
 /// Schema keyword that holds the default for new documents.
 const NEW_DEFAULT_KEYWORD: &str = "x-new";
 
@@ -70,7 +72,7 @@ fn keys_with_new_default<'a>(
     schema: &'a Value,
     value: impl Fn(&'a Value) -> Option<&'a Value>,
 ) -> impl Iterator<Item = (&'a str, &'a Value)> {
-    let properties = schema.get("properties").and_then(Value::as_object);
+    let properties = OptionSchema::from(schema).property_schemas();
     let all_properties = properties.into_iter().flatten();
     all_properties
         .filter(|(_, property)| property.get(NEW_DEFAULT_KEYWORD).is_some())

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{compat::roles::CONVENTIONAL_ROLES, schema};
+use crate::{compat::roles::CONVENTIONAL_ROLES, option_schema::OptionSchema, schema};
 
 /// What an option means to the code that does not know the connector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -80,9 +80,17 @@ impl OptionRoles {
     fn collect(&mut self, schema: &Value, pointer: &str) {
         let first_new = self.0.len();
         for variant in schema::union_variants(schema) {
-            for (key, option) in variant["properties"].as_object().into_iter().flatten() {
+            for (key, option) in OptionSchema::from(variant)
+                .property_schemas()
+                .into_iter()
+                .flatten()
+            {
                 let pointer = format!("{pointer}/{key}");
-                let stated = option["x-role"].as_array().into_iter().flatten();
+                let stated = OptionSchema::from(option)
+                    .roles()
+                    .as_array()
+                    .into_iter()
+                    .flatten();
                 for role in stated.filter_map(|role| OptionRole::deserialize(role).ok()) {
                     self.add(&pointer, role);
                 }

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::option_schema::OptionSchema;
 use crate::schema::{enum_values, non_null, tag, union_variants};
 
 /// A documented configuration key.
@@ -26,27 +27,27 @@ pub fn reference_keys(schema: &Value) -> Vec<ReferenceKey> {
 }
 
 fn collect_keys(schema: &Value, prefix: &str, keys: &mut Vec<ReferenceKey>) {
-    let required = schema["required"].as_array();
-    let is_required = |name: &str| {
-        required.is_some_and(|names| names.iter().any(|required_name| required_name == name))
-    };
-    let fields = schema["properties"].as_object().into_iter().flatten();
-    // The tag of a tagged union is listed once for all variants.
-    for (name, field) in fields.filter(|(_, field)| field.get("const").is_none()) {
+    let schema = OptionSchema::from(schema);
+    for (name, field) in schema.property_schemas().into_iter().flatten() {
+        let option = OptionSchema::from(field);
+        if option.constant().is_some() {
+            continue;
+        }
+
         let path = format!("{prefix}{name}");
-        let default = match (field.get("x-new"), field.get("default")) {
+        let default = match (option.new_default(), option.stated_default()) {
             // `x-new` does not apply to stored documents; the key's documentation describes their
             // behavior.
             (Some(value), _) | (None, Some(value)) => value.to_string(),
-            _ if is_required(name) => "required".to_owned(),
+            _ if schema.required().iter().any(|required| required == name) => "required".to_owned(),
             _ => "–".to_owned(),
         };
-        let description = field["description"].as_str().unwrap_or_default();
+
         keys.push(ReferenceKey {
             path: path.clone(),
             kind: describe_type(field),
             default,
-            what: description.replace('\n', " "),
+            what: option.description().replace('\n', " "),
         });
         if let Some((name, variants)) = tag(non_null(field)) {
             keys.push(ReferenceKey {
@@ -66,20 +67,20 @@ fn describe_type(field: &Value) -> String {
     if let Some(variants) = enum_values(field) {
         return format!("one of `{}`", variants.join("`, `"));
     }
-    let mut kind = match &field["type"] {
-        Value::String(type_name) => type_name.clone(),
-        Value::Array(types) => {
-            let names = types.iter().filter_map(Value::as_str);
-            let names = names.filter(|name| *name != "null");
+    let option = OptionSchema::from(field);
+    let mut kind = match option.stated_type() {
+        Some(Value::String(type_name)) => type_name.clone(),
+        Some(Value::Array(_)) => {
+            let names = option.types().filter(|name| *name != "null");
             names.collect::<Vec<_>>().join(" or ")
         }
         _ if tag(non_null(field)).is_some() => "object".to_owned(),
         _ => "any".to_owned(),
     };
-    if let Some(unit) = field["x-unit"].as_str() {
+    if let Some(unit) = option.unit().and_then(Value::as_str) {
         kind = format!("{kind} ({unit})");
     }
-    if field["x-secret"] == true {
+    if option.is_secret() {
         kind.push_str(" (secret)");
     }
     kind

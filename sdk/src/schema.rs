@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use crate::option_schema::OptionSchema;
+
 /// Unwraps a nullable schema to its non-null alternative.
 pub(crate) fn non_null(schema: &Value) -> &Value {
     sole_non_null_branch(schema).map_or(schema, |(_, branch)| non_null(branch))
@@ -32,11 +34,11 @@ pub(crate) fn subschema_at<'a>(
             }
             value => value.and_then(|value| value.get(&name)),
         };
-        let schema = schema
-            .get("properties")
-            .and_then(|fields| fields.get(&name))
-            .or_else(|| schema.get("items"))
-            .or_else(|| schema.get("additionalProperties"))?;
+        let keywords = OptionSchema::from(schema);
+        let schema = keywords
+            .declared(&name)
+            .or(keywords.items())
+            .or(keywords.other_properties())?;
         Some((schema, child))
     });
     target.map(|(schema, _)| schema)
@@ -62,7 +64,9 @@ pub(crate) fn variant<'a>(schema: &'a Value, value: &Value) -> Option<(usize, &'
 /// Returns the tag property of a tagged union and its allowed values.
 pub(crate) fn tag(schema: &Value) -> Option<(&str, Vec<&str>)> {
     let branches = branches(schema)?;
-    let names = branches.first()?.get("properties")?.as_object()?.keys();
+    let names = OptionSchema::from(branches.first()?)
+        .property_schemas()?
+        .keys();
     let mut tags = names.map(|name| {
         let values = branches.iter().map(|branch| constant(branch, name));
         Some((name.as_str(), values.collect::<Option<Vec<_>>>()?))
@@ -71,7 +75,10 @@ pub(crate) fn tag(schema: &Value) -> Option<(&str, Vec<&str>)> {
 }
 
 fn constant<'a>(branch: &'a Value, name: &str) -> Option<&'a str> {
-    branch.get("properties")?.get(name)?.get("const")?.as_str()
+    OptionSchema::from(branch)
+        .property(name)
+        .constant()?
+        .as_str()
 }
 
 /// Returns all variants of a tagged union, or the schema itself if it is not one.
@@ -85,10 +92,10 @@ pub(crate) fn union_variants(schema: &Value) -> Vec<&Value> {
 
 /// Returns the values of a string enum in declaration order, or `None` if the schema is not one.
 pub fn enum_values(schema: &Value) -> Option<Vec<&str>> {
-    if let Some(variant_name) = schema.get("const") {
+    if let Some(variant_name) = OptionSchema::from(schema).constant() {
         return Some(vec![variant_name.as_str()?]);
     }
-    if let Some(values) = schema.get("enum") {
+    if let Some(values) = OptionSchema::from(schema).listed() {
         let values = values
             .as_array()?
             .iter()
@@ -108,7 +115,10 @@ fn branches(schema: &Value) -> Option<&Vec<Value>> {
 }
 
 fn is_non_null(branch: &Value) -> bool {
-    branch.get("type").and_then(Value::as_str) != Some("null")
+    OptionSchema::from(branch)
+        .stated_type()
+        .and_then(Value::as_str)
+        != Some("null")
 }
 
 #[cfg(test)]

@@ -73,6 +73,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-history",
             "hermod-host",
             "hermod-migration",
+            "hermod-model",
             "hermod-platform",
             "hermod-proto",
             "hermod-replication",
@@ -96,6 +97,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-history",
             "hermod-host",
             "hermod-migration",
+            "hermod-model",
             "hermod-replication",
             "hermod-sdk",
             "hermod-storage",
@@ -127,6 +129,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-connectors",
             "hermod-connectors-kit",
             "hermod-engine",
+            "hermod-model",
             "hermod-replication",
             "hermod-sdk",
             "hermod-storage",
@@ -154,6 +157,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
             "hermod-alerts",
             "hermod-engine",
             "hermod-history",
+            "hermod-model",
             "hermod-proto",
             "hermod-schemas",
             "hermod-sdk",
@@ -209,6 +213,7 @@ const PACKAGE_RULES: &[PackageRule] = &[
         allowed_dependencies: &[
             "hermod-formats",
             "hermod-language",
+            "hermod-model",
             "hermod-schemas",
             "hermod-sdk",
             "hermod-testkit",
@@ -313,6 +318,11 @@ const PACKAGE_RULES: &[PackageRule] = &[
         package: "hermod-connection",
         directory: "lib/connection",
         allowed_dependencies: &["hermod-sdk", "hermod-testkit", "hermod-tls"],
+    },
+    PackageRule {
+        package: "hermod-model",
+        directory: "lib/model",
+        allowed_dependencies: &["hermod-sdk"],
     },
     PackageRule {
         package: "hermod-language",
@@ -446,6 +456,15 @@ fn testkit_is_only_a_dev_or_optional_dependency() {
         }
     }
     assert_no_findings("packages that always build `hermod-testkit`", &findings);
+}
+
+#[test]
+fn only_its_feature_brings_in_aws_lc() {
+    // It lists every feature that the workspace enables by default.
+    let features = read(&root().join("lib/workspace-hack/Cargo.toml"));
+    assert!(
+        features.contains("rustls") && !features.contains("aws_lc") && !features.contains("aws-lc")
+    );
 }
 
 #[test]

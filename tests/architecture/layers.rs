@@ -59,7 +59,7 @@ fn engine_modules_depend_one_way() {
 fn api_modules_depend_one_way() {
     assert_layered(
         "api/src",
-        "assets code clock diagnostic mask log_ring schemas access http node ui ingress platform rest \
+        "assets code clock log_ring schemas access http node ui ingress platform rest \
  server compat",
     );
 }
@@ -117,6 +117,6 @@ fn connector_modules_form_no_cycles() {
 fn table_state_modules_depend_one_way() {
     assert_layered(
         "engine/src/tables",
-        "status basis copy snapshot stored entry state counting offsets ended",
+        "timeline basis copy snapshot stored entry state counting offsets ended",
     );
 }

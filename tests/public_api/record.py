@@ -3,8 +3,8 @@
 
 `tests/released/make` calls it with the JSON that rustdoc writes for each crate.
 
-The crates of the connector families are internal. Only what `hermod_connectors` re-exports from
-them is recorded, under that path.
+The model and the connector families are internal. Only what another crate re-exports from them is
+recorded, under that path.
 """
 
 import json
@@ -18,7 +18,7 @@ from signature import Json, Printer, UnknownItem
 # Traits that only nightly Rust can name, or that a private field changes by accident.
 IGNORED_TRAITS = {"Freeze", "StructuralPartialEq", "UnsafeUnpin", "UnwindSafe", "RefUnwindSafe"}
 IGNORED_TRAITS |= {"Drop", "Unpin"}
-FAMILY_PREFIX = "hermod_connectors_"
+INTERNAL_PREFIXES = ("hermod_connectors_", "hermod_model")
 
 
 def exports(crate: Json, module: Json, prefix: str) -> Iterator[tuple[str, Any]]:
@@ -39,7 +39,7 @@ def exports(crate: Json, module: Json, prefix: str) -> Iterator[tuple[str, Any]]
 
 
 def definition(crate: Json, item_id: int, families: dict[str, Json]) -> tuple[Json, int]:
-    """Follows a re-export into the connector family that defines the item."""
+    """Follows a re-export into the internal crate that defines the item."""
     entry = crate["paths"].get(str(item_id))
     if entry is None or entry["path"][0] not in families:
         return crate, item_id
@@ -167,7 +167,7 @@ def checks(printer: Printer, path: str, item: Json) -> Iterator[str]:
 
 def main(files: list[str]) -> None:
     crates = {Path(file).stem: json.loads(Path(file).read_text()) for file in sorted(files)}
-    families = {name: crates.pop(name) for name in list(crates) if name.startswith(FAMILY_PREFIX)}
+    families = {name: crates.pop(name) for name in list(crates) if name.startswith(INTERNAL_PREFIXES)}
     exported = []
     public: dict[tuple[str, ...], str] = {}
     for exporter in crates.values():

@@ -68,7 +68,7 @@ impl AccessPolicy {
     ) -> Result<Option<Self>, registry::RegistryError> {
         let setting = registry.find(ObjectKind::Setting, Self::SETTING).await?;
         Ok(setting.map(|setting| {
-            let value = setting.document.get("value").unwrap_or(&Value::Null);
+            let value = setting.setting().unwrap_or(&Value::Null);
             // Fail closed: an invalid policy allows nothing.
             Self::parse(value).unwrap_or_else(|_| Self {
                 paths: Vec::new(),

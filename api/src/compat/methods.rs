@@ -2,40 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::{
-    BindError, ListenerOptions, Node, Options, RestApi, Server, ServerLimits, Tls, Ui,
-    platform::{ClusterOverview, DeadLetterJob, DiscoveredDataset, MessageView},
-};
+use crate::{BindError, ListenerOptions, Node, Options, RestApi, Server, ServerLimits, Tls, Ui};
 
 #[doc(hidden)]
 impl Tls {
     pub fn ends(&self) -> u64 {
         self.expires_at()
-    }
-}
-
-#[doc(hidden)]
-impl ClusterOverview {
-    pub fn hears_majority(&self) -> bool {
-        self.has_responsive_quorum()
-    }
-
-    pub fn outlook(&self) -> String {
-        self.fault_tolerance()
-    }
-}
-
-#[doc(hidden)]
-impl DiscoveredDataset {
-    pub fn is_called(&self, name: &str) -> bool {
-        self.has_name(name)
-    }
-}
-
-#[doc(hidden)]
-impl MessageView {
-    pub fn holds(&self, text: &str) -> bool {
-        self.contains(text)
     }
 }
 
@@ -56,13 +28,5 @@ impl<N: Node> Server<N> {
 impl Ui {
     pub fn is_there(&self) -> bool {
         self.is_built()
-    }
-}
-
-#[doc(hidden)]
-impl<Part> DeadLetterJob<Part> {
-    #[must_use]
-    pub fn seen(self, updated_ms: u64, now_ms: u64) -> Self {
-        self.as_of(updated_ms, now_ms)
     }
 }

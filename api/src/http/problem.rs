@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use axum::body::Body;
+use hermod_model::resources::ProblemDetails;
 use hyper::{
     Response, StatusCode,
     header::{ALLOW, CONNECTION, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, RETRY_AFTER},
 };
-use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use crate::{ErrorCode, diagnostic::DocumentDiagnostic};
@@ -33,22 +33,6 @@ pub(crate) struct HttpProblem {
     /// Boxed, because few problems have any.
     fields: Option<Box<Map<String, Value>>>,
     close: bool,
-}
-
-#[derive(Serialize)]
-struct ProblemDetailsBody<'a> {
-    r#type: String,
-    title: &'a str,
-    status: u16,
-    detail: &'a str,
-    code: &'a str,
-    hint: &'a str,
-    /// The command that explains the error.
-    more: String,
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    errors: &'a [DocumentDiagnostic],
-    #[serde(skip_serializing_if = "Option::is_none")]
-    fields: Option<&'a Map<String, Value>>,
 }
 
 impl HttpProblem {
@@ -179,16 +163,16 @@ impl HttpProblem {
     }
 
     fn to_json(&self) -> String {
-        let details = ProblemDetailsBody {
-            r#type: format!("urn:hermod:error:{}", self.code.text()),
-            title: self.code.title(),
+        let details = ProblemDetails {
+            kind: format!("urn:hermod:error:{}", self.code.text()),
+            title: self.code.title().to_owned(),
             status: self.status.as_u16(),
-            detail: &self.detail,
-            code: self.code.text(),
-            hint: self.code.hint(),
+            detail: self.detail.clone(),
+            code: self.code.text().to_owned(),
+            hint: self.code.hint().to_owned(),
             more: format!("hermod explain {}", self.code.text()),
-            errors: &self.errors,
-            fields: self.fields.as_deref(),
+            errors: self.errors.clone(),
+            fields: self.fields.as_deref().cloned().unwrap_or_default(),
         };
         serde_json::to_string(&details).unwrap_or_default()
     }

@@ -1,5 +1,6 @@
 //! Locates the secrets in a document by its JSON Schema (I10).
 
+use hermod_sdk::internal::OptionSchema;
 use serde_json::Value;
 
 use super::{ConnectorDescriptor, ConnectorDirection};
@@ -44,37 +45,34 @@ impl SecretFinder<'_> {
         if depth > MAX_DEPTH {
             return;
         }
-        if schema.get("writeOnly") == Some(&Value::Bool(true)) {
+        let schema = OptionSchema::from(schema);
+        if schema.is_write_only() {
             self.pointers.push(pointer.to_owned());
             return;
         }
-        if let Some(target) = schema.get("$ref").and_then(Value::as_str)
+        if let Some(target) = schema.reference()
             && let Some(target) = target
                 .strip_prefix('#')
                 .and_then(|location| self.root.pointer(location))
         {
             self.visit(target, value, pointer, depth + 1);
         }
-        for name in ["anyOf", "oneOf", "allOf"] {
-            let branches = schema.get(name).and_then(Value::as_array);
-            for branch in branches.into_iter().flatten() {
+        for branches in [schema.any_of(), schema.one_of(), schema.all_of()] {
+            for branch in branches.values() {
                 self.visit(branch, value, pointer, depth + 1);
             }
         }
         match value {
             Value::Object(fields) => {
                 for (name, field) in fields {
-                    let declared = schema
-                        .get("properties")
-                        .and_then(|properties| properties.get(name));
-                    let child_schema = declared.or_else(|| schema.get("additionalProperties"));
-                    if let Some(child_schema) = child_schema {
+                    if let Some(child_schema) = schema.declared(name).or(schema.other_properties())
+                    {
                         self.visit(child_schema, field, &join_pointer(pointer, name), depth + 1);
                     }
                 }
             }
             Value::Array(items) => {
-                if let Some(child_schema) = schema.get("items") {
+                if let Some(child_schema) = schema.items() {
                     for (location, item) in items.iter().enumerate() {
                         self.visit(
                             child_schema,

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use hermod_alerts::{
-    ALERT_KEY_PREFIX, Alert, AlertNotification, AlertRules, ChannelTestResult, NOTICE_KEY_PREFIX,
+    ALERT_KEY_PREFIX, Alert, AlertNotification, AlertRules, NOTICE_KEY_PREFIX,
     NOTIFICATION_SETTING, NotificationSender, NotificationSettings, RULES_SETTING,
 };
 use hermod_storage::internal::AuditKind;
@@ -11,36 +11,17 @@ use hermod_storage::{
     ObjectKey, ObjectKind, ReadConsistency,
     registry::{RegistryEntity, RegistryError},
 };
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{
     context::ApiContext,
-    dto::UnpagedList,
+    dto::{NotificationTestResponse, SilenceAlertRequest, UnpagedList},
     error::{invalid_at, not_found},
     request::{ApiRequest, ApiResponse},
     workflow::redact::redact_for_caller,
 };
 use crate::{ErrorCode, http::problem::HttpProblem};
-
-/// A request to silence an alert.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "Silence")]
-pub(crate) struct SilenceAlertRequest {
-    /// How long to silence the alert, such as `4h`. At most one year.
-    #[schemars(length(min = 1, max = 20))]
-    r#for: String,
-}
-
-/// The results of a notification test, in the order that the channels are tried.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "Tested")]
-pub(crate) struct NotificationTestResponse {
-    /// One result per channel.
-    results: Vec<ChannelTestResult>,
-}
 
 async fn load_all<T: DeserializeOwned>(
     context: &ApiContext,
@@ -89,7 +70,7 @@ pub(crate) async fn rules(
         .registry
         .find(ObjectKind::Setting, RULES_SETTING)
         .await?;
-    let value = setting.and_then(|setting| setting.document.get("value").cloned());
+    let value = setting.and_then(|setting| setting.setting().cloned());
     let rules = value.and_then(|value| AlertRules::read(&value).ok());
     Ok(ApiResponse::json(&rules.unwrap_or_default()))
 }
@@ -155,7 +136,7 @@ pub(crate) async fn test(
         .registry
         .latest(ObjectKind::Setting, NOTIFICATION_SETTING)
         .await?;
-    let value = setting.and_then(|setting| setting.document.get("value").cloned());
+    let value = setting.and_then(|setting| setting.setting().cloned());
     send_test(&context, &request, value).await
 }
 

@@ -4,6 +4,10 @@
 use std::sync::Arc;
 
 use hermod_engine::internal::Edition;
+use hermod_model::{
+    document::{BundleRef, ConnectorRef},
+    resources::BundleView,
+};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition,
@@ -61,9 +65,9 @@ pub(crate) async fn export(
     }
     // A token without their scope exports only the references to the connections.
     let scopes = &request.caller()?.scopes;
-    if let Some(Value::Array(connections)) = bundle.get_mut("connections") {
+    if let Some(connections) = BundleRef::connections_mut(&mut bundle) {
         connections.retain(|connection| {
-            let key = connection_key(connection["id"].as_str().unwrap_or_default());
+            let key = connection_key(ConnectorRef::from(connection).id().unwrap_or_default());
             scopes.authorize_object("export", &key).is_ok()
         });
         for connection in connections.iter_mut().filter_map(Value::as_object_mut) {
@@ -71,15 +75,26 @@ pub(crate) async fn export(
             url_paths::hide_in_connector(&context, &request, ConnectorDirection::Sink, connection);
         }
     }
-    if let Some(workflow) = bundle.get_mut("workflow") {
-        secret::mask_sealed(workflow);
-        if let Value::Object(workflow) = workflow
-            && !may_see_payloads(&request)
-        {
-            url_paths::hide_in_workflow(workflow);
-        }
+
+    let exported = BundleRef::from(&bundle);
+    let documents = |list: &[Value]| -> Vec<Map<String, Value>> {
+        list.iter().filter_map(Value::as_object).cloned().collect()
+    };
+    let mut view = BundleView {
+        edition: exported.edition().cloned(),
+        workflow: exported.workflow().members().cloned().unwrap_or_default(),
+        sources: documents(exported.sources().values()),
+        sinks: documents(exported.sinks().values()),
+        schemas: documents(exported.schemas().values()),
+        connections: exported
+            .connections_section()
+            .map(|_| documents(exported.connections().values())),
+    };
+    view.workflow.values_mut().for_each(secret::mask_sealed);
+    if !may_see_payloads(&request) {
+        url_paths::hide_in_workflow(&mut view.workflow);
     }
-    Ok(ApiResponse::json(&bundle))
+    Ok(ApiResponse::json(&view))
 }
 
 /// I10: a token may export only objects within its scopes. A partial bundle would look complete, so
@@ -202,7 +217,8 @@ pub(super) async fn save(
         return Err(invalid(errors));
     }
     // An imported workflow does not run until it is started.
-    let starts = operation == BundleOperation::Create && combined["workflow"]["active"] == true;
+    let starts =
+        operation == BundleOperation::Create && BundleRef::from(&combined).workflow().is_active();
     if starts {
         workflow::ensure_worker_available(&context).await?;
     }
@@ -332,7 +348,12 @@ async fn prepare_parts(
     operation: BundleOperation,
     bundle: Map<String, Value>,
 ) -> Result<(Vec<ConnectorWrite>, Vec<Value>), HttpProblem> {
-    let named = definition::prepare_bundled(context, request, bundle.get("connections")).await?;
+    let named = definition::prepare_bundled(
+        context,
+        request,
+        BundleRef::from(&bundle).connections_section(),
+    )
+    .await?;
     for write in &named.writes {
         if !matches!(write.expect, ObjectPrecondition::Absent) {
             let (kind, id) = object_name(&write.key);
@@ -364,11 +385,7 @@ async fn prepare_connections(
             let Value::Object(document) = item else {
                 continue;
             };
-            let Some(id) = document
-                .get("id")
-                .and_then(Value::as_str)
-                .map(str::to_owned)
-            else {
+            let Some(id) = ConnectorRef::from(&document).id().map(str::to_owned) else {
                 return Err(invalid_at(
                     &format!("/{name}/{position}"),
                     "every source and sink in a bundle must have an `id`",

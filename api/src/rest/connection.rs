@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_model::document::ConnectorRef;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectPrecondition,
@@ -17,7 +18,7 @@ use super::{
     deferred_versions::deferred,
     dependents,
     draft::StoredDraft,
-    dto::DependentWorkflows,
+    dto::{ConnectionView, DependentWorkflows, StoredMetadata, WithDocument},
     endpoints,
     error::{conflict, errors_only, invalid, invalid_at, not_found, precondition_failed},
     etag::etag,
@@ -50,24 +51,30 @@ pub(crate) fn view(
     request: &ApiRequest,
     direction: ConnectorDirection,
     entity: &RegistryEntity,
-) -> Map<String, Value> {
+) -> WithDocument<ConnectionView> {
     // I10: every response that contains a source or sink goes through here.
     let mut document = secret::masked(&*context.platform.connectors, direction, &entity.document);
     super::url_paths::hide_in_connector(context, request, direction, &mut document);
-    document.insert("id".to_owned(), (*entity.id).into());
-    add_metadata(&mut document, entity);
-    document
+
+    let stored = ConnectorRef::from(&document);
+    let view = ConnectionView {
+        id: entity.id.to_string(),
+        name: stored.name().map(str::to_owned),
+        worker_id: stored.worker_id().map(str::to_owned),
+        kind: stored.kind().to_owned(),
+        connection: stored.connection().map(str::to_owned),
+        config: stored.config().as_object().cloned().unwrap_or_default(),
+        metadata: metadata(entity),
+    };
+    WithDocument { document, view }
 }
 
-/// Adds the `ETag` and timestamps.
-pub(crate) fn add_metadata(document: &mut Map<String, Value>, entity: &RegistryEntity) {
-    let metadata = [
-        ("etag", etag(entity.version)),
-        ("created_at", rfc3339_ms(entity.created_ms as i64)),
-        ("changed_at", rfc3339_ms(entity.changed_ms as i64)),
-    ];
-    for (name, value) in metadata {
-        document.insert(name.to_owned(), value.into());
+/// Returns the `ETag` and timestamps.
+pub(crate) fn metadata(entity: &RegistryEntity) -> StoredMetadata {
+    StoredMetadata {
+        etag: etag(entity.version),
+        created_at: rfc3339_ms(entity.created_ms as i64),
+        changed_at: rfc3339_ms(entity.changed_ms as i64),
     }
 }
 
@@ -95,17 +102,17 @@ pub(crate) async fn prepare(
     let owner = ObjectKey::new(object_kind(direction), id);
     // The defaults depend on what all members support.
     context.platform.cluster.wait_for_new_members().await;
-    let (platform, submitted_config) = (&context.platform, document.get("config").cloned());
+    let platform = &context.platform;
+    let submitted_config = ConnectorRef::from(&document).config().clone();
     secret::prepare(platform, direction, &owner, &mut document, previous)?;
     if let Some(schema) = config_schema(context, direction, &document) {
         hermod_sdk::apply_new_defaults(&mut document, schema, previous);
     }
     // `null` removes a key.
-    if let Some(Value::Object(config)) = document.get_mut("config") {
+    if let Some(Value::Object(config)) = ConnectorRef::config_mut(&mut document) {
         config.retain(|_, value| !value.is_null());
     }
     if let Some(previous) = previous {
-        let submitted_config = submitted_config.unwrap_or_default();
         secret::reject_redirected(
             platform,
             direction,
@@ -330,12 +337,12 @@ pub(crate) async fn discover(
         _ => return Err(not_found("the direction must be `source` or `sink`")),
     };
     let decrypted = prepare_for_test(&context, &mut request, direction, audit).await?;
-    let sample = request
-        .query_param("sample")
-        .map(|dataset| DatasetSampleRequest {
-            dataset: dataset.to_owned(),
-            messages: request.query_number("messages", 5).clamp(1, 100) as usize,
-        });
+    let sample = request.query_param("sample").map(|dataset| {
+        DatasetSampleRequest::new(
+            dataset.to_owned(),
+            request.query_number("messages", 5).clamp(1, 100) as usize,
+        )
+    });
     let discovery = context
         .platform
         .connectors
@@ -372,9 +379,8 @@ pub(super) async fn prepare_for_test(
             .restore(&mut document)?;
     }
 
-    let id = document
-        .get("id")
-        .and_then(Value::as_str)
+    let id = ConnectorRef::from(&document)
+        .id()
         .unwrap_or("test")
         .to_owned();
     let owner = ObjectKey::new(object_kind(direction), id.as_str());

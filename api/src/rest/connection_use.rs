@@ -1,6 +1,7 @@
 //! The use of a named connection by a source or sink (I10).
 
 use hermod_engine::internal::apply_connection;
+use hermod_model::document::ConnectorRef;
 use hermod_sdk::{OptionRole, OptionRoles};
 use hermod_storage::{
     internal::{connection_of, object_name},
@@ -32,7 +33,7 @@ pub(super) async fn resolve(
     };
 
     let (_, id) = object_name(&key);
-    let connection = if let Some(found) = bundled.iter().find(|found| found["id"] == id) {
+    let connection = if let Some(found) = ConnectorRef::find(bundled, id) {
         found.clone()
     } else if let Some(stored) = context.registry.latest(key.kind, &key.id).await? {
         Value::Object(stored.document)
@@ -84,7 +85,7 @@ pub(super) fn without_replaced_options(
 ) -> Map<String, Value> {
     let mut previous = previous.clone();
     if connection_of(connector).is_some()
-        && let Some(Value::Object(config)) = previous.get_mut("config")
+        && let Some(Value::Object(config)) = ConnectorRef::config_mut(&mut previous)
     {
         config.retain(|key, _| !roles.has(key, OptionRole::Connection));
     }

@@ -1,5 +1,6 @@
 //! Maps a source or sink to its object kind, its list in a bundle and its schema.
 
+use hermod_model::document::ConnectorRef;
 use hermod_storage::ObjectKind;
 use serde_json::{Map, Value};
 
@@ -26,7 +27,7 @@ pub(crate) fn config_schema<'a>(
     direction: ConnectorDirection,
     document: &Map<String, Value>,
 ) -> Option<&'a Value> {
-    let kind = document.get("type")?.as_str()?;
+    let kind = ConnectorRef::from(document).kind();
     let mut connectors = context.platform.connectors.connectors().iter();
     let descriptor =
         connectors.find(|connector| connector.direction == direction && connector.kind == kind);

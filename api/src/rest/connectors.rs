@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, sync::Arc};
 
+use hermod_sdk::internal::OptionSchema;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
@@ -46,17 +47,14 @@ pub(crate) async fn list(
 
 /// Drops a connector's example, and reduces its schema to the names of required and secret options.
 fn abridge(connector: &mut ConnectorDescriptor) {
-    let schema = &connector.schema;
-    let required = schema["required"].as_array().cloned().unwrap_or_default();
-    let secrets: Map<String, Value> = schema["properties"]
-        .as_object()
-        .into_iter()
-        .flatten()
-        .filter(|(_, option)| option["writeOnly"].as_bool() == Some(true))
-        .map(|(name, _)| (name.clone(), json!({"writeOnly": true})))
+    let schema = OptionSchema::from(&connector.schema);
+    let secrets: Map<String, Value> = schema
+        .properties()
+        .filter(|(_, option)| option.is_write_only())
+        .map(|(name, _)| (name.to_owned(), json!({"writeOnly": true})))
         .collect();
 
-    connector.schema = json!({"required": required, "properties": secrets});
+    connector.schema = json!({"required": schema.required(), "properties": secrets});
     connector.example = Value::Null;
 }
 

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use hermod_model::document::{BundleRef, ConnectorRef};
 use hermod_storage::{
     ObjectKey, ObjectKind,
     internal::{attach_connections, object_name},
@@ -84,8 +85,8 @@ async fn new_errors(
     };
     let before = context.registry.bundle_of(&entity.document).await?;
     let mut after = before.clone();
-    if after["connections"].is_null() {
-        after["connections"] = Value::Array(Vec::new());
+    if BundleRef::connections_mut(&mut after).is_none() {
+        BundleRef::set_connections(&mut after, Vec::new());
     }
     for (key, document) in changes {
         let is_named_connection = key.kind == ObjectKind::Setting;
@@ -117,8 +118,8 @@ pub(super) async fn bundle_with(
 ) -> Result<Value, HttpProblem> {
     let mut bundle = context.registry.bundle_of(workflow).await?;
     for (key, document) in changes {
-        if key.kind == ObjectKind::Setting && bundle["connections"].is_null() {
-            bundle["connections"] = Value::Array(Vec::new());
+        if key.kind == ObjectKind::Setting && BundleRef::connections_mut(&mut bundle).is_none() {
+            BundleRef::set_connections(&mut bundle, Vec::new());
         }
         replace(&mut bundle, key, document, true);
     }
@@ -133,9 +134,9 @@ async fn add_referenced(
     changes: &[ChangedConnection<'_>],
 ) -> Result<(), HttpProblem> {
     // A group may reference members that the workflow did not use before.
-    let sinks = bundle["sinks"].as_array().into_iter().flatten();
-    let members: BTreeSet<ObjectKey> = sinks
-        .filter_map(Value::as_object)
+    let members: BTreeSet<ObjectKey> = BundleRef::from(&*bundle)
+        .sinks()
+        .filter_map(ConnectorRef::members)
         .flat_map(members_of)
         .collect();
     for member in members {
@@ -156,7 +157,7 @@ fn replace(bundle: &mut Value, key: &ObjectKey, document: &Map<String, Value>, m
     };
     match connections
         .iter_mut()
-        .find(|connection| connection["id"] == id)
+        .find(|connection| ConnectorRef::from(&**connection).id() == Some(id))
     {
         Some(connection) => *connection = document.clone().into(),
         None if may_add => connections.push(document.clone().into()),

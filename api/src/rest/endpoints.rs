@@ -1,5 +1,6 @@
 //! Ensures that each push path and stream name belongs to only one workflow.
 
+use hermod_model::document::BundleRef;
 use serde_json::Value;
 
 use super::{context::ApiContext, error::invalid};
@@ -34,7 +35,9 @@ pub(super) fn step_pointer(bundle: &Value, pointer: &str) -> String {
     let segments: Vec<&str> = pointer.splitn(4, '/').take(3).collect();
     let id = bundle.pointer(&format!("{}/id", segments.join("/")));
     let kind = segments.get(1).map(|list| list.trim_end_matches('s'));
-    let mut steps = bundle["workflow"]["nodes"].as_array().into_iter().flatten();
-    let index = steps.position(|step| step["type"].as_str() == kind && step.get("ref_id") == id);
+    let mut steps = BundleRef::from(bundle).workflow().steps();
+    let index = steps.position(|step| {
+        Some(step.kind()) == kind && step.ref_id_value() == id.unwrap_or(&Value::Null)
+    });
     index.map_or_else(String::new, |index| format!("/nodes/{index}/ref_id"))
 }

@@ -251,7 +251,7 @@ async fn write(
 mod tests {
     use std::sync::Arc;
 
-    use hermod_storage::{MemoryStore, StoreTransaction, registry::AuditAction};
+    use hermod_storage::{MemoryStore, StoreTransaction};
 
     use super::*;
 

@@ -4,16 +4,20 @@ pub(super) mod definition;
 
 use std::{sync::Arc, time::Instant};
 
+use hermod_model::{
+    document::ConnectorRef,
+    resources::{NamedConnectionDraft, NamedConnectionView, WithDocument},
+};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKind,
     internal::{connection_key, connection_users, list_connections, save_connector},
     registry::RegistryEntity,
 };
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::{
-    connection::{add_metadata, ensure_same_id, new_id},
+    connection::{ensure_same_id, metadata, new_id},
     context::ApiContext,
     deferred_versions::deferred,
     dependents,
@@ -28,11 +32,27 @@ use crate::{
     platform::{ConnectionTestResult, ConnectorDirection},
 };
 
-fn view(context: &ApiContext, request: &ApiRequest, entity: &RegistryEntity) -> Map<String, Value> {
+fn view(
+    context: &ApiContext,
+    request: &ApiRequest,
+    entity: &RegistryEntity,
+) -> WithDocument<NamedConnectionView> {
     let mut document = definition::masked(context, &entity.document);
     super::url_paths::hide_in_connector(context, request, ConnectorDirection::Sink, &mut document);
-    add_metadata(&mut document, entity);
-    document
+
+    let stored = ConnectorRef::from(&document);
+    let definition = NamedConnectionDraft {
+        id: stored.id().map(str::to_owned),
+        name: stored.name().map(str::to_owned),
+        kind: stored.kind().to_owned(),
+        config: stored.config().as_object().cloned().unwrap_or_default(),
+        allow_editors: stored.allow_editors().as_bool(),
+    };
+    let view = NamedConnectionView {
+        definition,
+        metadata: metadata(entity),
+    };
+    WithDocument { document, view }
 }
 
 async fn load(context: &ApiContext, id: &str) -> Result<RegistryEntity, HttpProblem> {
@@ -184,7 +204,7 @@ pub(crate) async fn test(
     } else {
         let decrypted = secret::decrypt_all(secrets, &key, &Value::Object(connection.document))?;
         let sink = definition::example_sink(&context, &decrypted);
-        if matches!(sink["type"].as_str(), Some("postgres" | "mysql")) {
+        if matches!(ConnectorRef::from(&sink).kind(), "postgres" | "mysql") {
             return Ok(ApiResponse::json(&test_database(&context, sink).await));
         }
         sink

@@ -109,7 +109,7 @@ async fn settings(context: &ApiContext) -> Result<Option<OidcSettings>, HttpProb
     let Some(setting) = context.registry.find(ObjectKind::Setting, SETTING).await? else {
         return Ok(None);
     };
-    let value = setting.document.get("value").cloned().unwrap_or_default();
+    let value = setting.setting().cloned().unwrap_or_default();
     let decrypted = context.platform.secrets.decrypt(&key(), &value)?;
     Ok(serde_json::from_value(decrypted).ok())
 }

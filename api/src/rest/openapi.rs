@@ -4,7 +4,7 @@ use schemars::generate::{SchemaGenerator, SchemaSettings};
 use serde_json::{Map, Value, json};
 
 use super::{
-    dto::{ID_PATTERN, ProblemDetailsSchema},
+    dto::{ID_PATTERN, ProblemDetails},
     permission::RouteAccess,
     route::{ApiRoute, MakeSchema, ParameterKind, QueryParameter, SuccessResponse},
 };
@@ -200,7 +200,7 @@ fn responses(route: &ApiRoute, response_schemas: &mut SchemaGenerator) -> Value 
     for status in route.error_statuses() {
         let description = "A problem document";
         let problem_schema =
-            |generator: &mut SchemaGenerator| generator.subschema_for::<ProblemDetailsSchema>();
+            |generator: &mut SchemaGenerator| generator.subschema_for::<ProblemDetails>();
         let error_response = response_object(
             description,
             "application/problem+json",
@@ -255,7 +255,7 @@ fn sse_path_item(response_schemas: &mut SchemaGenerator) -> Value {
     responses.insert("200".to_owned(), stream);
     for status in [400, 401, 404, 429, 503] {
         let problem_schema =
-            |generator: &mut SchemaGenerator| generator.subschema_for::<ProblemDetailsSchema>();
+            |generator: &mut SchemaGenerator| generator.subschema_for::<ProblemDetails>();
         let error_response = response_object(
             "A problem document",
             "application/problem+json",

@@ -47,13 +47,3 @@ pub(crate) fn paginate<T>(request: &ApiRequest, items: Vec<T>) -> PagedList<T> {
         total,
     }
 }
-
-impl<T> PagedList<T> {
-    /// Maps the objects of the page.
-    pub(crate) fn map<V>(self, view: impl FnMut(T) -> V) -> PagedList<V> {
-        PagedList {
-            data: self.data.into_iter().map(view).collect(),
-            total: self.total,
-        }
-    }
-}

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use hermod_model::document::{ConnectorRef, WorkflowRef};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition,
@@ -160,8 +161,13 @@ impl<'a> Publication<'a> {
     ) -> Result<(), HttpProblem> {
         let items = document[list].as_array().map_or(&[][..], Vec::as_slice);
         for (index, item) in items.iter().enumerate() {
-            let steps = steps_using(document, direction, &item["id"]);
-            if steps.is_empty() || items[..index].iter().any(|other| other["id"] == item["id"]) {
+            let id = ConnectorRef::from(item).id_value();
+            let steps = steps_using(document, direction, id.unwrap_or(&Value::Null));
+            if steps.is_empty()
+                || items[..index]
+                    .iter()
+                    .any(|other| ConnectorRef::from(other).id_value() == id)
+            {
                 continue;
             }
 
@@ -197,13 +203,11 @@ impl<'a> Publication<'a> {
         reject_errors(context.validators.check("createSink", item))?;
 
         let kind = object_kind(direction);
-        let base = item["etag"].as_str();
+        let stated = ConnectorRef::from(item);
+        let base = stated.etag();
         let key = match base {
-            Some(_) => ObjectKey::new(kind, item["id"].as_str().unwrap_or_default()),
-            None => {
-                self.free_key(kind, item["type"].as_str().unwrap_or_default())
-                    .await?
-            }
+            Some(_) => ObjectKey::new(kind, stated.id().unwrap_or_default()),
+            None => self.free_key(kind, stated.kind()).await?,
         };
         request.caller()?.scopes.authorize_object("change", &key)?;
         let saved = context.registry.latest(kind, &key.id).await?;
@@ -299,7 +303,7 @@ impl<'a> Publication<'a> {
         let mut segments = pointer.split('/').skip(1);
         let list = format!("/{}/", segments.next()?);
         let item = format!("{list}{}", segments.next()?);
-        let id = self.bundle.pointer(&item)?["id"].as_str()?;
+        let id = ConnectorRef::from(self.bundle.pointer(&item)?).id()?;
 
         let (drafted, _) = self
             .connectors
@@ -375,13 +379,11 @@ impl<'a> Publication<'a> {
 
 /// Returns the indexes of the steps that use a source or sink.
 fn steps_using(document: &Value, direction: ConnectorDirection, id: &Value) -> Vec<usize> {
-    document["nodes"]
-        .as_array()
-        .into_iter()
-        .flatten()
+    WorkflowRef::from(document)
+        .steps()
         .enumerate()
         .filter(|(_, step)| {
-            step["type"] == direction_name(direction) && step.get("ref_id") == Some(id)
+            step.kind() == direction_name(direction) && !id.is_null() && step.ref_id_value() == id
         })
         .map(|(index, _)| index)
         .collect()

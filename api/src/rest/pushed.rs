@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use bytes::Bytes;
+use hermod_model::document::ConnectorRef;
 use hermod_proto::source::grpc::v1::PublishRequest;
 use hermod_sdk::PushProtocol;
 use hermod_storage::ObjectKind;
@@ -64,19 +65,18 @@ async fn push_endpoint(
     id: &str,
 ) -> Result<(PushProtocol, String), HttpProblem> {
     let source = context.registry.get(ObjectKind::Source, id).await?.document;
-    let protocol = match source.get("type").and_then(|kind| kind.as_str()) {
-        Some("webhook") => PushProtocol::Webhook,
-        Some("graphql") => PushProtocol::Graphql,
-        Some("grpc") => PushProtocol::Grpc,
+    let source = ConnectorRef::from(&source);
+    let protocol = match source.kind() {
+        "webhook" => PushProtocol::Webhook,
+        "graphql" => PushProtocol::Graphql,
+        "grpc" => PushProtocol::Grpc,
         _ => {
             return Err(conflict(
                 "this is not a push source; its type must be `webhook`, `graphql` or `grpc`",
             ));
         }
     };
-    let configured_path = source
-        .get("config")
-        .and_then(|config| config["path"].as_str());
+    let configured_path = source.config()["path"].as_str();
     Ok((
         protocol,
         path::normalize_configured(protocol, configured_path.unwrap_or_default()),

@@ -1,6 +1,7 @@
 //! Checks the files, variables and servers that a document references against its author's
 //! privileges (I10).
 
+use hermod_model::document::{BundleRef, ConnectorRef, WorkflowRef};
 use hermod_sdk::access::{
     ExternalResource, FileAccess, ResourceUse, check_path, check_variable, embedded_resources,
 };
@@ -53,12 +54,13 @@ pub(super) async fn bundle_violations(
     bundle: &Value,
 ) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
     let mut diagnostics = Vec::new();
-    if let Some(workflow) = bundle["workflow"].as_object() {
+    if let Some(workflow) = BundleRef::from(bundle).workflow().members() {
         diagnostics = workflow_violations(context, request, workflow, "/workflow").await?;
     }
     for (list, direction) in CONNECTION_LISTS {
         for (index, connection) in bundle[list].as_array().into_iter().flatten().enumerate() {
-            let (Some(document), Some(id)) = (connection.as_object(), connection["id"].as_str())
+            let (Some(document), Some(id)) =
+                (connection.as_object(), ConnectorRef::from(connection).id())
             else {
                 continue;
             };
@@ -82,17 +84,21 @@ async fn workflow_violations(
     workflow: &Map<String, Value>,
     prefix: &str,
 ) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
-    let steps = workflow.get("nodes").unwrap_or(&Value::Null);
+    let workflow = WorkflowRef::from(workflow);
+    let steps = workflow.steps_section().unwrap_or(&Value::Null);
     let resources = embedded_resources(steps, "");
     if resources.is_empty() {
         return Ok(Vec::new());
     }
-    let id = workflow.get("id").and_then(Value::as_str);
+    let id = workflow.id();
     let stored = context
         .registry
         .find(ObjectKind::Workflow, id.unwrap_or_default());
     let stored = stored.await?.map(|entity| Value::Object(entity.document));
-    let stored_steps = stored.as_ref().map_or(&Value::Null, |doc| &doc["nodes"]);
+    let stored_steps = stored
+        .as_ref()
+        .and_then(|stored| WorkflowRef::from(stored).steps_section())
+        .unwrap_or(&Value::Null);
     let existing = embedded_resources(stored_steps, "");
     let uses = resources.into_iter().map(|mut usage| {
         let is_unchanged = existing.iter().any(|existing| {
@@ -112,18 +118,20 @@ fn connection_uses(
     document: &Map<String, Value>,
     stored: Option<&Map<String, Value>>,
 ) -> Vec<CheckedUse> {
-    let id = document.get("id").and_then(Value::as_str);
-    let owner = ObjectKey::new(object_kind(direction), id.unwrap_or_default());
+    let stated = ConnectorRef::from(document);
+    let owner = ObjectKey::new(object_kind(direction), stated.id().unwrap_or_default());
     let decrypt = |document: &Map<String, Value>| {
         let encrypted = Value::Object(document.clone());
         secret::decrypt_all(&*context.platform.secrets, &owner, &encrypted).unwrap_or(encrypted)
     };
-    let stored = stored.filter(|stored| stored.get("type") == document.get("type"));
+    let stored = stored.filter(|stored| ConnectorRef::from(*stored).kind() == stated.kind());
     let schema = config_schema(context, direction, document);
     let (document, stored) = (decrypt(document), stored.map_or(Value::Null, decrypt));
     let existing = context.platform.connectors.resources(direction, &stored);
-    let destination = SecretDestination::from_config(&document["config"], schema);
-    let stored_destination = SecretDestination::from_config(&stored["config"], schema);
+    let destination =
+        SecretDestination::from_config(ConnectorRef::from(&document).config(), schema);
+    let stored_destination =
+        SecretDestination::from_config(ConnectorRef::from(&stored).config(), schema);
     let uses = context
         .platform
         .connectors

@@ -10,21 +10,22 @@ use hermod_verify::{Verification, VerificationOptions};
 use hyper::Method;
 
 use super::{
-    alert::{self, NotificationTestResponse, SilenceAlertRequest},
-    audit, bundle, connection, connectors,
+    alert, audit, bundle, connection, connectors,
     context::ApiContext,
     dead_letter,
     draft::{self, DraftBody, DraftSummary, DraftView},
     dto::{
-        AnyObject, AuditPage, BacklogListResponse, BundleDraft, BundleView, ConnectionDraft,
-        ConnectionUsage, ConnectionView, ConnectorListResponse, CreatedTokenResponse,
-        CurrentUserView, DeclareLostRequest, DependentWorkflows, InitialSetupRequest,
-        LogLinesResponse, LoginRequest, NamedConnectionDraft, NamedConnectionView, NewToken,
-        NewUser, OverviewResponse, PagedList, PasswordChange, PasswordReset, PublishPreview,
-        RegisterWorkerRequest, RollbackPreview, RollbackRequest, RolledBackWorkflow,
-        SaveSettingRequest, SessionView, SettingView, SetupState, TokenView, TrimAuditRequest,
-        TrimAuditResponse, UnpagedList, UserChange, UserView, ValidationResponse, WorkerView,
-        WorkflowDraft, WorkflowStatusView, WorkflowVersionView, WorkflowView,
+        ActionPreview, AnyObject, AuditPage, BacklogListResponse, BundleDraft, BundleView,
+        ConnectionDraft, ConnectionUsage, ConnectionView, ConnectorListResponse,
+        CreatedTokenResponse, CurrentUserView, DeclareLostRequest, DependentWorkflows,
+        InitialSetupRequest, LogLinesResponse, LoginRequest, NamedConnectionDraft,
+        NamedConnectionView, NewToken, NewUser, NotificationTestResponse, OverviewResponse,
+        PagedList, PasswordChange, PasswordReset, PublishPreview, RegisterWorkerRequest,
+        RollbackPreview, RollbackRequest, RolledBackWorkflow, SaveSettingRequest, SchemaDraft,
+        SchemaVersionView, SchemaView, SessionView, SettingView, SetupState, SilenceAlertRequest,
+        TokenView, TrimAuditRequest, TrimAuditResponse, UnpagedList, UserChange, UserView,
+        ValidationResponse, WorkerView, WorkflowDraft, WorkflowStatusView, WorkflowVersionView,
+        WorkflowView,
     },
     events,
     filter::{CONNECTION_FILTERS, WORKFLOW_FILTERS},
@@ -41,7 +42,7 @@ use super::{
         ApiRoute, HandlerFuture, MakeSchema, ParameterKind, QueryParameter, SuccessResponse,
         accepted, created, json, route, schema,
     },
-    schema::{self as schemas, SchemaDraft, SchemaSettings, SchemaVersionView, SchemaView},
+    schema::{self as schemas, SchemaSettings},
     session, sessions, setting, short_form, sink_control,
     tables::{self, MarkRepairedRequest, WaitRequest},
     tap, token,
@@ -342,7 +343,7 @@ fn workflows() -> Vec<ApiRoute> {
             .optional_body::<RollbackRequest>().if_match().etag().errors(&[409, 422]),
         route(post("/api/workflows/{id}/apply-to-backlog"), "applyToBacklog", EDITOR, "Applies the current steps to the undelivered messages, as a new version", json::<WorkflowView>(), by!(workflow::backlog::apply))
             .etag().errors(&[409]),
-        route(get("/api/workflows/{id}/preview"), "previewAction", EDITOR, "Returns what an action would do, or why it is not possible", json::<workflow::effects::ActionPreview>(), by!(workflow::effects::preview))
+        route(get("/api/workflows/{id}/preview"), "previewAction", EDITOR, "Returns what an action would do, or why it is not possible", json::<ActionPreview>(), by!(workflow::effects::preview))
             .query(&[workflow::effects::ACTION, text("sink", "Only the effects on this sink and on the workflow")]),
         route(get("/api/workflows/{id}/export"), "exportBundle", VIEWER, "Exports a workflow with its sources and sinks, without secrets", json::<BundleView>(), by!(bundle::export)),
     ]
@@ -621,8 +622,8 @@ fn platform() -> Vec<ApiRoute> {
         route(put("/api/settings/{name}"), "saveSetting", ADMINISTRATOR, "Saves a setting; a setting that is at its default has the `ETag` \"0\"", json::<SettingView>(), by!(setting::save))
             .body::<SaveSettingRequest>().if_match().etag(),
         route(post("/api/settings/test"), "testNotifications", ADMINISTRATOR, "Sends a test notification over every channel in `notification_settings`, in order; a \
-         slow channel delays the next by at most one second", json::<NotificationTestResponse>(), by!(alert::test)),
-        route(post("/api/settings/notifications/test"), "testUnsavedNotifications", ADMINISTRATOR, "Sends a test notification with an unsaved value of `notification_settings`", json::<NotificationTestResponse>(), by!(setting::test_notifications))
+         slow channel delays the next by at most one second", json::<NotificationTestResponse<hermod_alerts::ChannelTestResult>>(), by!(alert::test)),
+        route(post("/api/settings/notifications/test"), "testUnsavedNotifications", ADMINISTRATOR, "Sends a test notification with an unsaved value of `notification_settings`", json::<NotificationTestResponse<hermod_alerts::ChannelTestResult>>(), by!(setting::test_notifications))
             .body::<SaveSettingRequest>(),
         route(get("/api/alerts"), "listAlerts", VIEWER, "Lists alerts, firing ones first", json::<UnpagedList<Alert>>(), by!(alert::list)),
         route(get("/api/alerts/rules"), "getAlertRules", VIEWER, "Returns the effective alert rules, which the `alert_rules` setting configures", json::<AlertRules>(), by!(alert::rules)),

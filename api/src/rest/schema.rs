@@ -2,17 +2,20 @@
 
 use std::sync::Arc;
 
+use hermod_model::document::SchemaRef;
 use hermod_schemas::CompatibilityLevel;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, ReadConsistency, registry::RegistryEntity};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
 
 use super::{
-    connection::{add_metadata, ensure_same_id},
+    connection::{ensure_same_id, metadata},
     context::ApiContext,
-    dto::{DependentWorkflows, SCHEMA_NAME_PATTERN, UnpagedList, ValidationResponse},
+    dto::{
+        DependentWorkflows, SchemaVersionView, SchemaView, UnpagedList, ValidationResponse,
+        WithDocument,
+    },
     error::{conflict, invalid_at, precondition_failed},
     filter::list_filtered,
     request::{ApiRequest, ApiResponse},
@@ -23,108 +26,6 @@ use crate::{
     http::problem::HttpProblem,
     schemas::{NewSchema, SchemaError, check_schema, register_schema},
 };
-
-/// A registered schema.
-#[derive(JsonSchema)]
-#[expect(
-    dead_code,
-    reason = "used only for its schema; stored documents keep unknown fields"
-)]
-pub(crate) struct SchemaView {
-    /// Schema name.
-    id: String,
-    /// Latest version number.
-    version: u64,
-    /// The compatibility mode that new versions must satisfy.
-    compatibility: String,
-    /// The person or team that maintains the schema.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    owner: Option<String>,
-    /// Human-readable description.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    description: Option<String>,
-    /// Format of the latest version. Omitted in lists.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    r#type: Option<String>,
-    /// Definition of the latest version. Omitted in lists.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    schema: Option<String>,
-    /// Object version, for use in `If-Match`.
-    etag: String,
-    /// Creation time.
-    created_at: String,
-    /// Last modification time.
-    changed_at: String,
-}
-
-/// A version of a schema.
-#[derive(JsonSchema)]
-#[expect(
-    dead_code,
-    reason = "used only for its schema; stored documents keep unknown fields"
-)]
-pub(crate) struct SchemaVersionView {
-    /// Version number.
-    version: u64,
-    /// Schema format.
-    r#type: String,
-    /// Schema definition.
-    schema: String,
-    /// The schemas that this one references.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    references: Vec<SchemaReference>,
-    /// The user who registered the version.
-    author: String,
-    /// Registration time.
-    registered_at: String,
-}
-
-/// A schema that another schema references.
-#[derive(JsonSchema)]
-#[schemars(deny_unknown_fields)]
-#[expect(dead_code, reason = "only its schema is used")]
-pub(crate) struct SchemaReference {
-    /// The name by which it is referenced: the `$ref` in a JSON Schema, the full name of an Avro
-    /// type, or the path of a Protobuf `import`.
-    #[schemars(length(min = 1, max = 500))]
-    name: String,
-    /// Schema definition. JSON definitions may be given inline instead of as a string.
-    schema: Value,
-}
-
-/// A request to register a schema version.
-#[derive(JsonSchema)]
-#[schemars(deny_unknown_fields)]
-#[expect(dead_code, reason = "only its schema is used")]
-pub(crate) struct SchemaDraft {
-    /// Schema name. If the schema exists, a new version is added to it.
-    #[schemars(regex(pattern = SCHEMA_NAME_PATTERN))]
-    name: String,
-    /// Schema format: `json`, `avro` or `protobuf`.
-    #[schemars(regex(pattern = "^(json|avro|protobuf)$"))]
-    r#type: String,
-    /// Schema definition. JSON definitions may be given inline instead of as a string.
-    schema: Value,
-    /// The schemas that this one references.
-    #[serde(default)]
-    #[schemars(length(max = 100))]
-    references: Vec<SchemaReference>,
-    /// The Protobuf message to use. Defaults to the first one in the file.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    message: Option<String>,
-    /// The person or team that maintains the schema.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 200))]
-    owner: Option<String>,
-    /// Human-readable description.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 2000))]
-    description: Option<String>,
-    /// The compatibility mode for this and later versions: `backward` (the default), `forward` or
-    /// `full`, each optionally with the suffix `_transitive`, or `none`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    compatibility: Option<String>,
-}
 
 /// The properties of a schema that are independent of its versions.
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -152,30 +53,44 @@ impl From<SchemaError> for HttpProblem {
     }
 }
 
-fn view(entity: &RegistryEntity) -> Map<String, Value> {
-    let mut document = entity.document.clone();
-    document.insert("id".to_owned(), (*entity.id).into());
-    add_metadata(&mut document, entity);
-    document
+fn view(entity: &RegistryEntity) -> WithDocument<SchemaView> {
+    let stored = SchemaRef::from(&entity.document);
+    let view = SchemaView {
+        id: entity.id.to_string(),
+        version: stored.version().unwrap_or_default(),
+        compatibility: stored.compatibility().to_owned(),
+        owner: stored.owner().map(str::to_owned),
+        description: stored.description().map(str::to_owned),
+        kind: None,
+        schema: None,
+        references: None,
+        message: None,
+        metadata: metadata(entity),
+    };
+    WithDocument {
+        document: entity.document.clone(),
+        view,
+    }
 }
 
 /// Returns a schema with the definition of its latest version.
 async fn with_latest_version(
     context: &ApiContext,
     name: &str,
-) -> Result<(Map<String, Value>, RegistryEntity), HttpProblem> {
+) -> Result<(WithDocument<SchemaView>, RegistryEntity), HttpProblem> {
     let entity = context.registry.get(ObjectKind::Schema, name).await?;
-    let mut document = view(&entity);
-    let version = entity.document.get("version").and_then(Value::as_u64);
+    let mut schema = view(&entity);
     let latest = context
         .registry
-        .schema_version(name, version.unwrap_or_default());
-    for (key, value) in latest.await?.document {
-        if matches!(&*key, "type" | "schema" | "references" | "message") {
-            document.insert(key, value);
-        }
-    }
-    Ok((document, entity))
+        .schema_version(name, schema.view.version)
+        .await?;
+
+    let definition = SchemaRef::from(&latest.document);
+    schema.view.kind = Some(definition.kind().to_owned());
+    schema.view.schema = Some(definition.definition().to_owned());
+    schema.view.references = definition.references().cloned();
+    schema.view.message = definition.message().map(str::to_owned);
+    Ok((schema, entity))
 }
 
 /// Fails while any member has not been upgraded to a release that supports schemas.
@@ -302,11 +217,23 @@ pub(crate) async fn dependent_workflows(
     Ok(ApiResponse::json(&DependentWorkflows { workflows }))
 }
 
-fn version_view(entity: RegistryEntity) -> Map<String, Value> {
-    let registered_at = rfc3339_ms(entity.created_ms as i64);
-    let mut document = entity.document;
-    document.insert("registered_at".to_owned(), registered_at.into());
-    document
+fn version_view(entity: RegistryEntity) -> WithDocument<SchemaVersionView> {
+    let stored = SchemaRef::from(&entity.document);
+    let view = SchemaVersionView {
+        version: stored.version().unwrap_or_default(),
+        kind: stored.kind().to_owned(),
+        schema: stored.definition().to_owned(),
+        references: stored
+            .references()
+            .and_then(|references| Vec::deserialize(references).ok())
+            .unwrap_or_default(),
+        author: stored.author().to_owned(),
+        registered_at: rfc3339_ms(entity.created_ms as i64),
+    };
+    WithDocument {
+        document: entity.document,
+        view,
+    }
 }
 
 pub(crate) async fn versions(

@@ -2,42 +2,12 @@
 //! it changes or exports.
 
 use hermod_storage::{ObjectKey, ObjectKind, internal::object_name};
-use schemars::{Schema, SchemaGenerator, json_schema};
 
 use super::error::forbidden;
 use crate::http::problem::HttpProblem;
 
 /// The API area (the path segment after `/api/`) that every token may access, so that callers can look up their own identity.
 const UNSCOPED_AREA: &str = "me";
-
-/// The areas that have role-protected routes. A test compares them with the route table.
-const SCOPES: &[&str] = &[
-    "alerts",
-    "audit",
-    "backlogs",
-    "cluster",
-    "config",
-    "connections",
-    "connectors",
-    "dead-letters",
-    "drafts",
-    "events",
-    "history",
-    "jobs",
-    "logs",
-    "notices",
-    "overview",
-    "schemas",
-    "settings",
-    "sinks",
-    "sources",
-    "tags",
-    "timeline",
-    "uploads",
-    "users",
-    "workers",
-    "workflows",
-];
 
 /// The scopes of a caller's token. An empty list allows everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -124,15 +94,4 @@ fn scopes_of(key: &ObjectKey) -> &'static [&'static str] {
         ObjectKind::Setting if key.id.starts_with('.') => &[],
         ObjectKind::Setting => &["settings"],
     }
-}
-
-/// Returns the schema of a new token's scopes: the areas that have role-protected routes. Account
-/// routes are available only to sessions and unscoped tokens.
-pub(crate) fn schema(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({
-        "type": ["array", "null"],
-        "items": {"type": "string", "enum": SCOPES},
-        "minItems": 1,
-        "uniqueItems": true,
-    })
 }

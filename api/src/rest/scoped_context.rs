@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_model::document::ConnectorRef;
 use hermod_storage::{ObjectKey, ObjectKind};
 
 use super::{context::ApiContext, request::ApiRequest, route::ApiRoute};
@@ -39,5 +40,8 @@ fn connection_used_for_discovery(route: &ApiRoute, request: &ApiRequest) -> Opti
         ("connectors", "sink") => ObjectKind::Sink,
         _ => return None,
     };
-    Some(ObjectKey::new(kind, request.body.get("id")?.as_str()?))
+    Some(ObjectKey::new(
+        kind,
+        ConnectorRef::from(&request.body).id()?,
+    ))
 }

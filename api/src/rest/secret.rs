@@ -9,6 +9,8 @@ mod destination;
 mod drafted;
 mod plain;
 
+use hermod_model::document::ConnectorRef;
+use hermod_sdk::internal::OptionSchema;
 use hermod_storage::ObjectKey;
 use serde_json::{Map, Value, json};
 
@@ -90,7 +92,7 @@ pub(crate) fn prepare(
     previous: Option<&Map<String, Value>>,
 ) -> Result<(), PrepareSecretsError> {
     let descriptors = platform.connectors.connectors();
-    let kind = string_field(document, "type").to_owned();
+    let kind = ConnectorRef::from(&*document).kind().to_owned();
     let mut config = document.remove("config").unwrap_or_else(|| json!({}));
     expand_pairs(descriptors, direction, &kind, &mut config);
     let mut errors = Vec::new();
@@ -106,8 +108,9 @@ pub(crate) fn prepare(
         return Err(PrepareSecretsError::Invalid(errors));
     }
     // Stored secrets are not carried over to a different connector type.
-    let previous = previous.filter(|previous| string_field(previous, "type") == kind);
-    let mut previous_config = previous.and_then(|stored| stored.get("config").cloned());
+    let previous = previous.filter(|previous| ConnectorRef::from(*previous).kind() == kind);
+    let mut previous_config =
+        previous.and_then(|stored| ConnectorRef::from(stored).config_value().cloned());
     if let Some(previous_config) = &mut previous_config {
         expand_pairs(descriptors, direction, &kind, previous_config);
     }
@@ -215,8 +218,11 @@ pub(crate) fn reject_redirected(
     prepared: &Map<String, Value>,
     stored: &Map<String, Value>,
 ) -> Result<(), PrepareSecretsError> {
-    let kind = string_field(prepared, "type");
-    let (Some(config), Some(stored)) = (prepared.get("config"), stored.get("config")) else {
+    let kind = ConnectorRef::from(prepared).kind();
+    let (Some(config), Some(stored)) = (
+        ConnectorRef::from(prepared).config_value(),
+        ConnectorRef::from(stored).config_value(),
+    ) else {
         return Ok(());
     };
     let mut submitted = submitted.clone();
@@ -287,7 +293,12 @@ pub fn expand_pairs(
     };
     for (name, value) in fields.iter_mut().filter(|(_, value)| value.is_string()) {
         let mut expanded = value.clone();
-        hermod_sdk::coerce(&mut expanded, &schema["properties"][name]);
+        hermod_sdk::coerce(
+            &mut expanded,
+            OptionSchema::from(schema)
+                .declared(name)
+                .unwrap_or(&Value::Null),
+        );
         if expanded.is_object() {
             *value = expanded;
         }
@@ -369,8 +380,8 @@ pub(crate) fn masked(
     document: &Map<String, Value>,
 ) -> Map<String, Value> {
     let mut document = document.clone();
-    let kind = string_field(&document, "type").to_owned();
-    if let Some(config) = document.get_mut("config") {
+    let kind = ConnectorRef::from(&document).kind().to_owned();
+    if let Some(config) = ConnectorRef::config_mut(&mut document) {
         expand_pairs(connectors.connectors(), direction, &kind, config);
         for pointer in connectors.secret_pointers(direction, &kind, config) {
             if let Some(value) = config.pointer_mut(&pointer)
@@ -420,13 +431,6 @@ pub(crate) fn decrypt_all(
         }
         other => other.clone(),
     })
-}
-
-fn string_field<'a>(document: &'a Map<String, Value>, name: &str) -> &'a str {
-    document
-        .get(name)
-        .and_then(Value::as_str)
-        .unwrap_or_default()
 }
 
 #[cfg(test)]

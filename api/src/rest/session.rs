@@ -271,7 +271,7 @@ fn describe_caller(
     CurrentUserView {
         username: username.to_owned(),
         full_name: full_name.to_owned(),
-        role: role.into(),
+        role: super::role::name(role),
         csrf_token: csrf,
         capabilities: permitted.map(|route| route.id.to_owned()).collect(),
     }

@@ -20,7 +20,7 @@ use super::{
 use crate::{AccessPolicy, clock::rfc3339_ms, http::problem::HttpProblem, mask::is_credential};
 
 fn view(entity: &RegistryEntity) -> SettingView {
-    let mut value = entity.document.get("value").cloned().unwrap_or(Value::Null);
+    let mut value = entity.setting().cloned().unwrap_or(Value::Null);
     mask_sealed(&mut value);
     SettingView {
         name: entity.id.to_string(),
@@ -163,9 +163,7 @@ pub(crate) async fn save(
     if existing.is_none() {
         reject_misspelled(name)?;
     }
-    let stored = existing
-        .as_ref()
-        .and_then(|entity| entity.document.get("value"));
+    let stored = existing.as_ref().and_then(RegistryEntity::setting);
     let owner = ObjectKey::new(ObjectKind::Setting, name);
     let requested = body.value.clone();
     let value = if name == AccessPolicy::SETTING {
@@ -210,9 +208,7 @@ pub(crate) async fn test_notifications(
     alert::validate_setting(&context, name, &body.value).await?;
 
     let existing = context.registry.latest(ObjectKind::Setting, name).await?;
-    let stored = existing
-        .as_ref()
-        .and_then(|entity| entity.document.get("value"));
+    let stored = existing.as_ref().and_then(RegistryEntity::setting);
     let owner = ObjectKey::new(ObjectKind::Setting, name);
     let value = encrypt_secrets(&context, &owner, name, body.value.clone(), stored)?;
     // I10: a test cannot send a stored secret anywhere that a save could not.

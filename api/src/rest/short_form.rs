@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use hermod_engine::internal::{PointerMap, expand_despite_errors};
+use hermod_model::document::BundleRef;
 use hermod_storage::ObjectKind;
 
 use super::{
@@ -41,10 +42,13 @@ pub(crate) async fn update(
         .registry
         .get(ObjectKind::Workflow, request.id())
         .await?;
-    for part in [&request.body, &request.body["workflow"]] {
-        if let Some(document) = part.as_object() {
-            ensure_same_id(document, request.id())?;
-        }
+    let bundle = BundleRef::from(&request.body);
+    for document in bundle
+        .members()
+        .into_iter()
+        .chain(bundle.workflow().members())
+    {
+        ensure_same_id(document, request.id())?;
     }
     save(context, request, BundleOperation::Update).await
 }

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use hermod_storage::internal::AuditKind;
+use hermod_storage::registry::RegistryEntity;
 use hermod_storage::{
     ObjectKind, ObjectPrecondition,
     registry::{AuditAction, ConnectorReferences, RegistryError},
@@ -73,9 +74,7 @@ async fn set_paused(
     };
     for _ in 0..MAX_ATTEMPTS {
         let current = context.registry.latest(ObjectKind::Setting, &name).await?;
-        let value = current
-            .as_ref()
-            .and_then(|entity| entity.document.get("value"));
+        let value = current.as_ref().and_then(RegistryEntity::setting);
         let mut sinks: Map<String, Value> = value
             .and_then(Value::as_object)
             .cloned()
@@ -136,7 +135,7 @@ async fn send_command(
     let audit = match command {
         SinkControlCommand::Skip(until) => audit.with("until", *until),
         SinkControlCommand::DeadLetter(Some(seq)) => audit.with("seq", *seq),
-        SinkControlCommand::Try | SinkControlCommand::DeadLetter(None) => audit,
+        _ => audit,
     };
     let entry = audit.draft_of("workflow", request.id());
     context.registry.record(entry).await?;
@@ -179,7 +178,7 @@ pub(crate) async fn dead_letter(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let DeadLetterBlockingRequest { seq } = request.body()?;
+    let DeadLetterBlockingRequest { seq, .. } = request.body()?;
     send_command(
         &context,
         &request,

@@ -27,12 +27,14 @@ pub(crate) async fn list(
     let id = request.id();
     context.registry.get(ObjectKind::Workflow, id).await?;
     let limit = request.query_number("limit", DEFAULT_LIMIT) as usize;
-    let query = TableQuery {
-        search: request.query_param("search").unwrap_or_default().to_owned(),
-        only_diverged: request.query_flag("diverged"),
-        offset: (request.query_number("page", 1).max(1) - 1) as usize * limit,
-        limit,
-    };
+    let mut query = TableQuery::default();
+    request
+        .query_param("search")
+        .unwrap_or_default()
+        .clone_into(&mut query.search);
+    query.only_diverged = request.query_flag("diverged");
+    query.offset = (request.query_number("page", 1).max(1) - 1) as usize * limit;
+    query.limit = limit;
     let page = context.platform.workflows.tables(id, &query).await?;
     let page = redact_for_caller(&request, page);
     Ok(ApiResponse::compressed_json(&request, &page))

@@ -36,7 +36,7 @@ pub(crate) async fn list(
         scopes,
         name: token.name,
         user: token.user,
-        role: token.role.into(),
+        role: super::role::name(token.role),
         created_at: rfc3339_ms(token.created_ms as i64),
         expires_at: token.expires_ms.map(|expiry| rfc3339_ms(expiry as i64)),
     };
@@ -56,7 +56,7 @@ pub(crate) async fn create(
             "API tokens can be created only in a browser session, not with a token",
         ));
     }
-    let role = AccessRole::from(body.role);
+    let role = super::role::stored(body.role);
     if role > caller.role {
         return Err(forbidden(format!(
             "creating a token with the {role} role requires the {role} role"

@@ -5,6 +5,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use axum::body::Body;
+use hermod_model::document::ConnectorRef;
 use hermod_sdk::access::{ExternalResource, FileAccess};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, registry::AccessRole};
@@ -141,11 +142,12 @@ pub(crate) async fn preview(
     context: Arc<ApiContext>,
     mut request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    if request.body["type"] != "file" {
+    let stated = ConnectorRef::from(&request.body);
+    if stated.kind() != "file" {
         return Err(invalid_at("/type", "must be `file`"));
     }
     let local = local_worker(&context)?;
-    if let Some(worker) = request.body["worker_id"].as_str()
+    if let Some(worker) = stated.worker_id()
         && !worker.is_empty()
         && worker != local
     {
@@ -295,7 +297,7 @@ fn ensure_within_limit(bytes: u64) -> Result<(), HttpProblem> {
 async fn ensure_unused(context: &ApiContext, file: &UploadedFile) -> Result<(), HttpProblem> {
     for source in context.registry.all(ObjectKind::Source).await? {
         let document: Value = serde_json::from_slice(&source.document).unwrap_or_default();
-        let path = document["config"]["local_path"].as_str();
+        let path = ConnectorRef::from(&document).config()["local_path"].as_str();
         if path.is_some_and(|path| path.contains(&file.id)) {
             return Err(conflict(format!(
                 "source `{}` reads this file",

@@ -1,5 +1,6 @@
 //! Hides the paths and queries of URLs from Viewers, because they often hold a token (I10).
 
+use hermod_model::document::{ConnectorRef, StepRef, WorkflowRef};
 use hermod_sdk::{OptionRole, OptionRoles};
 use serde_json::{Map, Value};
 
@@ -28,7 +29,7 @@ pub(super) fn hide_in_connector(
     }
 
     let roles = OptionRoles::of_all(config_schema(context, direction, document));
-    if let Some(config) = document.get_mut("config") {
+    if let Some(config) = ConnectorRef::config_mut(document) {
         for pointer in roles.pointers(OptionRole::UrlPath) {
             config.pointer_mut(pointer).into_iter().for_each(hide);
         }
@@ -38,9 +39,8 @@ pub(super) fn hide_in_connector(
 
 /// Hides them in a workflow's steps and settings, along with a lookup's header values.
 pub(super) fn hide_in_workflow(document: &mut Map<String, Value>) {
-    let steps = document.get_mut("nodes").and_then(Value::as_array_mut);
-    for step in steps.into_iter().flatten() {
-        if step["type"] == "lookup" {
+    for step in WorkflowRef::steps_mut(document) {
+        if StepRef::from(&*step).kind() == "lookup" {
             step.pointer_mut("/config/path").into_iter().for_each(hide);
             if let Some(Value::Object(headers)) = step.pointer_mut("/config/headers") {
                 headers.values_mut().for_each(hide);

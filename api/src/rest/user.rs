@@ -23,7 +23,7 @@ fn view(user: User, version: Revision, created_ms: u64, changed_ms: u64) -> User
         username: user.username,
         full_name: user.full_name,
         email: user.email,
-        role: user.role.into(),
+        role: super::role::name(user.role),
         disabled: user.disabled,
         etag: etag(version),
         created_at: rfc3339_ms(created_ms as i64),
@@ -82,7 +82,7 @@ pub(crate) async fn create(
         username: body.username,
         full_name: body.full_name,
         email: body.email,
-        role: body.role.into(),
+        role: super::role::stored(body.role),
         disabled: false,
         password: password_hash.map_err(|error| password_problem(error, "/password"))?,
         password_changed_ms: context.registry.store().now_ms(),
@@ -115,7 +115,7 @@ pub(crate) async fn update(
     let user = User {
         full_name: body.full_name,
         email: body.email,
-        role: body.role.into(),
+        role: super::role::stored(body.role),
         disabled: body.disabled,
         ..before.clone()
     };

@@ -17,6 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use hermod_model::document::{BundleRef, WorkflowRef};
 use hermod_sdk::SourceCommand;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
@@ -29,13 +30,13 @@ use hermod_storage::{
 };
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use self::redact::redact_for_caller;
 use super::{
-    connection::{add_metadata, ensure_same_id, new_id},
+    connection::{ensure_same_id, metadata, new_id},
     context::ApiContext,
-    dto::{ValidationResponse, WorkflowStatusView},
+    dto::{ValidationResponse, WithDocument, WorkflowStatusView, WorkflowView},
     endpoints,
     error::{conflict, not_found, precondition_failed},
     named_connection::definition,
@@ -152,7 +153,7 @@ impl WorkflowViewContext {
     }
 
     /// Returns the API representation of a workflow.
-    pub(crate) fn view(&self, entity: &RegistryEntity) -> Map<String, Value> {
+    pub(crate) fn view(&self, entity: &RegistryEntity) -> WithDocument<WorkflowView> {
         let mut document = entity.document.clone();
         document.values_mut().for_each(mask_sealed);
         if self.hides_url_paths {
@@ -162,28 +163,39 @@ impl WorkflowViewContext {
         for name in ["owner_id", "owner", "lease_until", "epoch", "status"] {
             document.remove(name);
         }
-        if let Some(lease) = self.leases.get(&*entity.id) {
-            document.insert("epoch".to_owned(), lease.epoch.into());
-            if let Some(owner) = lease.live_owner(self.now_ms) {
-                let lease_until = rfc3339_ms(lease.until_ms as i64);
-                document.insert("owner_id".to_owned(), owner.to_string().into());
-                document.insert("lease_until".to_owned(), lease_until.into());
-                if let Some(name) = self.node_names.get(&format!("{:016x}", owner.node)) {
-                    document.insert("owner".to_owned(), name.as_str().into());
-                }
-            }
-        }
-        if let Some(status) = self.statuses.get(&*entity.id) {
+
+        let lease = self.leases.get(&*entity.id);
+        let owner = lease.and_then(|lease| lease.live_owner(self.now_ms));
+        let status = self.statuses.get(&*entity.id).map(|status| {
             let placement = self
                 .placements
                 .get(&*entity.id)
                 .copied()
                 .unwrap_or_default();
-            let status = status_view(entity, status.clone(), placement, self.now_ms);
-            document.insert("status".to_owned(), json!(status));
-        }
-        add_metadata(&mut document, entity);
-        document
+            status_view(entity, status.clone(), placement, self.now_ms)
+        });
+
+        let stored = WorkflowRef::from(&document);
+        let view = WorkflowView {
+            id: entity.id.to_string(),
+            name: stored.name().map(str::to_owned),
+            active: stored.is_active(),
+            draining: entity.is(DRAINING).then_some(true),
+            version: stored.version().unwrap_or_default(),
+            changed_by: stored.changed_by().map(str::to_owned),
+            epoch: lease.map(|lease| lease.epoch),
+            owner_id: owner.map(std::string::ToString::to_string),
+            lease_until: owner
+                .and(lease)
+                .map(|lease| rfc3339_ms(lease.until_ms as i64)),
+            owner: owner
+                .and_then(|owner| self.node_names.get(&format!("{:016x}", owner.node)))
+                .cloned(),
+            status,
+            metadata: metadata(entity),
+            backlog: None,
+        };
+        WithDocument { document, view }
     }
 
     /// Returns how many leases a node holds.
@@ -203,7 +215,7 @@ async fn load_view(
     shared: &ApiContext,
     request: &ApiRequest,
     id: &str,
-) -> Result<(Map<String, Value>, RegistryEntity), HttpProblem> {
+) -> Result<(WithDocument<WorkflowView>, RegistryEntity), HttpProblem> {
     let entity = shared.registry.get(ObjectKind::Workflow, id).await?;
     let mut view_context = WorkflowViewContext::for_workflows(shared, &[id]).await?;
     view_context.redact_for(request);
@@ -252,7 +264,7 @@ pub(crate) async fn create(
     let id = new_id(&document)?;
     document.insert("id".to_owned(), id.as_str().into());
     let _claim = validate_and_claim(&context, &request, &document).await?;
-    if document.get("active") == Some(&Value::Bool(true)) {
+    if WorkflowRef::from(&document).is_active() {
         ensure_worker_available(&context).await?;
     }
     let write = workflow_write(
@@ -458,21 +470,21 @@ pub(super) async fn diagnose(
     if !violations.is_empty() {
         return Ok(violations);
     }
-    let is_workflow_only =
-        request.body.get("sources").is_none() && request.body.get("sinks").is_none();
-    let Some(Value::Object(workflow)) = request.body.get("workflow").filter(|_| is_workflow_only)
-    else {
-        let section = request.body.get("connections");
+    let stated = BundleRef::from(&request.body);
+    let is_workflow_only = stated.sources_section().is_none() && stated.sinks_section().is_none();
+    let Some(workflow) = stated.workflow().members().filter(|_| is_workflow_only) else {
+        let section = stated.connections_section();
         let named = match definition::prepare_bundled(context, &request, section).await {
             Ok(named) => named,
             Err(problem) => return problem.into_prefixed_errors(""),
         };
         let mut bundle = request.body;
-        bundle["connections"] = named.documents.into();
+        BundleRef::set_connections(&mut bundle, named.documents);
         hermod_storage::internal::attach_connections(&context.registry, &mut bundle).await?;
 
-        if let Some(Value::Object(workflow)) = bundle.get("workflow")
-            && bundle.get("schemas").is_none()
+        let complete = BundleRef::from(&bundle);
+        if let Some(workflow) = complete.workflow().members()
+            && complete.schemas_section().is_none()
         {
             let schemas = context.registry.schemas_of(workflow).await?;
             bundle["schemas"] = schemas.into();
@@ -519,7 +531,9 @@ fn status_view(
     WorkflowStatusView {
         buffer: Some(buffer::in_use(&workflow.document, &status, placement)),
         health: Some(
-            health::WorkflowHealth::of(workflow.is("active"), Some(&status), now_ms).as_str(),
+            health::WorkflowHealth::of(workflow.is("active"), Some(&status), now_ms)
+                .as_str()
+                .to_owned(),
         ),
         behind: Some(status.is_behind()),
         status,

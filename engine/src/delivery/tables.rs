@@ -14,6 +14,7 @@ mod watched_rows;
 
 use std::sync::{Arc, atomic::AtomicI64};
 
+use hermod_model::operations::DivergenceCause;
 use hermod_sdk::{DeliveryGuarantee, Message, SinkCapabilities, SinkRecord, TableEventKind, Text};
 
 use super::{DeliverySetup, dispatcher::EvaluatorContext};
@@ -22,7 +23,7 @@ use crate::{
     dead_letter::{DeadLetterEntry, DeadLetterQueue},
     plan::stores_rows,
     primitives::stop::StopReason,
-    tables::{SaveUrgency, is_table_change, status::DivergenceCause},
+    tables::{SaveUrgency, is_table_change},
 };
 use failed_rows::FailedRows;
 use newer_rows::NewerRowGuard;

@@ -33,6 +33,7 @@ mod wait;
 use std::sync::Arc;
 
 use hermod_formats::{Decoder, Encoder};
+use hermod_model::document::StepRef;
 use hermod_sdk::{ConfigProblem, ConfigProblems, Transform};
 use serde_json::{Map, Value};
 
@@ -483,9 +484,10 @@ fn find(
 
 /// Returns the step type that a step of the type `transformation` stands for.
 pub fn transformation_type(step: &Value) -> Option<&'static str> {
-    let name = step["config"]["transType"]
+    let step = StepRef::from(step);
+    let name = step.config()["transType"]
         .as_str()
-        .filter(|_| step["type"] == "transformation")?;
+        .filter(|_| step.kind() == "transformation")?;
     find_transformation(name).map(|step_type| step_type.kind)
 }
 

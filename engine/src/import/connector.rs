@@ -6,6 +6,7 @@
 mod address;
 mod names;
 
+use hermod_model::document::ConnectorRef;
 use serde_json::{Map, Value, json};
 
 use super::{remarks::ImportRemarks, settings::LegacyConfig, time};
@@ -66,7 +67,7 @@ pub(super) fn reference(text: &str) -> String {
 /// Returns the configuration of a `sql_query` source that looks up `table` in the database of
 /// `source`.
 pub(super) fn lookup_config(source: &Value, table: &str) -> Result<Value, String> {
-    let kind = source["type"].as_str().unwrap_or_default();
+    let kind = ConnectorRef::from(source).kind();
     let driver = match kind {
         "postgres" | "yugabyte" => "postgres",
         "mysql" | "mariadb" => "mysql",
@@ -87,7 +88,11 @@ pub(super) fn lookup_config(source: &Value, table: &str) -> Result<Value, String
 
 /// Returns the connector's configuration without null or empty values.
 fn non_empty_config(document: &Value) -> Map<String, Value> {
-    let config = document["config"].as_object().into_iter().flatten();
+    let config = ConnectorRef::from(document)
+        .config()
+        .as_object()
+        .into_iter()
+        .flatten();
     let non_empty = config.filter(|(_, value)| !value.is_null() && **value != "");
     let converted = non_empty.map(|(key, value)| {
         let value = value
@@ -100,17 +105,16 @@ fn non_empty_config(document: &Value) -> Map<String, Value> {
 
 /// Returns the keys common to sources and sinks, plus any unrecognized top-level keys.
 fn base_document(document: &Value, kind: &str) -> Map<String, Value> {
-    let id_or_name = document["id"]
-        .as_str()
-        .or_else(|| document["name"].as_str());
+    let document = ConnectorRef::from(document);
+    let id_or_name = document.id().or(document.name());
     let mut converted = Map::new();
     converted.insert("id".to_owned(), id(id_or_name.unwrap_or_default()).into());
-    if let Some(name) = document["name"].as_str().filter(|name| !name.is_empty()) {
+    if let Some(name) = document.name().filter(|name| !name.is_empty()) {
         converted.insert("name".to_owned(), name.into());
     }
     converted.insert("type".to_owned(), kind.into());
     let unhandled = document
-        .as_object()
+        .members()
         .into_iter()
         .flatten()
         .filter(|(key, _)| !HANDLED_KEYS.contains(&key.as_str()));
@@ -121,7 +125,7 @@ fn base_document(document: &Value, kind: &str) -> Map<String, Value> {
 /// Converts a source.
 pub(super) fn source(document: &Value, pointer: &str, remarks: &mut ImportRemarks) -> Value {
     let mut config = non_empty_config(document);
-    let kind = document["type"].as_str().unwrap_or_default();
+    let kind = ConnectorRef::from(document).kind();
     let kind = source_kind(kind, &mut config);
     rename_keys(SOURCES, &kind, &mut config);
     if document["state"]
@@ -186,7 +190,7 @@ fn source_kind(kind: &str, config: &mut Map<String, Value>) -> String {
 /// Converts a sink. Delivery settings move from `config` to the top level.
 pub(super) fn sink(document: &Value, pointer: &str, remarks: &mut ImportRemarks) -> Value {
     let mut config = non_empty_config(document);
-    let legacy = document["type"].as_str().unwrap_or_default();
+    let legacy = ConnectorRef::from(document).kind();
     let pointer = format!("{pointer}/config");
     let kind = match legacy {
         "mariadb" => "mysql",

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use hermod_model::document::ConnectorRef;
 use serde_json::{Map, Value, json};
 
 use super::{connector, context::LookupSources, input::LegacyWorkflow, remarks::ImportRemarks};
@@ -15,7 +16,12 @@ pub(super) struct ImportedConnectors {
 
 impl ImportedConnectors {
     pub(super) fn new(legacy: &LegacyWorkflow<'_>, remarks: &mut ImportRemarks) -> Self {
-        let id = |converted: &Value| converted["id"].as_str().unwrap_or_default().to_owned();
+        let id = |converted: &Value| {
+            ConnectorRef::from(converted)
+                .id()
+                .unwrap_or_default()
+                .to_owned()
+        };
         // Skip sources that no step references: a backup contains the sources of all workflows.
         let workflow_json = Value::Object(legacy.workflow.clone()).to_string();
         let is_referenced = |item: &Value| {
@@ -27,7 +33,8 @@ impl ImportedConnectors {
         };
         let mut lookups = LookupSources::default();
         for (source, _) in &legacy.sources {
-            let id_or_name = source["id"].as_str().or_else(|| source["name"].as_str());
+            let stated = ConnectorRef::from(*source);
+            let id_or_name = stated.id().or(stated.name());
             lookups.originals.insert(
                 connector::id(id_or_name.unwrap_or_default()),
                 (*source).clone(),

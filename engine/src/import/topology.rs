@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hermod_model::document::StepRef;
 use serde_json::{Map, Value};
 
 use super::{
@@ -77,9 +78,9 @@ pub(super) fn read(
     let (annotations, step_nodes): (Vec<_>, Vec<_>) = nodes
         .iter()
         .enumerate()
-        .partition(|(_, node)| node["type"] == "note");
+        .partition(|(_, node)| StepRef::from(*node).kind() == "note");
     let originals = step_nodes.into_iter().map(|(index, value)| RawLegacyStep {
-        id: match &value["id"] {
+        id: match StepRef::from(value).id_value() {
             Value::String(id) if !id.is_empty() => id.clone(),
             Value::Number(id) => id.to_string(),
             _ => format!("node-{}", index + 1),
@@ -182,11 +183,12 @@ fn convert_step(
     let (id, value) = (original.id.as_str(), original.value);
     let pointer = format!("{base_pointer}/nodes/{}", original.index);
     let empty = Map::new();
-    let config = value["config"].as_object().unwrap_or(&empty);
+    let stated_config = StepRef::from(value).config();
+    let config = stated_config.as_object().unwrap_or(&empty);
     let kind = text(value, &["type"]);
     let top_level_ref = text(value, &["ref_id", "refId"]);
     let ref_id = match if top_level_ref.is_empty() {
-        text(&value["config"], &["ref_id"])
+        text(stated_config, &["ref_id"])
     } else {
         top_level_ref
     } {

@@ -1,5 +1,6 @@
 //! Validates an imported document and reports what the user still has to fix.
 
+use hermod_model::document::{BundleRef, ConnectorRef, EdgeRef, StepRef};
 use hermod_sdk::ConfigProblem;
 use serde_json::{Value, json};
 
@@ -28,8 +29,8 @@ pub(super) fn validate_document(
     };
     let has_missing = problems.iter().any(is_missing);
     for problem in &problems {
-        let is_consequence =
-            has_missing && step_at(&problem.pointer).is_some_and(|step| step["type"] == "source");
+        let is_consequence = has_missing
+            && step_at(&problem.pointer).is_some_and(|step| StepRef::from(step).kind() == "source");
         if is_consequence || is_missing(problem) {
             continue;
         }
@@ -42,13 +43,15 @@ pub(super) fn validate_document(
 
 /// Returns whether a step refers to a source or sink that the bundle lacks.
 fn is_dangling(step: &Value, bundle: &Value) -> bool {
-    let list = match step["type"].as_str() {
-        Some("source") => "sources",
-        Some("sink") => "sinks",
+    let step = StepRef::from(step);
+    let bundle = BundleRef::from(bundle);
+    let connectors = match step.kind() {
+        "source" => bundle.sources(),
+        "sink" => bundle.sinks(),
         _ => return false,
     };
-    let mut connectors = bundle[list].as_array().into_iter().flatten();
-    step["ref_id"].is_string() && !connectors.any(|connector| connector["id"] == step["ref_id"])
+    step.ref_id()
+        .is_some_and(|id| ConnectorRef::find(connectors.values(), id).is_none())
 }
 
 /// Returns the document with its unfinished steps stubbed out, so that validation finds the
@@ -61,8 +64,9 @@ fn stub_unfinished_steps(bundle: &Value) -> Value {
         .into_iter()
         .flatten()
     {
-        if node["type"] == UNFINISHED {
-            unfinished_ids.push(node["id"].clone());
+        let step = StepRef::from(&*node);
+        if step.kind() == UNFINISHED {
+            unfinished_ids.push(step.id_value().clone());
             node["type"] = "filter".into();
             node["config"] = json!({"vrl": "true"});
         }
@@ -72,7 +76,7 @@ fn stub_unfinished_steps(bundle: &Value) -> Value {
         .into_iter()
         .flatten()
     {
-        if unfinished_ids.contains(&edge["source_id"]) {
+        if unfinished_ids.contains(EdgeRef::from(&*edge).source_value()) {
             edge["label"] = "".into();
         }
     }

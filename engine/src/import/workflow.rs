@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hermod_model::document::ConnectorRef;
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -109,7 +110,10 @@ fn referenced_sinks<'a>(
     sink_ids.extend(metadata.get("dead_letter_sink_id").and_then(Value::as_str));
     let mut pending: Vec<&str> = sink_ids.iter().copied().collect();
     while let Some(id) = pending.pop() {
-        let config = connectors.sinks.get(id).map(|(sink, _)| &sink["config"]);
+        let config = connectors
+            .sinks
+            .get(id)
+            .map(|(sink, _)| ConnectorRef::from(sink).config());
         for key in ["primary_id", "fallback_ids", "sink_ids"] {
             let members: Vec<&str> = match config.map(|config| &config[key]) {
                 Some(Value::String(ids)) => ids.split(',').map(str::trim).collect(),
@@ -145,11 +149,11 @@ fn build_document(
     let lookups: BTreeSet<&str> = step()
         .filter_map(|step| step.config.get("source")?.as_str())
         .collect();
-    let lookups = connectors
-        .lookups
-        .generated
-        .iter()
-        .filter(|source| source["id"].as_str().is_some_and(|id| lookups.contains(id)));
+    let lookups = connectors.lookups.generated.iter().filter(|source| {
+        ConnectorRef::from(*source)
+            .id()
+            .is_some_and(|id| lookups.contains(id))
+    });
     let (sources, source_pointers): (Vec<Value>, _) = used_sources
         .chain(lookups.map(|source| (source.clone(), workflow_pointer.to_owned())))
         .unzip();

@@ -1,7 +1,7 @@
 //! The reported state of a sink's flow control and circuit breaker.
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+pub use hermod_model::operations::QueueDepth;
+use serde::Serialize;
 
 /// The state of a sink's circuit breaker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -54,14 +54,4 @@ pub struct SinkFlow {
     pub catch_up_ms: Option<u64>,
     /// Where the messages of a `queue` sink are.
     pub queue: Option<QueueDepth>,
-}
-
-/// The undeleted messages of a `queue` sink.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct QueueDepth {
-    /// How many wait for a consumer. Those that the steps have yet to filter out are included.
-    pub waiting: u64,
-    /// How many a consumer holds.
-    pub in_flight: u64,
 }

@@ -2,8 +2,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+pub use hermod_model::operations::{Bottleneck, BottleneckKind, WorkflowLag};
 use tokio::time::Instant;
 
 /// How far back the trend of a backlog looks.
@@ -14,44 +13,6 @@ const TREND_SPAN_MIN: Duration = Duration::from_secs(3);
 
 /// A sink is catching up if it gains at least one message on its source for this many that it settles.
 const SETTLED_PER_GAIN_MAX: u64 = 20;
-
-/// The age of a workflow's oldest undelivered message, wherever it waits.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct WorkflowLag {
-    /// The age, in milliseconds.
-    pub age_ms: u64,
-    /// Whether the age exceeds the limit of the `lag` alert rule.
-    pub behind: bool,
-    /// What takes the time.
-    pub bottleneck: Bottleneck,
-    /// The estimated time until the backlog is gone, in milliseconds. Absent unless it is shrinking.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub catch_up_ms: Option<u64>,
-}
-
-/// The part of a workflow that limits its throughput.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct Bottleneck {
-    /// Which kind of part it is.
-    pub kind: BottleneckKind,
-    /// The ID of the source, step or sink. A step may belong to an earlier version.
-    pub id: String,
-}
-
-/// A kind of part of a workflow.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum BottleneckKind {
-    /// Messages are already old when they are read.
-    Source,
-    /// Messages wait for a step.
-    Step,
-    /// Messages wait for a sink.
-    Sink,
-}
 
 /// How old the latest message was when the source produced it.
 #[derive(Clone, Copy, Debug)]

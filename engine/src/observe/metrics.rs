@@ -8,11 +8,12 @@ use prometheus::{
     core::{Collector, MetricVec, MetricVecBuilder},
 };
 
+use hermod_model::operations::TableSummary;
+
 use super::{
     flow::{BreakerState, SinkFlow},
     spans::SpanRecorder,
 };
-use crate::tables::status::TableSummary;
 use crate::{graph::CompiledGraph, plan::ExecutionPlan};
 
 /// Metrics for all workflows of a node, in one registry.

@@ -9,10 +9,11 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering::Relaxed},
 };
 
+use hermod_model::operations::MessagePreview;
 use hermod_sdk::{Message, Text};
 use memchr::memmem::Finder;
 
-use super::{counters::EvaluatorCounters, preview::MessagePreview};
+use super::counters::EvaluatorCounters;
 use crate::{
     graph::{CompiledGraph, GraphObserver},
     primitives::clock,

@@ -4,7 +4,7 @@
 //! or with a backlog, may contain some. [`check`](crate::check()) rejects them in every new
 //! definition.
 
-use hermod_sdk::{ConfigProblem, nearest};
+use hermod_sdk::{ConfigProblem, internal::OptionSchema, nearest};
 use serde_json::Value;
 
 use super::escape;
@@ -54,14 +54,15 @@ pub(crate) fn find_unknown_keys(
     problems: &mut Vec<ConfigProblem>,
 ) {
     // An optional object is `anyOf: [object, null]`.
-    for branch in schema["anyOf"].as_array().into_iter().flatten() {
+    let schema = OptionSchema::from(schema);
+    for branch in schema.any_of().values() {
         find_unknown_keys(value, branch, pointer, common, problems);
     }
-    match (value, schema["properties"].as_object()) {
-        (Value::Array(items), _) if schema["items"].is_object() => {
+    match (value, schema.property_schemas()) {
+        (Value::Array(items), _) if let Some(item_schema @ Value::Object(_)) = schema.items() => {
             for (index, item) in items.iter().enumerate() {
                 let pointer = format!("{pointer}/{index}");
-                find_unknown_keys(item, &schema["items"], &pointer, &[], problems);
+                find_unknown_keys(item, item_schema, &pointer, &[], problems);
             }
         }
         (Value::Object(members), Some(properties)) => {

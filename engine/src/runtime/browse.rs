@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use hermod_model::operations::MessagePreview;
 use hermod_sdk::Text;
 use hermod_wal::{AppendTicket, Batch, Log, LogReadLimit, ReadVisibility, Seq, StreamId};
 use memchr::memmem::Finder;
@@ -10,7 +11,6 @@ use super::{pipeline::Workflow, resend_target::ResendTargets};
 use crate::{
     buffer::{orphaned::stream_of, seek},
     dead_letter::ReplayBuffer,
-    observe::preview::MessagePreview,
     primitives::clock,
     storage::{
         envelope::{self, MessageEnvelope, ReplayInfo, RowSchemaEncoding},

@@ -3,10 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use hermod_model::operations::outcome::{DeliveryOutcome, MessageOutcome, SinkOutcome};
 use hermod_sdk::Text;
 use hermod_wal::Log;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::pipeline::Workflow;
 use crate::{
@@ -17,60 +16,6 @@ use crate::{
     dead_letter::{DeadLetterQueue, DeadLetterState},
     storage::{cursor::StoredCursor, keys, parked},
 };
-
-/// What became of a message.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct MessageOutcome {
-    /// Sequence number.
-    pub seq: u64,
-    /// The workflow version that handled the message. Absent if unknown.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub version: Option<u64>,
-    /// The outcome at each sink of that version. Empty if nothing is known.
-    pub sinks: Vec<SinkOutcome>,
-}
-
-/// What became of a message at one sink.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct SinkOutcome {
-    /// Sink ID.
-    pub sink: String,
-    /// The outcome.
-    pub outcome: DeliveryOutcome,
-    /// Number of messages ahead of a pending one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ahead: Option<u64>,
-    /// Sequence number of the message's dead letter, while that is open.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub dead_letter: Option<u64>,
-    /// The stateful step that the message went to. What that step emits are new messages, with
-    /// outcomes of their own.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub step: Option<String>,
-}
-
-/// The outcome of a message at a sink.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum DeliveryOutcome {
-    /// The sink confirmed it.
-    Delivered,
-    /// It was not routed to the sink.
-    Filtered,
-    /// The message, or a part of it, became a dead letter.
-    DeadLettered,
-    /// It became a dead letter, which was replayed as a new message.
-    Replayed,
-    /// A user skipped it, or it is a table event that the sink does not apply.
-    Skipped,
-    /// The sink has yet to confirm it.
-    Pending,
-    /// The outcome was not recorded, or is no longer.
-    Unknown,
-}
 
 /// Names the workflow version that a run belongs to.
 pub fn set_run_version(workflow: &Workflow, version: u64) {
@@ -136,16 +81,6 @@ pub fn stored_outcomes(log: &Log, workflow: &str, epoch: u64, seqs: &[u64]) -> V
 
 fn unknown(seqs: &[u64]) -> Vec<MessageOutcome> {
     seqs.iter().copied().map(MessageOutcome::unknown).collect()
-}
-
-impl MessageOutcome {
-    fn unknown(seq: u64) -> Self {
-        Self {
-            seq,
-            version: None,
-            sinks: Vec::new(),
-        }
-    }
 }
 
 struct OutcomeReader<'a> {

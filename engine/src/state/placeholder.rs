@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_model::document::WorkflowRef;
 use hermod_sdk::{
     ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
     ErrorKind, Sink, SinkCapabilities, SinkContext, SinkDurability, SinkFactory, TableEventKind,
@@ -56,15 +57,12 @@ impl OperatorPlaceholder {
 /// Returns whether a workflow document has stateful operators that keep their state on the local
 /// disk. Such a workflow cannot move to another node transparently.
 pub fn has_local_state(workflow: &Map<String, Value>) -> bool {
-    let buffer = workflow.get("buffer").and_then(|buffer| buffer.get("type"));
-    let is_remote = matches!(
-        buffer.and_then(Value::as_str),
-        Some("cluster" | "nats" | "kafka")
-    );
-    let nodes = workflow.get("nodes").and_then(Value::as_array);
-    let kinds = nodes.into_iter().flatten();
-    let mut kinds = kinds.filter_map(|node| node.get("type")?.as_str());
-    !is_remote && kinds.any(|kind| graph::stateful_kind(kind).is_some())
+    let workflow = WorkflowRef::from(workflow);
+    let is_remote = matches!(workflow.buffer().kind(), Some("cluster" | "nats" | "kafka"));
+    !is_remote
+        && workflow
+            .steps()
+            .any(|step| graph::stateful_kind(step.kind()).is_some())
 }
 
 /// Returns the sink spec of a stateful operator.

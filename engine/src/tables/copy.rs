@@ -11,12 +11,10 @@
 //!    +------------ Refilled or Confirmed -----------+
 //! ```
 
+use hermod_model::operations::{DivergenceCause, DivergenceRemedy, TableDivergence};
 use serde::{Deserialize, Serialize};
 
-use super::{
-    basis::CopyBasis,
-    status::{DivergenceCause, DivergenceRemedy, TableDivergence},
-};
+use super::basis::CopyBasis;
 
 /// One table's copy in one sink.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,14 +108,17 @@ impl CopyState {
 
     /// Returns the state as users see it, unless the copy is trusted.
     pub(super) fn to_divergence(&self, sink: &str) -> Option<TableDivergence> {
-        self.doubt().map(|doubt| TableDivergence {
-            cause: DivergenceCause::Unverified,
-            sink: Some(sink.to_owned()),
-            reason: doubt.reason.clone(),
-            since_ms: doubt.since_ms,
-            latest_ms: doubt.latest_ms,
-            repairing: matches!(self, Self::Rebuilding(_)),
-            remedy: doubt.remedy,
+        self.doubt().map(|doubt| {
+            let mut divergence = TableDivergence::new(
+                DivergenceCause::Unverified,
+                Some(sink),
+                &doubt.reason,
+                doubt.since_ms,
+            );
+            divergence.latest_ms = doubt.latest_ms;
+            divergence.repairing = matches!(self, Self::Rebuilding(_));
+            divergence.remedy = doubt.remedy;
+            divergence
         })
     }
 }

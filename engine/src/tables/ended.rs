@@ -3,15 +3,10 @@
 use std::io;
 
 use bytes::Bytes;
+use hermod_model::operations::{TableStatus, TableVerification};
 use hermod_sdk::TablePhase;
 
-use super::{
-    RunStart,
-    basis::CopyDefinition,
-    state::TrackerState,
-    status::{TableStatus, TableVerification},
-    stored::StoredTables,
-};
+use super::{RunStart, basis::CopyDefinition, state::TrackerState, stored::StoredTables};
 use crate::plan::WorkflowPlan;
 
 /// A stored status as the workflow's next run would find it, so that edits since its end count.

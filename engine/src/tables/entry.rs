@@ -2,15 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use hermod_model::operations::{
+    DivergenceCause, DivergenceRemedy, TableDivergence, TableStatus, TableVerification,
+    VerificationVerdict,
+};
 use hermod_sdk::TablePhase;
 
-use super::{
-    status::{
-        DivergenceCause, DivergenceRemedy, TableDivergence, TableStatus, TableVerification,
-        VerificationVerdict,
-    },
-    stored::TableRecord,
-};
+use super::stored::TableRecord;
 
 #[derive(Debug, Default)]
 pub(super) struct TableEntry {
@@ -71,15 +69,7 @@ impl TableEntry {
             .iter_mut()
             .find(|known| known.cause == cause && known.sink.as_deref() == sink);
         let Some(known) = known else {
-            divergences.push(TableDivergence {
-                cause,
-                sink: sink.map(str::to_owned),
-                reason: reason.to_owned(),
-                since_ms: now_ms,
-                latest_ms: now_ms,
-                repairing: false,
-                remedy: None,
-            });
+            divergences.push(TableDivergence::new(cause, sink, reason, now_ms));
             return true;
         };
         let is_new = known.repairing || known.reason != reason;
@@ -159,15 +149,12 @@ impl TableEntry {
         let mut divergences = record.divergences.clone();
         divergences.extend(record.doubts());
         if record.dead_letters > 0 {
-            divergences.push(TableDivergence {
-                cause: DivergenceCause::DeadLetters,
-                sink: None,
-                reason: DEAD_LETTERS_REASON.to_owned(),
-                since_ms: record.dead_letters_since_ms,
-                latest_ms: record.dead_letters_since_ms,
-                repairing: false,
-                remedy: None,
-            });
+            divergences.push(TableDivergence::new(
+                DivergenceCause::DeadLetters,
+                None,
+                DEAD_LETTERS_REASON,
+                record.dead_letters_since_ms,
+            ));
         }
         for divergence in &mut divergences {
             divergence
@@ -181,21 +168,20 @@ impl TableEntry {
             (is_different, verification.finished_ms)
         });
         let waiting_since_ms = oldest_ms.filter(|oldest_ms| *oldest_ms <= self.newest_ms);
-        TableStatus {
-            name: name.to_owned(),
-            paused: self.pauses.values().next().cloned(),
-            not_captured: record.not_captured.clone(),
-            changes: self.changes,
-            lag_ms: waiting_since_ms.map_or(0, |since_ms| {
-                (now_ms - since_ms).max(0) as u64 + self.source_lag_ms
-            }),
-            dead_letters: record.dead_letters,
-            values_replaced: record.values_replaced,
-            last_schema_change: record.schema_change.clone(),
-            last_verification: last_verification.cloned(),
-            divergences,
-            ..record.snapshot.to_status(now_ms)
-        }
+        let mut status = record.snapshot.to_status(now_ms);
+        name.clone_into(&mut status.name);
+        status.paused = self.pauses.values().next().cloned();
+        status.not_captured.clone_from(&record.not_captured);
+        status.changes = self.changes;
+        status.lag_ms = waiting_since_ms.map_or(0, |since_ms| {
+            (now_ms - since_ms).max(0) as u64 + self.source_lag_ms
+        });
+        status.dead_letters = record.dead_letters;
+        status.values_replaced = record.values_replaced;
+        status.last_schema_change.clone_from(&record.schema_change);
+        status.last_verification = last_verification.cloned();
+        status.divergences = divergences;
+        status
     }
 }
 

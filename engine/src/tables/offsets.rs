@@ -1,8 +1,9 @@
 //! Notices when a target has lost changes that it had committed (I12).
 
+use hermod_model::operations::DivergenceCause;
 use hermod_sdk::CommittedOffset;
 
-use super::{SaveUrgency, TableTracker, status::DivergenceCause, stored::ConfirmedOffset};
+use super::{SaveUrgency, TableTracker, stored::ConfirmedOffset};
 use crate::primitives::clock;
 
 /// Minimum interval at which newer offsets alone cause the status to be stored.

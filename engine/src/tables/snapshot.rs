@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use hermod_model::operations::TableStatus;
 use hermod_sdk::{TablePhase, TableReport};
 use serde::{Deserialize, Serialize};
-
-use super::status::TableStatus;
 
 /// How long rows must have been arriving before their rate is trusted.
 const RATE_WINDOW_MS_MIN: u64 = 1_000;
@@ -181,14 +180,13 @@ impl TableSnapshot {
         let total = self
             .expected_rows()
             .filter(|total| self.is_under_way() && *total > 0);
-        TableStatus {
-            phase,
-            rows_copied: rows,
-            rows_estimated: total.map(|total| total.max(rows)).or(self.rows_estimated),
-            percent: total.map(|total| (rows.saturating_mul(100) / total).min(99) as u8),
-            time_left_ms: total.and_then(|total| self.time_left_ms(rows, total, now_ms)),
-            ..TableStatus::default()
-        }
+        let mut status = TableStatus::default();
+        status.phase = phase;
+        status.rows_copied = rows;
+        status.rows_estimated = total.map(|total| total.max(rows)).or(self.rows_estimated);
+        status.percent = total.map(|total| (rows.saturating_mul(100) / total).min(99) as u8);
+        status.time_left_ms = total.and_then(|total| self.time_left_ms(rows, total, now_ms));
+        status
     }
 
     fn expected_rows(&self) -> Option<u64> {

@@ -5,6 +5,9 @@ mod listing;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use hermod_model::operations::{
+    DivergenceCause, TableSchemaChange, TableVerification, VerificationVerdict,
+};
 use hermod_sdk::{TableNotice, TableNoticeKind, Text};
 
 use super::{
@@ -12,13 +15,10 @@ use super::{
     basis::CopyDefinition,
     copy::CopyEvent,
     entry::{DEAD_LETTERS_REASON, RepairProgress, TableEntry},
-    status::{
-        DivergenceCause, TableSchemaChange, TableTimelineEntry, TableTimelineKind,
-        TableVerification, VerificationVerdict,
-    },
     stored::{ConfirmedOffset, StoredTables, TableRecord},
 };
 use crate::primitives::clock;
+use crate::tables::timeline::{TableTimelineEntry, TableTimelineKind};
 
 /// Maximum number of timeline entries that wait to be taken (I9). The oldest are dropped.
 const TIMELINE_MAX: usize = 10_000;
@@ -260,11 +260,8 @@ impl TrackerState {
         // If the source describes the change, a sink only reports how it followed.
         let entry = self.entry(table);
         if let Some(entry) = entry.filter(|entry| sink.is_none() || !entry.record.is_captured) {
-            entry.record.schema_change = Some(TableSchemaChange {
-                at_ms: now_ms(),
-                detail: detail.to_owned(),
-                columns: columns.clone(),
-            });
+            entry.record.schema_change =
+                Some(TableSchemaChange::new(now_ms(), detail, columns.clone()));
             self.touch(SaveUrgency::Eventually);
         }
         self.add_to_timeline(table, TableTimelineKind::SchemaChanged, sink, detail);

@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use hermod_model::operations::{
+    DivergenceCause, TableDivergence, TableSchemaChange, TableVerification,
+};
 use hermod_sdk::Text;
 use serde::{Deserialize, Serialize};
 
 use super::{
     copy::{CopyState, TableCopy},
     snapshot::{SnapshotStage, TableSnapshot},
-    status::{DivergenceCause, TableDivergence, TableSchemaChange, TableVerification},
 };
 
 /// Maximum size of the stored status, compressed and uncompressed (I9).
@@ -89,9 +91,9 @@ impl TableRecord {
     /// the workflow over during an upgrade.
     fn legacy_marks(&self) -> Vec<TableDivergence> {
         self.doubts()
-            .map(|doubt| TableDivergence {
-                cause: DivergenceCause::Skipped,
-                ..doubt
+            .map(|mut doubt| {
+                doubt.cause = DivergenceCause::Skipped;
+                doubt
             })
             .collect()
     }

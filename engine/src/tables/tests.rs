@@ -1,10 +1,11 @@
 mod copies;
 
+use hermod_model::operations::{DivergenceCause, TableVerification, VerificationVerdict};
 use hermod_sdk::TablePhase::{self, Snapshotting, Streaming};
 
 use hermod_sdk::TableNoticeKind;
 
-use super::{status::*, *};
+use super::{timeline::TableTimelineKind, *};
 
 const ORDERS: &str = "public.orders";
 

@@ -5,7 +5,11 @@
 
 use std::borrow::Cow;
 
-use hermod_sdk::{ConfigProblems, OptionRole, OptionRoles, SinkEntry, SourceEntry, nearest};
+use hermod_model::document::{BundleRef, ConnectorRef};
+use hermod_sdk::{
+    ConfigProblems, OptionRole, OptionRoles, SinkEntry, SourceEntry, internal::OptionSchema,
+    nearest,
+};
 use serde_json::{Map, Value, json};
 
 use super::{connector::check_id, short_form::PointerMap};
@@ -34,8 +38,9 @@ const TYPES: &[(&str, &[&str])] = &[
 /// Checks a connection's structure against the schema of the sink of the same type. The values of
 /// its options are checked by the connectors that use it.
 pub fn check_connection(connection: &Value, schema: Option<&Value>) -> ConfigProblems {
+    let stated = ConnectorRef::from(connection);
     let mut report = ValidationReport::default();
-    check_id(text(&connection["id"]), "/id", &mut report);
+    check_id(stated.id().unwrap_or_default(), "/id", &mut report);
     let mut problems = report.problems;
 
     for (key, value) in connection.as_object().into_iter().flatten() {
@@ -48,32 +53,29 @@ pub fn check_connection(connection: &Value, schema: Option<&Value>) -> ConfigPro
         problems.add(format!("/{}", escape(key)), message);
     }
 
-    let kind = text(&connection["type"]);
+    let kind = stated.kind();
     let kinds: Vec<_> = TYPES.iter().map(|(name, _)| *name).collect();
     let Some(schema) = schema.filter(|_| kinds.contains(&kind)) else {
         problems.add("/type", format!("must be one of `{}`", kinds.join("`, `")));
         return problems;
     };
-    let Some(config) = connection["config"].as_object() else {
+    let Some(config) = stated.config().as_object() else {
         problems.add("/config", "must be an object with the connection's options");
         return problems;
     };
 
     let roles = OptionRoles::of(schema);
-    let mut options: Vec<&str> = schema["properties"]
-        .as_object()
-        .into_iter()
-        .flat_map(Map::keys)
-        .map(String::as_str)
+    let schema = OptionSchema::from(schema);
+    let mut options: Vec<&str> = schema
+        .properties()
+        .map(|(key, _)| key)
         .filter(|key| roles.has(key, OptionRole::Connection) || roles.has(key, OptionRole::Shared))
         .collect();
     options.sort_unstable_by_key(|key| (roles.has(key, OptionRole::Shared), *key));
 
     for key in config.keys().filter(|key| !options.contains(&key.as_str())) {
         let advice = match nearest(key, options.iter().copied()) {
-            _ if schema["properties"].get(key).is_some() => {
-                "set it in the source or sink".to_owned()
-            }
+            _ if schema.declared(key).is_some() => "set it in the source or sink".to_owned(),
             Some(option) => format!("did you mean `{option}`?"),
             None => format!("use `{}`", options.join("`, `")),
         };
@@ -96,9 +98,11 @@ pub fn apply_connection(
     roles: &OptionRoles,
     connection: &Value,
 ) -> Result<(), ConfigProblems> {
-    let id = text(&connection["id"]);
-    let kind = text(&connection["type"]);
-    let connector_kind = connector.get("type").map_or("", text);
+    let connection = ConnectorRef::from(connection);
+    let id = connection.id().unwrap_or_default();
+    let kind = connection.kind();
+    let stated = ConnectorRef::from(&*connector);
+    let connector_kind = stated.kind();
     let mut problems = ConfigProblems::default();
 
     let fits = kind == connector_kind
@@ -112,10 +116,10 @@ pub fn apply_connection(
         );
     }
 
-    let mut config = match connector.get("config") {
-        Some(Value::Object(config)) => config.clone(),
-        None | Some(Value::Null) => Map::new(),
-        Some(_) => {
+    let mut config = match stated.config() {
+        Value::Object(config) => config.clone(),
+        Value::Null => Map::new(),
+        _ => {
             problems.add("/config", "must be an object");
             Map::new()
         }
@@ -123,7 +127,7 @@ pub fn apply_connection(
     for (key, value) in &config {
         // I10: adding a proxy or turning TLS off would redirect or expose the connection's secret.
         let is_reserved =
-            roles.has(key, OptionRole::Connection) || connection["config"].get(key).is_some();
+            roles.has(key, OptionRole::Connection) || connection.config().get(key).is_some();
         let is_implied = key == "driver" && value == kind;
         if is_reserved && !is_implied && !value.is_null() {
             problems.add(
@@ -138,12 +142,7 @@ pub fn apply_connection(
         return Err(problems);
     }
 
-    config.extend(
-        connection["config"]
-            .as_object()
-            .cloned()
-            .unwrap_or_default(),
-    );
+    config.extend(connection.config().as_object().cloned().unwrap_or_default());
     if connector_kind == "sql_query" {
         config.insert("driver".to_owned(), json!(kind));
     }
@@ -192,7 +191,7 @@ pub(super) fn inline<'a>(
         origins: PointerMap::default(),
         incomplete: Vec::new(),
     };
-    if bundle.get("connections").is_some()
+    if BundleRef::from(bundle).connections_section().is_some()
         && let Value::Object(root) = inlined.bundle.to_mut()
     {
         root.shift_remove("connections");
@@ -200,10 +199,11 @@ pub(super) fn inline<'a>(
 
     for list in ["sources", "sinks"] {
         for (index, connector) in bundle[list].as_array().into_iter().flatten().enumerate() {
-            let Some(name) = connector.get("connection") else {
+            let stated = ConnectorRef::from(connector);
+            let Some(name) = stated.connection_value() else {
                 continue;
             };
-            let roles = option_roles(catalog, text(&connector["type"]));
+            let roles = option_roles(catalog, stated.kind());
             let Value::Object(connector) = &mut inlined.bundle.to_mut()[list][index] else {
                 continue;
             };
@@ -213,7 +213,9 @@ pub(super) fn inline<'a>(
             }
 
             let pointer = format!("/{list}/{index}");
-            let position = connections.iter().position(|found| found["id"] == *name);
+            let position = connections
+                .iter()
+                .position(|found| ConnectorRef::from(found).id_value() == Some(name));
             if position.is_none() {
                 let message = undefined(name, connections);
                 problems.add(format!("{pointer}/connection"), message);
@@ -229,7 +231,7 @@ pub(super) fn inline<'a>(
                 inlined.incomplete.push(format!("{pointer}/config"));
                 continue;
             }
-            let options = connection["config"].as_object();
+            let options = ConnectorRef::from(connection).config().as_object();
             for key in options.into_iter().flat_map(Map::keys) {
                 inlined.origins.insert(
                     format!("{pointer}/config/{key}"),
@@ -264,7 +266,9 @@ fn read<'a>(
     problems: &mut ConfigProblems,
 ) -> (&'a [Value], Vec<usize>) {
     let mut invalid = Vec::new();
-    let section = &bundle["connections"];
+    let section = BundleRef::from(bundle)
+        .connections_section()
+        .unwrap_or(&Value::Null);
     if !section.is_array() && !section.is_null() {
         problems.add("/connections", "must be a list of `{id, type, config}`");
     }
@@ -272,10 +276,11 @@ fn read<'a>(
     let connections = section.as_array().map_or(&[][..], Vec::as_slice);
     for (index, connection) in connections.iter().enumerate() {
         let pointer = format!("/connections/{index}");
+        let stated = ConnectorRef::from(connection);
         let schema = catalog
             .sinks
             .iter()
-            .find(|entry| connection["type"] == entry.spec.kind)
+            .find(|entry| stated.kind() == entry.spec.kind)
             .map(SinkEntry::schema);
         let errors = check_connection(connection, schema.as_ref());
         if !errors.is_empty() {
@@ -283,8 +288,8 @@ fn read<'a>(
         }
         problems.add_nested(&pointer, errors);
 
-        let id = text(&connection["id"]);
-        if connections[..index].iter().any(|other| other["id"] == id) {
+        let id = stated.id().unwrap_or_default();
+        if ConnectorRef::find(&connections[..index], id).is_some() {
             problems.add(
                 pointer,
                 format!("connection `{id}` is defined more than once"),
@@ -296,7 +301,7 @@ fn read<'a>(
 
 /// Describes a reference to a connection that does not exist.
 fn undefined(name: &Value, connections: &[Value]) -> String {
-    let name = text(name);
+    let name = name.as_str().unwrap_or_default();
     let mut report = ValidationReport::default();
     check_id(name, "", &mut report);
     // I10: anything but an ID is probably a URL with a password, so it is not quoted.
@@ -305,12 +310,13 @@ fn undefined(name: &Value, connections: &[Value]) -> String {
             .to_owned();
     }
 
-    match nearest(name, connections.iter().map(|known| text(&known["id"]))) {
+    match nearest(
+        name,
+        connections
+            .iter()
+            .map(|known| ConnectorRef::from(known).id().unwrap_or_default()),
+    ) {
         Some(id) => format!("there is no connection `{name}`; did you mean `{id}`?"),
         None => format!("there is no connection `{name}`; define it under `connections`"),
     }
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }

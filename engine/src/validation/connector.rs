@@ -1,6 +1,6 @@
 //! Parses the sources and sinks of a workflow definition.
 
-use hermod_sdk::{ConfigProblems, SinkEntry, SourceOpener, Text, nearest};
+use hermod_sdk::{ConfigProblems, SinkEntry, SourceOpener, Text, internal::OptionSchema, nearest};
 use serde_json::{Map, Value};
 
 use super::{
@@ -335,10 +335,10 @@ fn prepare_config(
 /// Removes the empty secrets that Go Hermod exports. A required secret is kept so that it gets
 /// reported.
 fn remove_empty_secrets(config: &mut Map<String, Value>, schema: &Value) {
-    let required = schema["required"].as_array();
+    let schema = OptionSchema::from(schema);
     config.retain(|key, value| {
-        let is_secret = schema["properties"][key]["x-secret"] == true;
-        let is_required = required.is_some_and(|names| names.iter().any(|name| name == key));
+        let is_secret = schema.property(key).is_secret();
+        let is_required = schema.required().iter().any(|name| name == key);
         !(is_secret && !is_required && value.as_str() == Some(""))
     });
 }

@@ -4,6 +4,7 @@ mod operators;
 
 use std::collections::BTreeMap;
 
+use hermod_model::operations::MessagePreview;
 use hermod_sdk::{ConfigProblems, Message, Text};
 use serde_json::Value;
 
@@ -14,7 +15,6 @@ use super::{
 };
 use crate::{
     graph::{EvaluationOutput, GraphInput, GraphObserver, SinkSet, stateful_kind},
-    observe::preview::MessagePreview,
     primitives::clock,
 };
 use operators::OperatorArrival;

@@ -9,6 +9,7 @@ mod delivery;
 
 use std::{fmt, str::FromStr};
 
+use hermod_model::document::BundleRef;
 use hermod_sdk::ConfigProblem;
 use serde_json::{Map, Value};
 
@@ -63,7 +64,7 @@ impl Edition {
     /// Fails like [`of`](Self::of), and if the bundle has an edition but no workflow.
     pub fn move_into_workflow(bundle: &mut Value) -> Result<(), ConfigProblem> {
         if let Some(edition) = Self::stated_in(bundle)? {
-            let Some(Value::Object(workflow)) = bundle.get_mut("workflow") else {
+            let Some(workflow) = BundleRef::workflow_mut(bundle) else {
                 return Err(ConfigProblem {
                     pointer: TOP_LEVEL_POINTER.to_owned(),
                     message: "needs a workflow; sources and sinks take the edition of the workflow that uses them".to_owned(),
@@ -80,9 +81,9 @@ impl Edition {
 
     /// Moves a workflow's edition to the top of its bundle, where files have it.
     pub fn move_to_top_level(bundle: &mut Value) {
-        if let Value::Object(members) = bundle
-            && let Some(Value::Object(workflow)) = members.get_mut("workflow")
+        if let Some(workflow) = BundleRef::workflow_mut(bundle)
             && let Some(edition) = workflow.shift_remove(KEY)
+            && let Value::Object(members) = bundle
         {
             members.shift_insert(0, KEY.to_owned(), edition);
         }

@@ -7,7 +7,7 @@
 use hermod_language::internal::FUNCTION_SYNTAX;
 use hermod_sdk::{
     OptionRole,
-    internal::{Placeholder, SECRET_URL_SYNTAX, StringSyntax},
+    internal::{OptionSchema, Placeholder, SECRET_URL_SYNTAX, StringSyntax},
 };
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
@@ -126,7 +126,11 @@ fn add_format(codec: &mut Value, name: &str, mut options: Value) {
 /// Removes the web UI's annotations, and allows strings where users commonly rely on coercion:
 /// durations and comma-separated lists.
 fn adapt(schema: &mut Value) {
-    let accepts_text = schema.get("x-unit").is_some() || schema["items"]["type"] == "string";
+    let option = OptionSchema::from(&*schema);
+    let item_type = option
+        .items()
+        .and_then(|items| OptionSchema::from(items).stated_type());
+    let accepts_text = option.unit().is_some() || item_type.is_some_and(|kind| kind == "string");
     if accepts_text && let Some(types) = schema.get_mut("type") {
         let mut names = types
             .as_array()
@@ -156,11 +160,12 @@ fn adapt(schema: &mut Value) {
 
 /// Returns the syntax that follows from an option's roles or format.
 fn implied_syntax(option: &Value) -> Vec<&'static StringSyntax> {
-    let roles = Vec::<OptionRole>::deserialize(&option["x-role"]).unwrap_or_default();
+    let option = OptionSchema::from(option);
+    let roles = Vec::<OptionRole>::deserialize(option.roles()).unwrap_or_default();
     [
         (roles.contains(&OptionRole::Template), Placeholder::SYNTAX),
         (roles.contains(&OptionRole::SecretUrl), SECRET_URL_SYNTAX),
-        (option["format"] == "vrl", FUNCTION_SYNTAX),
+        (option.format() == "vrl", FUNCTION_SYNTAX),
     ]
     .into_iter()
     .filter_map(|(applies, syntax)| applies.then_some(syntax))
@@ -200,12 +205,14 @@ fn share_options(definitions: &mut Value, options: &mut Value) {
 
 /// Returns a reference to each property of a definition.
 fn property_references(definitions: &Value, name: &str) -> Map<String, Value> {
-    let properties = definitions[name]["properties"]
-        .as_object()
-        .into_iter()
-        .flatten();
-    properties
-        .map(|(key, _)| (key.clone(), reference(&format!("{name}/properties/{key}"))))
+    OptionSchema::from(&definitions[name])
+        .properties()
+        .map(|(key, _)| {
+            (
+                key.to_owned(),
+                reference(&format!("{name}/properties/{key}")),
+            )
+        })
         .collect()
 }
 

@@ -2,6 +2,7 @@
 
 mod structure;
 
+use hermod_model::document::StepRef;
 use hermod_sdk::{LookupQuery, Text};
 use serde_json::{Map, Value};
 
@@ -53,7 +54,7 @@ fn read_with(
         .and_then(Value::as_array)
         .into_iter()
         .flatten()
-        .map(|step| step["id"].as_str().map(str::to_owned))
+        .map(|step| StepRef::from(step).id().map(str::to_owned))
         .collect();
     Some(DraftGraph {
         parsed: GraphWithoutNotes::new(nodes?, edges?, report),

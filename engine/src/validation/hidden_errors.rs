@@ -1,7 +1,7 @@
 //! Finds the errors in a connector's options that other errors hide. A connector checks its values
 //! only once they match its schema.
 
-use hermod_sdk::{ConfigProblems, nearest};
+use hermod_sdk::{ConfigProblems, internal::OptionSchema, nearest};
 use serde_json::{Map, Value};
 
 use crate::plan::escape;
@@ -34,7 +34,7 @@ pub(super) fn reveal<T>(
 /// Corrects misspelled keys, and removes the other options that have problems. Returns `None` if the
 /// meaning of the remaining options may depend on one of those.
 fn repair(problems: &ConfigProblems, config: &Value, schema: &Value) -> Option<Map<String, Value>> {
-    let options = schema["properties"].as_object()?;
+    let options = OptionSchema::from(schema).property_schemas()?;
     let mut repaired = Map::new();
 
     for (key, value) in config.as_object()? {
@@ -44,7 +44,12 @@ fn repair(problems: &ConfigProblems, config: &Value, schema: &Value) -> Option<M
         if !has_problem {
             repaired.insert(key.clone(), value.clone());
         } else if let Some(option) = options.get(key) {
-            let is_quantity = matches!(option["type"].as_str(), Some("integer" | "number"));
+            let is_quantity = matches!(
+                OptionSchema::from(option)
+                    .stated_type()
+                    .and_then(Value::as_str),
+                Some("integer" | "number")
+            );
             if !is_quantity {
                 return None;
             }

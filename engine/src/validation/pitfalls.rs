@@ -1,8 +1,9 @@
 //! Warns about valid connector settings that are unlikely to do what their author expects.
 
+use hermod_model::document::{BundleRef, ConnectorRef, StepRef};
 use hermod_sdk::{
     OptionRole, OptionRoles, Secret,
-    internal::{Placeholder, names_in_braces},
+    internal::{OptionSchema, Placeholder, names_in_braces},
 };
 use serde_json::{Map, Value};
 
@@ -25,13 +26,15 @@ pub(super) fn warn_of_literal_references(
 ) {
     for (key, value) in options {
         let pointer = format!("{pointer}/{}", escape(key));
-        let schema = &schema["properties"][key];
+        let schema = OptionSchema::from(schema)
+            .declared(key)
+            .unwrap_or(&Value::Null);
         match value {
             Value::Object(nested) => warn_of_literal_references(nested, schema, &pointer, report),
             // Headers may be given as `NAME:VALUE,…`, where a whole value can be a reference.
             Value::String(_) if matches!(key.as_str(), "headers" | "parameters") => {}
             Value::String(text) if text.contains("${env:") || text.contains("${file:") => {
-                if is_plain_string(schema) {
+                if is_plain_string(schema.into()) {
                     let message = format!(
                         "`{key}` is used literally, because only options marked \"secret\" resolve \
                          `${{env:…}}` and `${{file:…}}`; write the value out"
@@ -51,11 +54,12 @@ pub(super) fn warn_of_literal_references(
 }
 
 /// Returns whether an option is known to be a string that is not a secret.
-fn is_plain_string(schema: &Value) -> bool {
-    let kind = &schema["type"];
-    let is_secret =
-        schema["x-secret"] == true || items(&schema["x-role"]).any(|role| role == "secret_url");
-    (kind == "string" || items(kind).any(|kind| kind == "string")) && !is_secret
+fn is_plain_string(schema: OptionSchema<'_>) -> bool {
+    let is_url = schema
+        .roles()
+        .as_array()
+        .is_some_and(|roles| roles.iter().any(|role| role == "secret_url"));
+    schema.types().any(|kind| kind == "string") && !schema.is_secret() && !is_url
 }
 
 /// Warns about a word in braces that looks like a placeholder but is sent as it is. The warning
@@ -142,30 +146,38 @@ fn has_shell_variable(text: &str) -> bool {
 /// Warns about a `file` sink that is fed directly by a CDC source and writes only payloads. With a
 /// step in between, deletes may be filtered out or given a payload.
 pub(super) fn warn_of_unwritable_deletes(bundle: &Value, report: &mut ValidationReport) {
-    let workflow = &bundle["workflow"];
-    let refers_to = |step_id: &Value, role: &str, connector: &Value| {
-        let id = connector.get("id").unwrap_or(&connector["name"]);
-        items(&workflow["nodes"])
-            .any(|step| step["id"] == *step_id && step["type"] == role && step["ref_id"] == *id)
+    let bundle = BundleRef::from(bundle);
+    let workflow = bundle.workflow();
+    let steps_of = |role: &'static str, connector: ConnectorRef<'_>| -> Vec<StepRef<'_>> {
+        let id = connector
+            .id_value()
+            .cloned()
+            .unwrap_or(connector.name().into());
+        workflow
+            .steps_of(role)
+            .filter(|step| *step.ref_id_value() == id)
+            .collect()
     };
-    let is_fed_by_cdc = |sink: &Value| {
-        let sources = items(&bundle["sources"]);
-        let mut sources =
-            sources.filter(|source| CDC_SOURCES.iter().any(|kind| source["type"] == *kind));
-        sources.any(|source| {
-            items(&workflow["edges"]).any(|edge| {
-                refers_to(&edge["source_id"], "source", source)
-                    && refers_to(&edge["target_id"], "sink", sink)
-            })
+    let cdc_steps: Vec<StepRef<'_>> = bundle
+        .sources()
+        .filter(|source| CDC_SOURCES.contains(&source.kind()))
+        .flat_map(|source| steps_of("source", source))
+        .collect();
+    let is_fed_by_cdc = |sink: ConnectorRef<'_>| {
+        let sink_steps = steps_of("sink", sink);
+        workflow.edges().any(|edge| {
+            cdc_steps.iter().any(|step| edge.leaves(*step))
+                && sink_steps.iter().any(|step| edge.enters(*step))
         })
     };
-    for (index, sink) in items(&bundle["sinks"]).enumerate() {
-        let outcome = match sink["config"]["format"].as_str() {
+
+    for (index, sink) in bundle.sinks().enumerate() {
+        let outcome = match sink.config()["format"].as_str() {
             None | Some("payload") => "an empty line",
             Some("csv") => "a dead letter",
             Some(_) => continue,
         };
-        if sink["type"] == "file" && sink["encode"].is_null() && is_fed_by_cdc(sink) {
+        if sink.kind() == "file" && sink.encode().is_null() && is_fed_by_cdc(sink) {
             let message = format!(
                 "a delete from the CDC source has no payload, so it becomes {outcome}; set \
                  `format: json`, or filter on `@operation`"
@@ -177,10 +189,10 @@ pub(super) fn warn_of_unwritable_deletes(bundle: &Value, report: &mut Validation
 
 /// Warns about a window of less than a second that has no unit, such as `size: 60`.
 pub(super) fn warn_of_windows_without_unit(bundle: &Value, report: &mut ValidationReport) {
-    let steps = items(&bundle["workflow"]["nodes"]).enumerate();
-    for (index, step) in steps.filter(|(_, step)| step["type"] == "aggregate") {
+    let steps = BundleRef::from(bundle).workflow().steps().enumerate();
+    for (index, step) in steps.filter(|(_, step)| step.kind() == "aggregate") {
         for key in ["size", "gap"] {
-            if let Some(number @ 1..1_000) = step["config"][key].as_u64() {
+            if let Some(number @ 1..1_000) = step.config()[key].as_u64() {
                 let message = format!(
                     "a number without a unit means milliseconds; write `{number}s` for seconds, or \
                      `{number}ms` if that is intended"
@@ -189,8 +201,4 @@ pub(super) fn warn_of_windows_without_unit(bundle: &Value, report: &mut Validati
             }
         }
     }
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
 }

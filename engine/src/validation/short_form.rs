@@ -20,6 +20,7 @@ mod pointer_map;
 mod shorten;
 mod step;
 
+use hermod_model::document::{BundleRef, ConnectorRef};
 use serde_json::Value;
 
 pub use expand::{ExpandedWorkflow, expand_despite_errors, expand_short_form};
@@ -34,7 +35,14 @@ const FOREIGN_KEYS: [&str; 5] = ["nodes", "edges", "config", "workflows", "data"
 
 /// Returns whether a document is meant as a workflow in the short form, even if it has errors.
 pub fn is_short_form(document: &Value) -> bool {
-    let has = |key: &str| document.get(key).is_some() || document["workflow"].get(key).is_some();
+    let bundle = BundleRef::from(document);
+    let has = |key: &str| {
+        document.get(key).is_some()
+            || bundle
+                .workflow()
+                .members()
+                .is_some_and(|workflow| workflow.contains_key(key))
+    };
     if FOREIGN_KEYS.into_iter().any(has) {
         return false;
     }
@@ -46,9 +54,11 @@ pub fn is_short_form(document: &Value) -> bool {
 
     // `hermod apply` also takes files that only define sources and sinks, each with an ID.
     let has_identity = document.get("id").is_some() || document.get("name").is_some();
-    has("sources")
-        && has("sinks")
-        && (has_identity || omits_ids(&document["sources"]) || omits_ids(&document["sinks"]))
+    let mut sections = bundle
+        .sources_section()
+        .into_iter()
+        .chain(bundle.sinks_section());
+    has("sources") && has("sinks") && (has_identity || sections.any(omits_ids))
 }
 
 /// Expands only a document's connections, for a file that has no workflow.
@@ -60,7 +70,9 @@ pub fn expand_connections(document: &mut Value) -> PointerMap {
 
 fn omits_ids(connectors: &Value) -> bool {
     match connectors {
-        Value::Array(entries) => entries.iter().any(|entry| entry.get("id").is_none()),
+        Value::Array(entries) => entries
+            .iter()
+            .any(|entry| ConnectorRef::from(entry).id_value().is_none()),
         other => other.is_object(),
     }
 }

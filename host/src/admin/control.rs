@@ -13,4 +13,6 @@ mod socket_path;
 pub use client::{request_node, runtime, send_request};
 pub use listener::{ControlHandler, ControlListener};
 pub use pending_recovery::PendingRecovery;
-pub use protocol::{ControlRequest, MissingReplica, ReplicaFileList, ReplicaListing};
+pub use protocol::{
+    ControlRequest, HeldFile, HeldLog, HeldRaftLog, MissingReplica, ReplicaFileList, ReplicaListing,
+};

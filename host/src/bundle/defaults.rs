@@ -3,6 +3,8 @@
 //!
 //! A key's `x-new` default exists from the version in its `x-new-since`, or from version 1.
 
+use hermod_model::document::ConnectorRef;
+use hermod_sdk::internal::OptionSchema;
 use serde_json::{Map, Value};
 
 /// Returns a connector's schema without the defaults that were added after a version.
@@ -13,7 +15,7 @@ pub fn with_defaults_of(mut schema: Value, version: u8) -> Value {
         .flat_map(Map::values_mut)
         .filter_map(Value::as_object_mut)
     {
-        let since = property.get("x-new-since").and_then(Value::as_u64);
+        let since = OptionSchema::from(&*property).new_default_since();
         if since.unwrap_or(1) > u64::from(version) {
             property.remove("x-new");
         }
@@ -24,13 +26,13 @@ pub fn with_defaults_of(mut schema: Value, version: u8) -> Value {
 /// Turns off the warnings about defaults that a document has chosen itself. The schema of a warning's
 /// key names the setting in `x-off-with`. Once defaults are filled in, the choice no longer shows.
 pub(super) fn silence_chosen(document: &mut Map<String, Value>, schema: &Value) {
-    let Some(Value::Object(config)) = document.get_mut("config") else {
+    let Some(Value::Object(config)) = ConnectorRef::config_mut(document) else {
         return;
     };
 
-    for (key, property) in schema["properties"].as_object().into_iter().flatten() {
-        if property["x-off-with"]
-            .as_str()
+    for (key, property) in OptionSchema::from(schema).properties() {
+        if property
+            .off_with()
             .is_some_and(|setting| config.contains_key(setting))
         {
             config.entry(key).or_insert(Value::Bool(false));

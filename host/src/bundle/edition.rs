@@ -1,6 +1,7 @@
 //! Tells users what moving a workflow file to the latest edition would change.
 
 use hermod_engine::internal::Edition;
+use hermod_model::document::BundleRef;
 use serde_json::Value;
 
 /// Describes each change. Returns `None` if the bundle has the latest edition.
@@ -11,13 +12,11 @@ pub fn describe_changes(bundle: &Value) -> Option<Vec<String>> {
 
     let connectors = hermod_connectors_kit::registry::installed();
     let mut lines = Vec::new();
-    for (list, role) in [("sources", "source"), ("sinks", "sink")] {
-        for connector in bundle[list].as_array().into_iter().flatten() {
-            let id = connector["id"]
-                .as_str()
-                .or(connector["name"].as_str())
-                .unwrap_or_default();
-            let kind = connector["type"].as_str().unwrap_or_default();
+    let bundle = BundleRef::from(bundle);
+    for (list, role) in [(bundle.sources(), "source"), (bundle.sinks(), "sink")] {
+        for connector in list {
+            let id = connector.id().or(connector.name()).unwrap_or_default();
+            let kind = connector.kind();
             let schema = match role {
                 "source" => connectors
                     .sources()
@@ -31,8 +30,7 @@ pub fn describe_changes(bundle: &Value) -> Option<Vec<String>> {
                     .map(hermod_sdk::SinkEntry::schema),
             };
 
-            for change in
-                edition.changes_to_latest(&connector["config"], &schema.unwrap_or_default())
+            for change in edition.changes_to_latest(connector.config(), &schema.unwrap_or_default())
             {
                 let condition = if change.is_creation_default {
                     ", which is no change unless the workflow first ran before version 0.3.0"
@@ -42,7 +40,7 @@ pub fn describe_changes(bundle: &Value) -> Option<Vec<String>> {
                 lines.push(format!("{role} `{id}`: {change}{condition}"));
             }
             if role == "sink" {
-                let changes = edition.delivery_changes(&bundle["workflow"], connector);
+                let changes = edition.delivery_changes(bundle.workflow(), connector);
                 lines.extend(
                     changes
                         .iter()

@@ -3,6 +3,7 @@
 use std::error::Error;
 
 use hermod_api::{ErrorCode, platform::DocumentDiagnostic};
+use hermod_model::{decode::decode, resources::ProblemDetails};
 use reqwest::{
     StatusCode,
     header::{HeaderMap, RETRY_AFTER},
@@ -82,17 +83,22 @@ impl ServerErrorResponse<'_> {
             return CommandError::new(code, message);
         }
 
-        let Some(code) = self.body["code"].as_str() else {
+        let problem = decode::<ProblemDetails>(&self.body).map(|decoded| decoded.value);
+        let Some(ProblemDetails {
+            code,
+            detail: mut message,
+            errors,
+            fields,
+            ..
+        }) = problem.ok().filter(|problem| !problem.code.is_empty())
+        else {
             return unexpected_response(self.server, self.status);
         };
-        let mut message = self.body["detail"].as_str().unwrap_or_default().to_owned();
         let retry_after = self.headers.get(RETRY_AFTER);
         if let Some(seconds) = retry_after.and_then(|retry_after| retry_after.to_str().ok()) {
             message += &format!("; retry in {seconds} s");
         }
-        let problems: Vec<DocumentDiagnostic> =
-            serde_json::from_value(self.body["errors"].clone()).unwrap_or_default();
-        let details = problems.iter().map(|problem| detail(problem, origin));
+        let details = errors.iter().map(|problem| detail(problem, origin));
         let details = details.collect();
         let known_code = ErrorCode::ALL
             .iter()
@@ -107,7 +113,7 @@ impl ServerErrorResponse<'_> {
             message += &format!(" (server `{}`)", self.server);
         }
         let mut failure = CommandError::new(known_code, message).with_details(details);
-        *failure.fields = self.body["fields"].clone();
+        *failure.fields = fields.into();
         match hint(known_code) {
             Some(hint) => failure.with_hint(hint),
             None => failure,

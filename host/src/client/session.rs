@@ -2,8 +2,8 @@
 //! changing one's own password.
 
 use hermod_api::ErrorCode;
+use hermod_model::resources::{CurrentUserView, LoginRequest};
 use reqwest::{Method, header::SET_COOKIE};
-use serde_json::{Value, json};
 
 use super::{
     ApiClient, ClientCredentials, ClientSecret, PasswordPrompt, ServerAddress, problem, secret,
@@ -20,7 +20,7 @@ fn needs_second_factor(failure: &CommandError) -> bool {
 pub struct PasswordSession {
     client: ApiClient,
     /// The authenticated user, as reported by the server.
-    user: Value,
+    user: CurrentUserView,
 }
 
 impl PasswordSession {
@@ -32,7 +32,11 @@ impl PasswordSession {
     ) -> Result<Self, CommandError> {
         let client = ApiClient::new(server.clone(), ClientCredentials::Anonymous)?;
         let login = |code: Option<&str>| {
-            let body = json!({"username": user, "password": password.reveal(), "code": code});
+            let body = LoginRequest {
+                username: user.to_owned(),
+                password: password.reveal().to_owned(),
+                code: code.map(str::to_owned),
+            };
             let result = client.request(Method::POST, &["login"]).body(&body);
             result.send_with_headers()
         };
@@ -57,17 +61,15 @@ impl PasswordSession {
             pair.starts_with("hermod_session=")
                 .then(|| ClientSecret::new(pair))
         });
-        let csrf = response.body["csrf_token"].as_str().map(ClientSecret::new);
+        let mut current_user: CurrentUserView = response.parse()?;
+        let csrf = current_user.csrf_token.take().map(ClientSecret::new);
         let (Some(cookie), Some(csrf)) = (cookie, csrf) else {
             return Err(problem::unexpected_response(
                 server,
                 reqwest::StatusCode::OK,
             ));
         };
-        let mut current_user = response.body;
-        if let Value::Object(members) = &mut current_user {
-            members.remove("csrf_token");
-        }
+
         let client = ApiClient {
             credentials: ClientCredentials::Session { cookie, csrf },
             ..client
@@ -81,7 +83,7 @@ impl PasswordSession {
     /// Runs `action` in the session, then closes the session regardless of the result.
     pub fn run_and_close<T>(
         self,
-        action: impl FnOnce(&ApiClient, &Value) -> Result<T, CommandError>,
+        action: impl FnOnce(&ApiClient, &CurrentUserView) -> Result<T, CommandError>,
     ) -> Result<T, CommandError> {
         let result = action(&self.client, &self.user);
         self.close();

@@ -84,10 +84,10 @@ fn aligned<const N: usize>(cells: &[String; N], widths: &[usize; N]) -> String {
 }
 
 /// Formats a JSON value as a table cell.
-pub fn cell(value: &Value) -> String {
-    match value {
+pub fn cell(value: &(impl Serialize + ?Sized)) -> String {
+    match serde_json::json!(value) {
         Value::Null => "–".to_owned(),
-        Value::String(text) => truncate(text, 80),
+        Value::String(text) => truncate(&text, 80),
         other => truncate(&other.to_string(), 80),
     }
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use hermod_api::ErrorCode;
 use hermod_engine::internal::{EarlierRuns, RepeatScope, start_over};
+use hermod_model::document::{BundleRef, ConnectorRef};
 use hermod_sdk::{ResumeMode, SourceBoundedness, SourceOpener};
 use hermod_wal::Log;
 use serde_json::Value;
@@ -53,7 +54,12 @@ fn ensure_repeatable(document: &ValidatedBundle) -> Result<(), CommandError> {
         let reason = "it has a source that cannot be read again".to_owned();
         return refuse(reason, "omit `--from-start`, and send the messages again");
     }
-    if document.bundle["workflow"]["buffer"]["sink_id"].is_string() {
+    if BundleRef::from(&document.bundle)
+        .workflow()
+        .buffer()
+        .sink_id()
+        .is_some()
+    {
         let reason = "its position is in a remote buffer".to_owned();
         return refuse(reason, "give the workflow another `id`");
     }
@@ -136,9 +142,9 @@ pub(super) fn separate_deduplication(
 
     let sinks = document.bundle["sinks"].as_array_mut();
     for sink in sinks.into_iter().flatten() {
-        let (key, default) = match sink["type"].as_str() {
-            Some("nats") => ("message_id", "{id}"),
-            Some("redis") => ("idempotency_namespace", &*config.idempotency_namespace),
+        let (key, default) = match ConnectorRef::from(&*sink).kind() {
+            "nats" => ("message_id", "{id}"),
+            "redis" => ("idempotency_namespace", &*config.idempotency_namespace),
             _ => continue,
         };
         let option = &mut sink["config"][key];

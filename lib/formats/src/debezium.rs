@@ -20,6 +20,26 @@ use crate::{
 };
 use connect::{ConnectRow, UNAVAILABLE_VALUE, is_unavailable};
 
+hermod_sdk::view! {
+    /// A change event, or a key. With `schema`, its content is in `payload`.
+    struct ChangeEnvelope<'a> {
+        schema: Option<&'a Value>,
+        op: &'a str,
+        ts_ms: &'a Value,
+        before: &'a Value,
+        after: &'a Value,
+        source: &'a Value,
+    }
+}
+
+hermod_sdk::view! {
+    /// The `source` block of a change event.
+    struct ChangeSource<'a> {
+        connector: Option<&'a str>,
+        ts_ms: &'a Value,
+    }
+}
+
 /// Metadata key that holds Debezium's `source` block.
 const SOURCE: &str = "debezium_source";
 
@@ -92,8 +112,9 @@ impl Decoder for DebeziumDecoding {
         let mut payload = normalize_text(message, self.encoding.as_deref())?.payload;
         let document = payload.value_mut();
         let document = document.map_err(|error| TransformError::new(error.to_string()))?;
-        let has_schema = document.get("schema").is_some();
-        let row_type = document.get("schema").and_then(ConnectRow::from_envelope);
+        let schema = ChangeEnvelope::from(&*document).schema();
+        let has_schema = schema.is_some();
+        let row_type = schema.and_then(ConnectRow::from_envelope);
         let envelope = match document.get_mut("payload") {
             Some(inner) if has_schema => inner,
             _ => document,
@@ -119,7 +140,9 @@ impl ChangeKey {
         let Ok(Value::Object(mut fields)) = key else {
             return None;
         };
-        let row_type = fields.get("schema").and_then(ConnectRow::from_struct);
+        let row_type = ChangeEnvelope::from(&fields)
+            .schema()
+            .and_then(ConnectRow::from_struct);
         if fields.contains_key("schema")
             && let Some(Value::Object(inner)) = fields.get_mut("payload").map(Value::take)
         {
@@ -141,12 +164,15 @@ pub(crate) fn change(
     row_type: Option<&ConnectRow>,
     key: Option<&ChangeKey>,
 ) -> Result<Message, TransformError> {
-    let operation = match envelope.get("op").and_then(Value::as_str) {
-        Some("c") => Operation::Create,
-        Some("u") => Operation::Update,
-        Some("d") => Operation::Delete,
-        Some("r") => Operation::Snapshot,
-        Some("t" | "m") => Operation::Event,
+    let stated = ChangeEnvelope::from(&*envelope);
+    let is_truncate = stated.op() == "t";
+    let emitted_ms = stated.ts_ms().as_i64();
+    let operation = match stated.op() {
+        "c" => Operation::Create,
+        "u" => Operation::Update,
+        "d" => Operation::Delete,
+        "r" => Operation::Snapshot,
+        "t" | "m" => Operation::Event,
         _ => {
             let reason = "invalid Debezium change event: `op` must be one of c, u, d, r, t, m";
             return Err(TransformError::new(reason));
@@ -160,20 +186,21 @@ pub(crate) fn change(
         .unwrap_or_default();
     set_origin(&mut change, &source);
     let origin = stated_origin(&source);
-    change.event_time_ms = source["ts_ms"]
+    change.event_time_ms = ChangeSource::from(&source)
+        .ts_ms()
         .as_i64()
-        .or_else(|| envelope["ts_ms"].as_i64())
+        .or(emitted_ms)
         .or(change.event_time_ms);
     if let Some(fields) = source.as_object_mut().filter(|fields| !fields.is_empty()) {
         change
             .metadata
             .set(SOURCE, Value::Object(std::mem::take(fields)).to_string());
     }
-    if envelope["op"] == "t" {
+    if is_truncate {
         change.payload = Payload::absent();
         return Ok(change.with_table_event(TableEvent::truncate(false, false)));
     }
-    if envelope["op"] == "m" {
+    if operation == Operation::Event {
         change.payload = envelope["message"].take().into();
         return Ok(change);
     }
@@ -209,7 +236,7 @@ fn set_origin(message: &mut Message, source: &Value) {
 
 /// Returns the origin of a change, if its `source` block names a database.
 fn stated_origin(source: &Value) -> Option<RowOrigin> {
-    let system = match source["connector"].as_str()? {
+    let system = match ChangeSource::from(source).connector()? {
         "hermod" => return None,
         "postgresql" => SourceSystem::Postgres,
         "mysql" | "mariadb" => SourceSystem::Mysql,

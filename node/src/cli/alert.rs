@@ -1,11 +1,12 @@
 //! `hermod alert`: lists, silences and tests alerts on a server.
 
 use clap::{Args, Subcommand};
+use hermod_alerts::{Alert, ChannelTestResult};
 use hermod_host::{
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
-use serde_json::{Value, json};
+use hermod_model::resources::{NotificationTestResponse, SilenceAlertRequest, UnpagedList};
 
 use super::ClientArgs;
 
@@ -53,11 +54,15 @@ pub(super) fn run(arguments: &AlertArgs) -> Result<ProcessExit, CommandError> {
     match &arguments.action {
         AlertCommand::List => {
             let response = client.get(&["alerts"])?;
-            arguments.client.print(&response.body, print);
+            arguments.client.print_as(&response.body, print)?;
         }
         AlertCommand::Silence { id, time } => {
             let request = client.request(reqwest::Method::POST, &["alerts", id, "silence"]);
-            let response = request.body(&json!({"for": time})).send()?;
+            let response = request
+                .body(&SilenceAlertRequest {
+                    r#for: time.clone(),
+                })
+                .send()?;
             arguments.client.print(&response.body, |_| {
                 output::line(format!("silenced `{id}` for {time}"));
             });
@@ -71,29 +76,33 @@ pub(super) fn run(arguments: &AlertArgs) -> Result<ProcessExit, CommandError> {
         }
         AlertCommand::Test => {
             let response = client.post(&["settings", "test"])?;
-            arguments.client.print(&response.body, |response| {
-                let results = response["results"].as_array().into_iter().flatten();
-                let rows: Vec<_> = results
-                    .map(|result| ["channel", "ok", "error"].map(|name| cell(&result[name])))
-                    .collect();
-                output::table(["CHANNEL", "SENT", "ERROR"], &rows);
-            });
+            arguments.client.print_as(&response.body, print_test)?;
         }
     }
     Ok(ProcessExit::Success)
 }
 
-fn print(response: &Value) {
-    let alerts = response["data"].as_array().into_iter().flatten();
+fn print(alerts: &UnpagedList<Alert>) {
     let rows: Vec<_> = alerts
+        .data
+        .iter()
         .map(|alert| {
-            let state = if alert["solved_ms"].is_null() {
+            let state = if alert.is_firing() {
                 "firing"
             } else {
                 "resolved"
             };
-            [cell(&alert["id"]), state.to_owned(), cell(&alert["text"])]
+            [cell(&alert.id), state.to_owned(), cell(&alert.text)]
         })
         .collect();
     output::table(["ID", "STATE", "DESCRIPTION"], &rows);
+}
+
+fn print_test(test: &NotificationTestResponse<ChannelTestResult>) {
+    let rows: Vec<_> = test
+        .results
+        .iter()
+        .map(|result| [cell(&result.channel), cell(&result.ok), cell(&result.error)])
+        .collect();
+    output::table(["CHANNEL", "SENT", "ERROR"], &rows);
 }

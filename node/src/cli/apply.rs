@@ -12,7 +12,7 @@ use hermod_host::{
     console::output,
     error::{CommandError, ProcessExit},
 };
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::ClientArgs;
 use object::{ApplyEffect, ApplyOutcome};
@@ -116,7 +116,7 @@ fn print_outcome(outcome: &ApplyOutcome, dry_run: bool) {
         };
     }
     output::line(line);
-    super::workflow::preview::print_backlog(&outcome.id, &outcome.backlog);
+    super::workflow::preview::print_backlog(&outcome.id, outcome.backlog.as_ref());
     if dry_run {
         for change in &outcome.changes {
             output::line(format!("  {change}"));
@@ -134,8 +134,4 @@ fn print_summary(outcomes: &[ApplyOutcome], dry_run: bool) {
     let parts =
         ApplyEffect::ALL.map(|effect| format!("{} {}", count(effect), effect.label(dry_run)));
     output::line(parts.join(", "));
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }

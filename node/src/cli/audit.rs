@@ -9,6 +9,7 @@ use hermod_host::{
     console::output::{self, cell, truncate},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::resources::AuditPage;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -55,57 +56,48 @@ pub(super) fn run(arguments: &AuditArgs) -> Result<ProcessExit, CommandError> {
     }
 
     let mut entries: Vec<Value> = Vec::new();
-    let mut next = Value::Null;
+    let mut next: Option<u64> = None;
     loop {
         let remaining = arguments.limit - entries.len() as u64;
-        let mut page = client
+        let page: AuditPage<Value> = client
             .request(Method::GET, &["audit"])
             .query("limit", remaining.min(PAGE_SIZE))
-            .query_if("before", next.as_u64().as_ref())
+            .query_if("before", next.as_ref())
             .query_if("from_ms", arguments.since.as_ref())
             .query_if("user", arguments.user.as_deref())
             .query_if("action", arguments.action.as_deref())
             .send()?
-            .body;
-        next = page["next"].take();
-        if let Value::Array(data) = page["data"].take() {
-            entries.extend(data);
-        }
-        if next.is_null() || entries.len() as u64 >= arguments.limit {
+            .parse()?;
+        next = page.next;
+        entries.extend(page.data);
+        if next.is_none() || entries.len() as u64 >= arguments.limit {
             break;
         }
     }
     let response = json!({"data": entries, "next": next});
-    arguments.client.print(&response, print);
+    arguments.client.print_as(&response, print)?;
     Ok(ProcessExit::Success)
 }
 
-fn print(response: &Value) {
-    let entries = response["data"].as_array().into_iter().flatten();
-    let rows: Vec<_> = entries
+fn print(page: &AuditPage) {
+    let rows: Vec<_> = page
+        .data
+        .iter()
         .map(|entry| {
-            let entity = format!(
-                "{}/{}",
-                str_or_empty(&entry["entity_kind"]),
-                str_or_empty(&entry["entity_id"])
-            );
+            let entity = format!("{}/{}", entry.entity_kind, entry.entity_id);
             [
-                cell(&entry["at"]),
-                cell(&entry["user"]),
-                cell(&entry["action"]),
+                cell(&entry.at),
+                cell(&entry.user),
+                cell(&entry.action),
                 truncate(&entity, 60),
-                truncate(&entry["details"].to_string(), 100),
+                truncate(&entry.details.to_string(), 100),
             ]
         })
         .collect();
     output::table(["TIME", "USER", "ACTION", "TARGET", "DETAILS"], &rows);
-    if !response["next"].is_null() {
+    if page.next.is_some() {
         output::line("more entries are available; increase --limit to see them");
     }
-}
-
-fn str_or_empty(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }
 
 /// Parses a duration, date or timestamp into Unix milliseconds.

@@ -4,12 +4,13 @@
 use clap::{Args, Subcommand};
 use hermod_host::{
     admin::control::{self, ControlRequest},
+    client::parse,
     config::NodeConfig,
     console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::control::{ChangedBacklog, LocalBacklog};
 use hermod_platform::buffer_records::name_workflows;
-use serde_json::Value;
 
 use super::{OutputArgs, cluster_buffer::ReportedGroups};
 
@@ -78,13 +79,10 @@ pub(super) fn run(
     let response = control::request_node(&config.data_dir, &request)?;
     match (output.output, verb) {
         (CliOutputFormat::Json, _) => output::json(&response),
-        (CliOutputFormat::Table, None) => print(&response),
+        (CliOutputFormat::Table, None) => print(&parse::<Vec<LocalBacklog>>(&response)?),
         (CliOutputFormat::Table, Some(verb)) => {
-            let stream = response["stream"].as_str().unwrap_or_default();
-            output::line(format!(
-                "{verb} `{stream}` with {} messages",
-                response["messages"]
-            ));
+            let ChangedBacklog { stream, messages } = parse(&response)?;
+            output::line(format!("{verb} `{stream}` with {messages} messages"));
         }
     }
     if verb.is_none() {
@@ -100,8 +98,7 @@ pub(super) fn run(
     Ok(ProcessExit::Success)
 }
 
-fn print(response: &Value) {
-    let backlogs = response.as_array().cloned().unwrap_or_default();
+fn print(backlogs: &[LocalBacklog]) {
     if backlogs.is_empty() {
         output::line("no backlogs on this node's disk");
         return;
@@ -109,23 +106,24 @@ fn print(response: &Value) {
     let rows: Vec<_> = backlogs
         .iter()
         .map(|backlog| {
-            let state = match (&backlog["barred"], &backlog["set_aside"]) {
-                (Value::Bool(true), _) => "declared lost",
-                _ if backlog["workflow_exists"] == false => "no workflow",
-                (_, Value::Bool(true)) => "orphaned",
+            let state = match backlog {
+                LocalBacklog { barred: true, .. } => "declared lost",
+                LocalBacklog {
+                    workflow_exists: Some(false),
+                    ..
+                } => "no workflow",
+                LocalBacklog {
+                    set_aside: true, ..
+                } => "orphaned",
                 _ => "in use",
             };
             [
-                text(&backlog["workflow"]),
-                text(&backlog["stream"]),
-                backlog["messages"].to_string(),
+                backlog.workflow.clone(),
+                backlog.stream.clone(),
+                backlog.messages.to_string(),
                 state.to_owned(),
             ]
         })
         .collect();
     output::table(["WORKFLOW", "STREAM", "MESSAGES", "STATE"], &rows);
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }

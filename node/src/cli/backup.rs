@@ -14,14 +14,14 @@ use clap::Args;
 use hermod_api::ErrorCode;
 use hermod_host::config::{StoreKind, StoreType};
 use hermod_host::{
-    admin::control::{self, ControlRequest, ReplicaListing},
+    admin::control::{self, ControlRequest, HeldFile, HeldLog},
     config::{NodeConfig, database},
     console::{output, shell},
     data_dir::{self, DataDir, log_dir},
     error::{CommandError, ProcessExit},
 };
 use hermod_storage::StoreArchive;
-use serde_json::Value;
+use serde::de::DeserializeOwned;
 
 use super::cluster_buffer::{ReplicaSourceArgs, warn};
 use sqlite_target::SqliteTarget;
@@ -115,12 +115,11 @@ pub(super) fn run(
     }
     let partial = shell::unused_path(to, "partial");
     create_directory(&partial)?;
-    let hold = control::request_node(&config.data_dir, &ControlRequest::HoldLog);
-    let result = hold.and_then(|hold| {
-        let hold_id = hold["hold"].as_u64().unwrap_or_default();
-        let copied = copy_held_files(&hold, hold_id, &config.data_dir, &partial, arguments);
+    let held = request_hold(&config.data_dir, &ControlRequest::HoldLog);
+    let result = held.and_then(|held: HeldLog| {
+        let copied = copy_held_files(&held, &config.data_dir, &partial, arguments);
         // The files are consistent only if the hold lasted until now.
-        let release = ControlRequest::ReleaseLog { hold: hold_id };
+        let release = ControlRequest::ReleaseLog { hold: held.hold };
         let released = control::request_node(&config.data_dir, &release);
         // Copy the store after the log, so that it covers the leases and positions in the log.
         let has_current_replicas = copied?;
@@ -145,38 +144,39 @@ pub(super) fn run(
     Ok(ProcessExit::Success)
 }
 
+/// Requests a list of files. A field that is missing is an error, because an empty one would lose data.
+fn request_hold<T: DeserializeOwned>(
+    data_dir: &Path,
+    request: &ControlRequest,
+) -> Result<T, CommandError> {
+    serde_json::from_value(control::request_node(data_dir, request)?)
+        .map_err(|error| CommandError::new(ErrorCode::Control, error))
+}
+
 /// Copies the replicas and the log. Returns whether a quorum confirmed all replicas as current.
 fn copy_held_files(
-    hold: &Value,
-    hold_id: u64,
+    held: &HeldLog,
     data_dir: &Path,
     to: &Path,
     arguments: &BackupArgs,
 ) -> Result<bool, CommandError> {
-    let listing = match hold.get("cluster_buffer") {
-        Some(listing) => serde_json::from_value(listing.clone())
-            .map_err(|error| CommandError::new(ErrorCode::Control, error))?,
-        // The node runs an older version.
-        None => ReplicaListing::default(),
-    };
-    replicas::ensure_complete(&listing, arguments.partial)?;
-    replicas::copy_replicas(&listing, hold_id, data_dir, to)?;
-    copy_log(hold, &log_dir(data_dir), &log_dir(to))?;
+    let listing = &held.cluster_buffer;
+    replicas::ensure_complete(listing, arguments.partial)?;
+    replicas::copy_replicas(listing, held.hold, data_dir, to)?;
+    copy_log(&held.files, &log_dir(data_dir), &log_dir(to))?;
     Ok(listing.replicas.iter().all(|replica| replica.is_current))
 }
 
 /// Copies the files of a log that the node has listed.
-fn copy_log(hold: &Value, from: &Path, to: &Path) -> Result<(), CommandError> {
+fn copy_log(files: &[HeldFile], from: &Path, to: &Path) -> Result<(), CommandError> {
     create_directory(to)?;
-    for file in hold["files"].as_array().into_iter().flatten() {
-        let name = file["name"].as_str().unwrap_or_default();
-        let (bytes, length) = (file["bytes"].as_u64(), file["length"].as_u64());
-        let path = from.join(name);
+    for file in files {
+        let path = from.join(&file.name);
         let source = File::open(&path).map_err(io_failure(&path))?;
         copy(
-            source.take(bytes.unwrap_or(u64::MAX)),
-            &to.join(name),
-            length,
+            source.take(file.bytes),
+            &to.join(&file.name),
+            Some(file.length),
         )?;
     }
     Ok(())

@@ -7,11 +7,12 @@ use std::{fs, path::Path};
 use clap::{Args, Subcommand};
 use hermod_api::{
     ErrorCode,
-    platform::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus, ReplicaConflict},
+    platform::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus},
 };
 use hermod_host::config::StoreType;
 use hermod_host::{
     admin::control::{self, ControlRequest},
+    client::parse_partial,
     config::NodeConfig,
     console::{
         output::{self, CliOutputFormat},
@@ -20,8 +21,9 @@ use hermod_host::{
     data_dir::{DataDir, DataDirError, file_failure, store_dir},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::{control::RaftReport, operations::ClusterStatus};
 use hermod_storage::{MetadataState, RaftRepairError, RaftStore, StoreArchive};
-use serde_json::Value;
+use serde_json::json;
 
 use super::{OutputArgs, cluster_buffer::ReplicaSourceArgs};
 
@@ -101,26 +103,25 @@ pub(super) fn run(
         }
     };
     let response = control::request_node(&config.data_dir, &request)?;
-    // An older node reports none.
-    let groups: Vec<BufferGroupStatus> =
-        serde_json::from_value(response["buffer_groups"].clone()).unwrap_or_default();
-    let is_quorum_lost =
-        response["quorum_lost"] == true || groups.iter().any(|group| !group.quorum);
+    // Each describes a part of the response, and an older node reports no buffer groups.
+    let status: ClusterStatus = parse_partial(&response)?;
+    let raft: RaftReport = parse_partial(&response)?;
     match output.output {
         CliOutputFormat::Json => output::json(&response),
         CliOutputFormat::Table => {
-            print(&response);
-            print_buffer_groups(&groups);
+            print(&status, &raft);
+            print_warnings(&status, &raft);
+            print_buffer_groups(&raft.buffer_groups);
         }
     }
-    let has_conflicts = response["conflicts"][0].is_object();
-    let has_wrong_secret = response["secret_mismatches"][0].is_object();
-    let has_stalled = response["stalled_workflows"]
-        .as_object()
-        .is_some_and(|stalled| !stalled.is_empty());
-    if (is_quorum_lost || has_wrong_secret || has_stalled || has_conflicts)
-        && matches!(arguments.action, ClusterCommand::Status { .. })
-    {
+
+    let is_quorum_lost =
+        status.quorum_lost == Some(true) || raft.buffer_groups.iter().any(|group| !group.quorum);
+    let is_healthy = !is_quorum_lost
+        && status.secret_mismatches.is_empty()
+        && status.conflicts.is_empty()
+        && raft.stalled_workflows.is_empty();
+    if !is_healthy && matches!(arguments.action, ClusterCommand::Status { .. }) {
         return Ok(ProcessExit::Failed);
     }
     Ok(ProcessExit::Success)
@@ -232,54 +233,52 @@ fn describe_replica(replica: &BufferReplicaStatus) -> String {
     }
 }
 
-fn print(response: &Value) {
-    let members = response["members"].as_array().cloned().unwrap_or_default();
-    let rows: Vec<_> = members
+fn print(status: &ClusterStatus, raft: &RaftReport) {
+    let rows: Vec<_> = raft
+        .members
         .iter()
         .map(|member| {
-            let role = match (&member["leader"], &member["voter"]) {
-                (Value::Bool(true), _) => "leader",
-                (_, Value::Bool(true)) => "follower",
+            let role = match (member.leader, member.voter) {
+                (true, _) => "leader",
+                (_, true) => "follower",
                 _ => "learner",
             };
-            let silent_ms = member["silent_ms"].as_u64();
             [
-                text(&member["name"]),
-                text(&member["id"]),
-                text(&member["address"]),
+                member.name.clone(),
+                member.id.clone(),
+                member.address.clone(),
                 role.to_owned(),
-                silent_ms.map_or_else(|| "–".to_owned(), |silent| format!("{silent} ms ago")),
+                member
+                    .silent_ms
+                    .map_or_else(|| "–".to_owned(), |silent| format!("{silent} ms ago")),
             ]
         })
         .collect();
     output::table(["NAME", "ID", "ADDRESS", "ROLE", "LAST SEEN"], &rows);
+
     output::line(format!(
         "cluster {}, term {}, applied {}, as seen by node `{}`",
-        text(&response["cluster"]),
-        response["term"],
-        response["applied"],
-        text(&response["node"]),
+        raft.cluster,
+        json!(status.overview.term),
+        json!(raft.applied),
+        status.overview.node
     ));
-    for name in ["outlook", "advice"] {
-        if let Some(line) = response[name].as_str() {
-            output::line(line);
-        }
-    }
-    print_warnings(response);
+    status
+        .outlook
+        .iter()
+        .chain(&status.advice)
+        .for_each(output::line);
 }
 
-fn print_warnings(response: &Value) {
-    let items = |name: &str| response[name].as_array().into_iter().flatten();
-    for link in items("cut_links") {
+fn print_warnings(status: &ClusterStatus, raft: &RaftReport) {
+    for [one, other] in &status.cut_links {
         output::line(format!(
-            "warning: `{}` and `{}` cannot reach each other directly; check the network between them",
-            text(&link[0]),
-            text(&link[1])
+            "warning: `{one}` and `{other}` cannot reach each other directly; check the network between them"
         ));
     }
 
-    if let Some(used) = response["memory_used_bytes"].as_u64()
-        && let Some(budget) = response["memory_budget_bytes"].as_u64()
+    if let Some(used) = status.memory_used_bytes
+        && let Some(budget) = status.memory_budget_bytes
     {
         output::line(format!(
             "this node uses {} MiB of its memory budget of {} MiB",
@@ -288,44 +287,33 @@ fn print_warnings(response: &Value) {
         ));
     }
 
-    for (node, skew_ms) in response["clock_skew_ms"].as_object().into_iter().flatten() {
-        let skew = hermod_platform::describe_clock_skew(node, skew_ms.as_i64().unwrap_or(0));
+    for (node, skew_ms) in &status.clock_skew_ms {
+        let skew = hermod_platform::describe_clock_skew(node, *skew_ms);
         output::line(format!("warning: {skew}"));
     }
 
-    for (node, sync_ms) in response["slow_sync_ms"].as_object().into_iter().flatten() {
-        let slowness = hermod_platform::describe_slow_syncs(node, sync_ms.as_u64().unwrap_or(0));
+    for (node, sync_ms) in &status.slow_sync_ms {
+        let slowness = hermod_platform::describe_slow_syncs(node, *sync_ms);
         output::line(format!("warning: {slowness}"));
     }
 
-    for (workflow, reason) in response["stalled_workflows"]
-        .as_object()
-        .into_iter()
-        .flatten()
-    {
+    for (workflow, reason) in &raft.stalled_workflows {
         output::line(format!(
-            "error: workflow `{workflow}` is not running: {}",
-            text(reason)
+            "error: workflow `{workflow}` is not running: {reason}"
         ));
     }
 
-    let conflicts: Vec<ReplicaConflict> =
-        serde_json::from_value(response["conflicts"].clone()).unwrap_or_default();
-    for conflict in conflicts {
+    for conflict in &status.conflicts {
         output::line(format!("error: {conflict}"));
     }
 
-    let unreplicated: Vec<_> = items("unreplicated_workflows").map(text).collect();
+    let unreplicated = &status.unreplicated_workflows;
     if !unreplicated.is_empty() {
         output::line(format!(
             "warning: the acknowledged messages of {} are on only one disk; replicating them takes \
              the cluster buffer (`hermod workflow migrate ID --buffer cluster`) and more than one \
              voter that runs workflows",
-            hermod_platform::buffer_records::name_workflows(&unreplicated)
+            hermod_platform::buffer_records::name_workflows(unreplicated)
         ));
     }
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }

@@ -8,8 +8,13 @@ use hermod_host::{
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::{
+    document::ConnectorRef,
+    operations::extended::ExtendedConnectionTestResult,
+    resources::{ConnectionView, NamedConnectionView, UnpagedList},
+};
 use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{ClientArgs, document, workflow};
 
@@ -113,9 +118,11 @@ pub(super) fn run(kind: &str, arguments: &ConnectionArgs) -> Result<ProcessExit,
     match &arguments.action {
         ConnectionCommand::List { search } => {
             let definitions = client.list_all(collection, search.as_deref())?;
-            client_args.print(&json!({"data": definitions}), |response| {
-                print_list(kind, response);
-            });
+            let response = json!(UnpagedList { data: definitions });
+            match kind {
+                "connection" => client_args.print_as(&response, print_connections)?,
+                _ => client_args.print_as(&response, print_connectors)?,
+            }
         }
         ConnectionCommand::Show { id } => output::json(&client.get(&[collection, id])?.body),
         ConnectionCommand::Create { file } => {
@@ -126,7 +133,10 @@ pub(super) fn run(kind: &str, arguments: &ConnectionArgs) -> Result<ProcessExit,
                 .with_origin(RequestBodyOrigin::at(&document, ""))
                 .send()?;
             client_args.print(&response.body, |created| {
-                output::line(format!("created {kind} `{}`", cell(&created["id"])));
+                output::line(format!(
+                    "created {kind} `{}`",
+                    cell(&ConnectorRef::from(created).id())
+                ));
             });
         }
         ConnectionCommand::Update { file, if_match } => {
@@ -186,9 +196,9 @@ fn test(
                 .send()?
         }
     };
-    let passed = response.body["ok"] == true;
-    client_args.print(&response.body, |probe| print_test(kind, probe));
-    Ok(if passed {
+    let probe: ExtendedConnectionTestResult = response.parse()?;
+    client_args.print(&response.body, |_| print_test(kind, &probe));
+    Ok(if probe.ok {
         ProcessExit::Success
     } else {
         ProcessExit::Failed
@@ -196,13 +206,13 @@ fn test(
 }
 
 /// Prints the result of a connection test, and each of its findings with the fix.
-fn print_test(kind: &str, probe: &Value) {
-    let (step, message) = (cell(&probe["step"]), probe["message"].as_str());
-    let findings = probe["findings"].as_array().map_or(&[][..], Vec::as_slice);
+fn print_test(kind: &str, probe: &ExtendedConnectionTestResult) {
+    let step = cell(&probe.step);
+    let findings = &probe.more.findings;
     // If there are findings, the message only repeats them.
-    let message = message.filter(|_| findings.is_empty());
-    if probe["ok"] == true {
-        let took_ms = &probe["took_ms"];
+    let message = probe.message.as_ref().filter(|_| findings.is_empty());
+    if probe.ok {
+        let took_ms = probe.took_ms;
         output::line(format!("{kind} test passed: {step} ({took_ms} ms)"));
         if let Some(message) = message {
             output::line(format!("warning: {message}"));
@@ -218,31 +228,57 @@ fn print_test(kind: &str, probe: &Value) {
         output::line(format!("{kind} test failed: {summary}{reason}"));
     }
     for finding in findings {
-        let level = match finding["weight"].as_str() {
-            Some("fault") => "error",
-            other => other.unwrap_or("warning"),
+        let level = match finding.weight.as_str() {
+            "fault" => "error",
+            other => other,
         };
-        output::line(format!("{level}: {}", sanitize(&finding["text"])));
-        if finding["mend"].is_string() {
-            output::line(format!("  fix: {}", sanitize(&finding["mend"])));
+        output::line(format!("{level}: {}", sanitize(&finding.text)));
+        if let Some(fix) = &finding.mend {
+            output::line(format!("  fix: {}", sanitize(fix)));
         }
     }
 }
 
 /// Returns text without the control characters that a table's name could smuggle into a terminal.
-fn sanitize(text: &Value) -> String {
-    let text = text.as_str().unwrap_or_default();
+fn sanitize(text: &str) -> String {
     text.replace(char::is_control, " ")
 }
 
-fn print_list(kind: &str, response: &Value) {
-    let (heading, field) = match kind {
-        "connection" => ("EDITORS", "allow_editors"),
-        _ => ("WORKER", "worker_id"),
-    };
-    let definitions = response["data"].as_array().into_iter().flatten();
-    let rows: Vec<_> = definitions
-        .map(|item| ["id", "type", "name", field, "changed_at"].map(|name| cell(&item[name])))
+fn print_connectors(connectors: &UnpagedList<ConnectionView>) {
+    let rows: Vec<_> = connectors
+        .data
+        .iter()
+        .map(|connector| {
+            [
+                cell(&connector.id),
+                cell(&connector.kind),
+                cell(&connector.name),
+                cell(&connector.worker_id),
+                cell(&connector.metadata.changed_at),
+            ]
+        })
         .collect();
-    output::table(["ID", "TYPE", "NAME", heading, "CHANGED"], &rows);
+    output::table(["ID", "TYPE", "NAME", "WORKER", "CHANGED"], &rows);
+}
+
+fn print_connections(connections: &UnpagedList<NamedConnectionView>) {
+    let rows: Vec<_> = connections
+        .data
+        .iter()
+        .map(
+            |NamedConnectionView {
+                 definition,
+                 metadata,
+             }| {
+                [
+                    cell(&definition.id),
+                    cell(&definition.kind),
+                    cell(&definition.name),
+                    cell(&definition.allow_editors),
+                    cell(&metadata.changed_at),
+                ]
+            },
+        )
+        .collect();
+    output::table(["ID", "TYPE", "NAME", "EDITORS", "CHANGED"], &rows);
 }

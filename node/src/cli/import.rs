@@ -15,6 +15,7 @@ use hermod_host::{
     console::output,
     error::{CommandError, ErrorDetail, ProcessExit},
 };
+use hermod_model::document::BundleRef;
 use serde_json::Value;
 
 const AFTER_HELP: &str = "FILE is output from the Go version of Hermod: a workflow export \
@@ -129,7 +130,10 @@ fn write(documents: &[Value], out: Option<&Path>) -> Result<(), CommandError> {
         (several, Some(directory)) => {
             fs::create_dir_all(directory).map_err(|error| write_failure(directory, &error))?;
             for document in several {
-                let id = document["workflow"]["id"].as_str().unwrap_or("workflow");
+                let id = BundleRef::from(document)
+                    .workflow()
+                    .id()
+                    .unwrap_or("workflow");
                 save(document, &directory.join(format!("{id}.yaml")))?;
             }
         }
@@ -171,7 +175,10 @@ fn save(document: &Value, file: &Path) -> Result<(), CommandError> {
     output::error_line(format!(
         "{}: workflow `{}`",
         file.display(),
-        document["workflow"]["id"].as_str().unwrap_or_default()
+        BundleRef::from(document)
+            .workflow()
+            .id()
+            .unwrap_or_default()
     ));
     Ok(())
 }

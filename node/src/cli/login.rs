@@ -12,8 +12,9 @@ use hermod_host::{
     console::output,
     error::{CommandError, ProcessExit},
 };
+use hermod_model::resources::{CreatedTokenResponse, NewToken, RoleName};
 use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{ClientArgs, RoleArg};
 
@@ -72,15 +73,17 @@ pub(super) fn run(arguments: &LoginArgs) -> Result<ProcessExit, CommandError> {
         arguments.password_file.as_deref(),
     )?;
     let (account, role, path) = session.run_and_close(|client, current_user| {
-        let role = arguments
-            .role
-            .map_or_else(|| current_user["role"].clone(), |role| role.name().into());
-        let days = arguments.expires_in_days;
-        let body = json!({"name": token_name(), "role": role, "expires_in_days": days});
+        let role = arguments.role.map_or(current_user.role, RoleName::from);
+        let body = NewToken {
+            name: token_name(),
+            role,
+            expires_in_days: Some(arguments.expires_in_days),
+            scopes: None,
+        };
         let created = create_token(client, &body)?;
         let account = SavedLogin {
             server: server.to_string(),
-            user: text(&current_user["username"]),
+            user: current_user.username.clone(),
             token_id: created.id,
             token: created.token,
         };
@@ -150,15 +153,16 @@ pub(super) struct NewLoginToken {
 /// Creates a token using a session.
 pub(super) fn create_token(
     client: &ApiClient,
-    body: &Value,
+    body: &NewToken,
 ) -> Result<NewLoginToken, CommandError> {
-    let response = client
+    let created: CreatedTokenResponse = client
         .request(Method::POST, &["tokens"])
         .body(body)
-        .send()?;
+        .send()?
+        .parse()?;
     Ok(NewLoginToken {
-        id: text(&response.body["id"]),
-        token: ClientSecret::new(text(&response.body["token"])),
+        id: created.id,
+        token: ClientSecret::new(created.token),
     })
 }
 
@@ -210,8 +214,4 @@ fn revoke(account: &SavedLogin) -> Result<(), CommandError> {
         .request(Method::DELETE, &["tokens", &account.token_id])
         .send()
         .map(drop)
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }

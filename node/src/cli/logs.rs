@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use clap::Args;
 use hermod_host::{
+    client::parse,
     console::output::{self, CliOutputFormat, truncate},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::{operations::LogLine, resources::LogLinesResponse};
 use reqwest::Method;
 use serde_json::Value;
 
@@ -52,7 +54,7 @@ pub(super) fn run(arguments: &LogsArgs) -> Result<ProcessExit, CommandError> {
     let mut from = 0;
     let mut limit = arguments.limit;
     loop {
-        let page = client
+        let page: LogLinesResponse<Value> = client
             .request(Method::GET, &["logs"])
             .query("all_nodes", true)
             .query("from", from)
@@ -61,39 +63,39 @@ pub(super) fn run(arguments: &LogsArgs) -> Result<ProcessExit, CommandError> {
             .query_if("level", arguments.level.as_deref())
             .query_if("from_ms", arguments.since.as_ref())
             .send()?
-            .body;
+            .parse()?;
 
-        let mut lines: Vec<&Value> = page["data"].as_array().into_iter().flatten().collect();
-        lines.sort_by_key(|line| line["at_ms"].as_u64());
+        let mut lines: Vec<(LogLine, &Value)> = Vec::new();
+        for sent in &page.data {
+            lines.push((parse(sent)?, sent));
+        }
+        lines.sort_by_key(|(line, _)| line.at_ms);
         if from > 0 && lines.len() == usize::from(LINES_MAX) {
             output::error_line(
                 "some lines were missed, because the nodes log faster than they are read",
             );
         }
-        let is_stdout_open = lines
-            .into_iter()
-            .all(|line| output::try_line(format_line(line, arguments.client.output)));
+        let is_stdout_open = lines.into_iter().all(|(line, sent)| {
+            output::try_line(match arguments.client.output {
+                CliOutputFormat::Json => sent.to_string(),
+                CliOutputFormat::Table => format_line(&line),
+            })
+        });
         if !arguments.follow || !is_stdout_open {
             return Ok(ProcessExit::Success);
         }
 
         // A server that has restarted numbers its lines from 0.
-        from = page["next"]
-            .as_u64()
-            .filter(|next| *next >= from)
-            .unwrap_or(0);
+        from = if page.next >= from { page.next } else { 0 };
         limit = LINES_MAX;
         std::thread::sleep(FOLLOW_INTERVAL);
     }
 }
 
-fn format_line(line: &Value, format: CliOutputFormat) -> String {
-    if format == CliOutputFormat::Json {
-        return line.to_string();
-    }
-
-    let time = hermod_api::rfc3339_ms(line["at_ms"].as_i64().unwrap_or(0));
-    let [level, workflow, message] = ["level", "workflow", "message"]
-        .map(|name| truncate(line[name].as_str().unwrap_or("-"), usize::MAX));
+fn format_line(line: &LogLine) -> String {
+    let time = hermod_api::rfc3339_ms(line.at_ms as i64);
+    let level = output::cell(&line.level);
+    let workflow = truncate(line.workflow.as_deref().unwrap_or("-"), usize::MAX);
+    let message = truncate(&line.message, usize::MAX);
     format!("{time}  {level:<5}  {workflow}  {message}")
 }

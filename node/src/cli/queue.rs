@@ -9,7 +9,8 @@ use hermod_host::{
     console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
 };
-use hermod_sdk::Secret;
+
+use hermod_sdk::{Secret, view};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -59,6 +60,20 @@ struct QueueReceiveArgs {
     follow: bool,
 }
 
+view! {
+    /// The response to `ReceiveMessage`, in the protocol of SQS.
+    struct ReceivedMessages<'a> {
+        messages: &'a [Value] = "Messages",
+    }
+}
+
+view! {
+    struct ReceivedMessage<'a> {
+        receipt: &'a str = "ReceiptHandle",
+        body: &'a str = "Body",
+    }
+}
+
 pub(super) fn run(arguments: &QueueArgs) -> Result<ProcessExit, CommandError> {
     let QueueCommand::Receive(receive) = &arguments.command;
     let client = ApiClient::with_secret(arguments.client.server.as_deref(), &receive.secret()?)?;
@@ -71,9 +86,7 @@ pub(super) fn run(arguments: &QueueArgs) -> Result<ProcessExit, CommandError> {
             "MessageAttributeNames": ["All"],
         });
         let response = receive.call(&client, "ReceiveMessage", parameters)?;
-        let messages = response["Messages"]
-            .as_array()
-            .map_or(&[][..], Vec::as_slice);
+        let messages = ReceivedMessages::from(&response).messages();
         if messages.is_empty() && !receive.follow {
             output::error_line("no message is available");
         }
@@ -90,7 +103,7 @@ pub(super) fn run(arguments: &QueueArgs) -> Result<ProcessExit, CommandError> {
             receive.call(
                 &client,
                 action,
-                json!({"ReceiptHandle": message["ReceiptHandle"], "VisibilityTimeout": 0}),
+                json!({"ReceiptHandle": ReceivedMessage::from(message).receipt(), "VisibilityTimeout": 0}),
             )?;
         }
 
@@ -136,7 +149,7 @@ fn format_message(message: &Value, format: CliOutputFormat) -> String {
     match format {
         CliOutputFormat::Json => message.to_string(),
         CliOutputFormat::Table => {
-            output::truncate(message["Body"].as_str().unwrap_or_default(), usize::MAX)
+            output::truncate(ReceivedMessage::from(message).body(), usize::MAX)
         }
     }
 }

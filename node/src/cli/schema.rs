@@ -5,9 +5,13 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand, ValueEnum};
 use hermod_api::ErrorCode;
 use hermod_host::{
-    client::ApiClient,
+    client::{ApiClient, parse},
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
+};
+use hermod_model::{
+    document::SchemaRef,
+    resources::{SchemaDraft, SchemaReference, SchemaView, UnpagedList, ValidationResponse},
 };
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -124,7 +128,7 @@ pub(super) fn run(arguments: &SchemaArgs) -> Result<ProcessExit, CommandError> {
     match &arguments.action {
         SchemaCommand::List { search } => {
             let schemas = client.list_all("schemas", search.as_deref())?;
-            client_args.print(&json!({"data": schemas}), print_list);
+            client_args.print_as(&json!(UnpagedList { data: schemas }), print_list)?;
         }
         SchemaCommand::Show { name, version } => {
             let version = version.map(|version| version.to_string());
@@ -132,29 +136,35 @@ pub(super) fn run(arguments: &SchemaArgs) -> Result<ProcessExit, CommandError> {
                 Some(version) => client.get(&["schemas", name, "versions", version])?,
                 None => client.get(&["schemas", name])?,
             };
-            client_args.print(&schema.body, |schema| output::line(cell(&schema["schema"])));
+            client_args.print(&schema.body, |schema| {
+                output::line(cell(SchemaRef::from(schema).definition()));
+            });
         }
         SchemaCommand::Register(draft) => {
             let response = submit(&client, &["schemas"], draft)?;
-            client_args.print(&response, |registered| {
+            client_args.print_as(&response, |registered: &SchemaView| {
                 output::line(format!(
                     "schema `{}` is at version {}",
-                    draft.name, registered["version"]
+                    draft.name, registered.version
                 ));
-            });
+            })?;
         }
         SchemaCommand::Check(draft) => {
             let response = submit(&client, &["schemas", "check"], draft)?;
-            let is_valid = response["valid"] == true;
-            client_args.print(&response, |response| {
+            let ValidationResponse {
+                valid: is_valid,
+                problems,
+                ..
+            } = parse(&response)?;
+            client_args.print(&response, |_| {
                 if is_valid {
                     output::line(format!(
                         "valid as the next version of schema `{}`",
                         draft.name
                     ));
                 }
-                for problem in response["problems"].as_array().into_iter().flatten() {
-                    output::line(cell(&problem["message"]));
+                for problem in &problems {
+                    output::line(cell(&problem.message));
                 }
             });
             return Ok(if is_valid {
@@ -182,31 +192,30 @@ fn submit(
     let kind = draft
         .kind
         .unwrap_or_else(|| SchemaTypeArg::from_extension(&draft.file));
-    let mut body = json!({
-        "name": draft.name,
-        "type": kind.name(),
-        "schema": read(&draft.file)?,
-    });
+    let schema = read(&draft.file)?;
+
     let mut references = Vec::new();
     for reference in &draft.references {
         let Some((name, file)) = reference.split_once('=') else {
             let message = format!("`--reference {reference}` is not of the form NAME=FILE");
             return Err(CommandError::new(ErrorCode::Configuration, message));
         };
-        references.push(json!({"name": name, "schema": read(Path::new(file))?}));
+        references.push(SchemaReference {
+            name: name.to_owned(),
+            schema: read(Path::new(file))?.into(),
+        });
     }
-    if !references.is_empty() {
-        body["references"] = references.into();
-    }
-    for (key, value) in [
-        ("message", &draft.message),
-        ("compatibility", &draft.compatibility),
-        ("owner", &draft.owner),
-    ] {
-        if let Some(value) = value {
-            body[key] = value.as_str().into();
-        }
-    }
+
+    let body = SchemaDraft {
+        name: draft.name.clone(),
+        kind: kind.name().to_owned(),
+        schema: schema.into(),
+        references,
+        message: draft.message.clone(),
+        owner: draft.owner.clone(),
+        description: None,
+        compatibility: draft.compatibility.clone(),
+    };
     Ok(client.request(Method::POST, path).body(&body).send()?.body)
 }
 
@@ -217,11 +226,19 @@ fn read(file: &Path) -> Result<String, CommandError> {
     })
 }
 
-fn print_list(response: &Value) {
-    let schemas = response["data"].as_array().into_iter().flatten();
-    let columns = ["id", "version", "compatibility", "owner", "changed_at"];
+fn print_list(schemas: &UnpagedList<SchemaView>) {
     let rows: Vec<_> = schemas
-        .map(|schema| columns.map(|name| cell(&schema[name])))
+        .data
+        .iter()
+        .map(|schema| {
+            [
+                cell(&schema.id),
+                cell(&schema.version),
+                cell(&schema.compatibility),
+                cell(&schema.owner),
+                cell(&schema.metadata.changed_at),
+            ]
+        })
         .collect();
     output::table(
         ["NAME", "VERSION", "COMPATIBILITY", "OWNER", "CHANGED"],

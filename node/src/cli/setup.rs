@@ -15,6 +15,7 @@ use hermod_host::{
     data_dir::{DataDir, DataDirError},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::control::{AdministratorSetup, SetupLink};
 use hermod_sdk::Secret;
 use hermod_storage::registry::User;
 
@@ -52,7 +53,7 @@ pub(super) struct SetupArgs {
 pub(super) fn run(config: &NodeConfig, arguments: &SetupArgs) -> Result<ProcessExit, CommandError> {
     if arguments.renew {
         let response = control::request_node(&config.data_dir, &ControlRequest::RenewSetup)?;
-        let token = response["token"].as_str().unwrap_or_default();
+        let SetupLink { token } = client::parse(&response)?;
         output::line(format!("open /setup#{token} on the node within an hour"));
         return Ok(ProcessExit::Success);
     }
@@ -73,7 +74,8 @@ pub(super) fn run(config: &NodeConfig, arguments: &SetupArgs) -> Result<ProcessE
         recover,
     };
     let response = control::request_node(&config.data_dir, &request).map_err(with_setup_hint)?;
-    output::line(if response["reset"] == true {
+    let setup: AdministratorSetup = client::parse_partial(&response)?;
+    output::line(if setup.reset {
         format!(
             "reset the password of administrator `{user}`, removed their second factor and revoked their sessions"
         )

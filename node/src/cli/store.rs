@@ -11,11 +11,13 @@ use clap::{Args, Subcommand};
 use hermod_api::ErrorCode;
 use hermod_host::{
     admin::control::{self, ControlRequest},
+    client::parse,
     config::{NodeConfig, database},
     console::output,
     data_dir::{self, DataDir, DataDirError},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::control::KeyRotation;
 use hermod_platform::{PendingStoreKey, buffer_records};
 use hermod_storage::{StoreArchive, StoreKey};
 use serde::Deserialize;
@@ -216,7 +218,7 @@ fn rekey_store(config: &NodeConfig) -> Result<(), CommandError> {
             output::line(format!(
                 "re-encrypted {} secrets; every member has saved the new key as `store.key`\n\
                  the generated worker registration token changes when each node next restarts",
-                response["secrets"]
+                parse::<KeyRotation>(&response)?.secrets
             ));
             return Ok(());
         }

@@ -10,12 +10,17 @@ use std::{
 use clap::Args;
 use hermod_api::ErrorCode;
 use hermod_host::{
-    client::ApiClient,
+    client::{ApiClient, parse},
     console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::{
+    document::{EdgeRef, StepRef, WorkflowRef},
+    operations::{TapCount, TappedMessage},
+    resources::WithDocument,
+};
 use reqwest::Method;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::ClientArgs;
 
@@ -71,7 +76,7 @@ pub(super) fn run(arguments: &TapArgs) -> Result<ProcessExit, CommandError> {
     let server = arguments.client.server.as_deref();
     let client = ApiClient::signed_in(server)?;
     let workflow = client.get(&["workflows", &arguments.id])?.body;
-    let edges = edges_at(&workflow, &arguments.step)?;
+    let edges = edges_at(WorkflowRef::from(&workflow), &arguments.step)?;
     if arguments.client.output == CliOutputFormat::Table {
         output::error_line(format!(
             "tapping `{}` of workflow `{}` on `{}`; Ctrl-C stops",
@@ -110,9 +115,10 @@ fn print(arguments: &TapArgs, updates: &Receiver<TapUpdate>) -> Result<(), Comma
                 let line = match arguments.client.output {
                     CliOutputFormat::Json => tapped.to_string(),
                     // A payload must not be able to control the terminal.
-                    CliOutputFormat::Table => {
-                        text(&tapped["message"]["payload"]).replace(char::is_control, " ")
-                    }
+                    CliOutputFormat::Table => parse::<TappedMessage>(&tapped)?
+                        .message
+                        .payload
+                        .replace(char::is_control, " "),
                 };
                 printed += 1;
                 if !output::try_line(line) || arguments.limit == Some(printed) {
@@ -145,12 +151,14 @@ impl EdgeTap {
                     is_read = match (event.name.as_str(), event.data) {
                         ("end", _) => return ControlFlow::Break(()),
                         ("messages", Value::Array(messages)) => {
-                            messages.into_iter().all(|mut tapped| {
-                                tapped["edge"] = self.edge.as_str().into();
-                                self.report(TapUpdate::Message(tapped))
+                            messages.into_iter().all(|tapped| {
+                                let tapped = WithDocument::new(tapped, json!({"edge": self.edge}));
+                                self.report(TapUpdate::Message(json!(tapped)))
                             })
                         }
-                        ("count", count) if count["dropped"] != 0 => {
+                        ("count", count)
+                            if parse(&count).is_ok_and(|count: TapCount| count.dropped > 0) =>
+                        {
                             self.report(TapUpdate::Sampling)
                         }
                         _ => true,
@@ -175,31 +183,39 @@ impl EdgeTap {
 }
 
 /// Returns the IDs of the edges that carry the output of the steps called `name`, or a sink's input.
-fn edges_at(workflow: &Value, name: &str) -> Result<Vec<String>, CommandError> {
-    let steps = workflow["nodes"].as_array().map_or(&[][..], Vec::as_slice);
-    let field = ["id", "ref_id"]
-        .into_iter()
-        .find(|field| steps.iter().any(|step| step[*field] == name))
-        .unwrap_or("type");
+fn edges_at(workflow: WorkflowRef<'_>, name: &str) -> Result<Vec<String>, CommandError> {
+    let mut steps: Vec<StepRef<'_>> = workflow
+        .steps()
+        .filter(|step| step.id() == Some(name))
+        .collect();
+    if steps.is_empty() {
+        steps.extend(workflow.steps().filter(|step| step.ref_id() == Some(name)));
+    }
+    if steps.is_empty() {
+        steps.extend(workflow.steps_of(name));
+    }
 
     let mut outputs = BTreeSet::new();
     let mut edges = Vec::new();
-    for step in steps.iter().filter(|step| step[field] == name) {
-        let end = if step["type"] == "sink" {
-            "target_id"
-        } else {
-            "source_id"
-        };
-        for edge in workflow["edges"].as_array().into_iter().flatten() {
+    for step in steps {
+        for edge in workflow.edges() {
+            let is_at_step = if step.kind() == "sink" {
+                edge.enters(step)
+            } else {
+                edge.leaves(step)
+            };
             // The edges that leave a step on the same branch carry the same messages.
-            if edge[end] == step["id"] && outputs.insert((text(&edge["source_id"]), branch(edge))) {
+            if is_at_step && outputs.insert((edge.source_id(), edge.branch())) {
                 edges.push(edge_id(edge));
             }
         }
     }
 
     if edges.is_empty() {
-        let ids: Vec<_> = steps.iter().map(|step| text(&step["id"])).collect();
+        let ids: Vec<_> = workflow
+            .steps()
+            .map(|step| step.id().unwrap_or_default())
+            .collect();
         let message = format!("the workflow has no step `{name}` that passes messages on");
         return Err(CommandError::new(
             ErrorCode::NoSuchObject,
@@ -209,29 +225,13 @@ fn edges_at(workflow: &Value, name: &str) -> Result<Vec<String>, CommandError> {
     Ok(edges)
 }
 
-fn branch(edge: &Value) -> &str {
-    [
-        &edge["label"],
-        &edge["config"]["label"],
-        &edge["source_handle"],
-    ]
-    .into_iter()
-    .map(text)
-    .find(|label| !label.is_empty())
-    .unwrap_or_default()
-}
-
 /// Returns an edge's ID, or the one that the server derives if it has none.
-fn edge_id(edge: &Value) -> String {
-    let from = text(&edge["source_id"]);
-    let to = text(&edge["target_id"]);
-    match (text(&edge["id"]), branch(edge)) {
+fn edge_id(edge: EdgeRef<'_>) -> String {
+    let from = edge.source_id();
+    let to = edge.target_id();
+    match (edge.id(), edge.branch()) {
         ("", "") => format!("{from}-{to}"),
         ("", label) => format!("{from}-{label}-{to}"),
         (id, _) => id.to_owned(),
     }
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }

@@ -8,8 +8,9 @@ use hermod_host::{
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::resources::{NewToken, TokenView, UnpagedList};
 use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{ClientArgs, RoleArg, login};
 
@@ -77,7 +78,7 @@ pub(super) fn run(arguments: &TokenArgs) -> Result<ProcessExit, CommandError> {
     match &arguments.action {
         TokenCommand::List => {
             let response = arguments.client.client()?.get(&["tokens"])?;
-            arguments.client.print(&response.body, print);
+            arguments.client.print_as(&response.body, print)?;
         }
         TokenCommand::Create {
             name,
@@ -89,13 +90,12 @@ pub(super) fn run(arguments: &TokenArgs) -> Result<ProcessExit, CommandError> {
         } => {
             let server = client::resolve_server(arguments.client.server.as_deref())?;
             let session = login::open_session(&server, user.as_deref(), password_file.as_deref())?;
-            let mut body = json!({"name": name, "role": role.name()});
-            if let Some(days) = expires_in_days {
-                body["expires_in_days"] = (*days).into();
-            }
-            if !scope.is_empty() {
-                body["scopes"] = scope.clone().into();
-            }
+            let body = NewToken {
+                name: name.clone(),
+                role: (*role).into(),
+                expires_in_days: *expires_in_days,
+                scopes: (!scope.is_empty()).then(|| scope.clone()),
+            };
             let created = session.run_and_close(|client, _| login::create_token(client, &body))?;
             // This is the only time that the token can be shown.
             let response = json!({"id": created.id, "token": created.token.reveal()});
@@ -116,20 +116,24 @@ pub(super) fn run(arguments: &TokenArgs) -> Result<ProcessExit, CommandError> {
     Ok(ProcessExit::Success)
 }
 
-fn print(response: &Value) {
-    let tokens = response["data"].as_array().into_iter().flatten();
+fn print(tokens: &UnpagedList<TokenView>) {
     let rows: Vec<_> = tokens
+        .data
+        .iter()
         .map(|token| {
-            let [id, name, user, role, created, expires] =
-                ["id", "name", "user", "role", "created_at", "expires_at"]
-                    .map(|name| cell(&token[name]));
-            let scopes = token["scopes"].as_array().into_iter().flatten();
-            let scopes: Vec<_> = scopes.filter_map(Value::as_str).collect();
-            let scope_list = match scopes.as_slice() {
+            let scopes = match token.scopes.as_slice() {
                 [] => "all".to_owned(),
                 scopes => scopes.join(","),
             };
-            [id, name, user, role, scope_list, created, expires]
+            [
+                cell(&token.id),
+                cell(&token.name),
+                cell(&token.user),
+                cell(&token.role),
+                scopes,
+                cell(&token.created_at),
+                cell(&token.expires_at),
+            ]
         })
         .collect();
     output::table(

@@ -8,8 +8,11 @@ use hermod_host::{
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::resources::{
+    CurrentUserView, NewUser, PasswordChange, PasswordReset, UnpagedList, UserView,
+};
 use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{ClientArgs, RoleArg};
 
@@ -102,7 +105,9 @@ pub(super) fn run(arguments: &UserArgs) -> Result<ProcessExit, CommandError> {
                 .client
                 .client()?
                 .list_all("users", search.as_deref())?;
-            arguments.client.print(&json!({"data": users}), print);
+            arguments
+                .client
+                .print_as(&json!(UnpagedList { data: users }), print)?;
         }
         UserCommand::Create {
             name,
@@ -115,16 +120,19 @@ pub(super) fn run(arguments: &UserArgs) -> Result<ProcessExit, CommandError> {
             let prompt = format!("Password for `{name}`");
             let password =
                 client::read_password(password_file.as_deref(), PasswordPrompt::New(&prompt))?;
-            let body = json!({
-                "username": name, "role": role.name(), "full_name": full_name, "email": email,
-                "password": password.reveal(),
-            });
+            let body = NewUser {
+                username: name.clone(),
+                password: password.reveal().to_owned(),
+                role: (*role).into(),
+                full_name: full_name.clone(),
+                email: email.clone(),
+            };
             let response = client
                 .request(Method::POST, &["users"])
                 .body(&body)
                 .send()?;
             arguments.client.print(&response.body, |_| {
-                output::line(format!("created user `{name}` ({})", role.name()));
+                output::line(format!("created user `{name}` ({})", cell(&body.role)));
             });
         }
         UserCommand::Delete { name } => {
@@ -142,7 +150,9 @@ pub(super) fn run(arguments: &UserArgs) -> Result<ProcessExit, CommandError> {
                 client::read_password(password_file.as_deref(), PasswordPrompt::New(&prompt))?;
             client
                 .request(Method::PUT, &["users", name, "password"])
-                .body(&json!({"new": password.reveal()}))
+                .body(&PasswordReset {
+                    new: password.reveal().to_owned(),
+                })
                 .send()?;
             print_outcome(arguments, name, "given a new password");
         }
@@ -167,14 +177,17 @@ fn change_own_password(
 ) -> Result<(), CommandError> {
     let server = client::resolve_server(arguments.client.server.as_deref())?;
     let client = arguments.client.client()?;
-    let me = client.get(&["me"])?.body;
-    let name = me["username"].as_str().unwrap_or_default();
+    let me: CurrentUserView = client.get(&["me"])?.parse()?;
+    let name = me.username.as_str();
     let current = format!("Current password for `{name}`");
     let current = client::read_password(current_password_file, PasswordPrompt::Existing(&current))?;
     let new = format!("New password for `{name}`");
     let new = client::read_password(password_file, PasswordPrompt::New(&new))?;
     let session = client::PasswordSession::open(&server, name, &current)?;
-    let body = json!({"current": current.reveal(), "new": new.reveal()});
+    let body = PasswordChange {
+        current: current.reveal().to_owned(),
+        new: new.reveal().to_owned(),
+    };
     session.run_and_close(|client, _| {
         let request = client.request(Method::PUT, &["me", "password"]);
         request.body(&body).send().map(drop)
@@ -190,19 +203,19 @@ fn print_outcome(arguments: &UserArgs, name: &str, outcome: &str) {
     });
 }
 
-fn print(response: &Value) {
-    let users = response["data"].as_array().into_iter().flatten();
+fn print(users: &UnpagedList<UserView>) {
     let rows: Vec<_> = users
+        .data
+        .iter()
         .map(|user| {
             [
-                "username",
-                "role",
-                "disabled",
-                "full_name",
-                "email",
-                "changed_at",
+                cell(&user.username),
+                cell(&user.role),
+                cell(&user.disabled),
+                cell(&user.full_name),
+                cell(&user.email),
+                cell(&user.changed_at),
             ]
-            .map(|name| cell(&user[name]))
         })
         .collect();
     output::table(

@@ -16,6 +16,7 @@ use hermod_host::{
     data_log::damage,
     error::{CommandError, ErrorDetail, ProcessExit},
 };
+use hermod_model::resources::WithDocument;
 use hermod_wal::{LogDamage, LogInspection, LogOpenError, LogVerification};
 use serde_json::{Value, json};
 
@@ -335,12 +336,11 @@ fn inspection_json(inspection: &LogInspection) -> Value {
 }
 
 fn verification_json(verification: &LogVerification) -> Value {
-    let mut json = inspection_json(&verification.inspection);
-    json["batches"] = verification.batches.into();
-    json["records"] = verification.records.into();
-    json["healthy"] = verification.healthy.into();
-    json["damage"] = damage_json(&verification.damage);
-    json
+    let outcome = json!({"batches": verification.batches, "records": verification.records, "healthy": verification.healthy, "damage": damage_json(&verification.damage)});
+    json!(WithDocument::new(
+        inspection_json(&verification.inspection),
+        outcome
+    ))
 }
 
 fn damage_json(damage: &[LogDamage]) -> Value {

@@ -5,6 +5,7 @@ use hermod_host::{
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::resources::{UnpagedList, WorkerView};
 use serde_json::Value;
 
 use super::ClientArgs;
@@ -56,16 +57,18 @@ pub(super) fn run(arguments: &WorkerArgs) -> Result<ProcessExit, CommandError> {
     match &arguments.action {
         WorkerCommand::List => {
             let response = client.get(&["workers"])?;
-            arguments.client.print(&response.body, print);
+            arguments.client.print_as(&response.body, print)?;
         }
         WorkerCommand::Drain { id } => {
             let response = client.post(&["workers", id, "drain"])?;
-            arguments.client.print(&response.body, |worker| {
-                output::line(format!(
-                    "worker `{id}` is draining; {} workflows remaining",
-                    worker["workflows"]
-                ));
-            });
+            arguments
+                .client
+                .print_as(&response.body, |worker: &WorkerView| {
+                    output::line(format!(
+                        "worker `{id}` is draining; {} workflows remaining",
+                        worker.workflows
+                    ));
+                })?;
         }
         WorkerCommand::Resume { id } => {
             let response = client.post(&["workers", id, "resume"])?;
@@ -83,20 +86,20 @@ pub(super) fn run(arguments: &WorkerArgs) -> Result<ProcessExit, CommandError> {
     Ok(ProcessExit::Success)
 }
 
-fn print(response: &Value) {
-    let workers = response["data"].as_array().into_iter().flatten();
+fn print(workers: &UnpagedList<WorkerView>) {
     let rows: Vec<_> = workers
+        .data
+        .iter()
         .map(|worker| {
             [
-                "id",
-                "name",
-                "node",
-                "alive",
-                "draining",
-                "workflows",
-                "seen_at",
+                cell(&worker.id),
+                cell(&worker.name),
+                cell(&worker.node),
+                cell(&worker.alive),
+                cell(&worker.draining),
+                cell(&worker.workflows),
+                cell(&worker.seen_at),
             ]
-            .map(|name| cell(&worker[name]))
         })
         .collect();
     output::table(

@@ -23,8 +23,12 @@ use hermod_host::{
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::{
+    operations::StateName,
+    resources::{UnpagedList, WorkflowVersionView, WorkflowView},
+};
 use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::ClientArgs;
 
@@ -191,7 +195,7 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
     match &arguments.action {
         WorkflowCommand::List { search } => {
             let workflows = client.list_all("workflows", search.as_deref())?;
-            client_args.print(&json!({"data": workflows}), print_list);
+            client_args.print_as(&json!(UnpagedList { data: workflows }), print_list)?;
         }
         WorkflowCommand::Show {
             named: id_arg,
@@ -240,7 +244,7 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
         WorkflowCommand::Validate(validate) => return validate.run(client_args, &client),
         WorkflowCommand::Versions(id_arg) => {
             let response = client.get(&["workflows", &id_arg.id, "versions"])?;
-            client_args.print(&response.body, print_versions);
+            client_args.print_as(&response.body, print_versions)?;
         }
         WorkflowCommand::Diff(diff) => diff.run(client_args, &client)?,
         WorkflowCommand::Rollback(rollback) => rollback.run(client_args, &client)?,
@@ -288,18 +292,24 @@ fn delete(
     Ok(())
 }
 
-fn print_list(response: &Value) {
-    let workflows = response["data"].as_array().into_iter().flatten();
+fn print_list(workflows: &UnpagedList<WorkflowView<StateName>>) {
     let rows: Vec<_> = workflows
+        .data
+        .iter()
         .map(|workflow| {
             [
-                cell(&workflow["id"]),
-                cell(&workflow["name"]),
-                cell(&workflow["active"]),
-                status::state_label(&workflow["status"]["state"]),
-                cell(&workflow["version"]),
-                cell(&workflow["owner"]),
-                cell(&workflow["changed_at"]),
+                cell(&workflow.id),
+                cell(&workflow.name),
+                cell(&workflow.active),
+                status::state_label(
+                    workflow
+                        .status
+                        .as_ref()
+                        .and_then(|status| status.state.as_deref()),
+                ),
+                cell(&workflow.version),
+                cell(&workflow.owner),
+                cell(&workflow.metadata.changed_at),
             ]
         })
         .collect();
@@ -311,11 +321,17 @@ fn print_list(response: &Value) {
     );
 }
 
-fn print_versions(response: &Value) {
-    let versions = response["data"].as_array().into_iter().flatten();
+fn print_versions(versions: &UnpagedList<WorkflowVersionView>) {
     let rows: Vec<_> = versions
+        .data
+        .iter()
         .map(|version| {
-            ["version", "saved_at", "author", "message"].map(|name| cell(&version[name]))
+            [
+                cell(&version.version),
+                cell(&version.saved_at),
+                cell(&version.author),
+                cell(&version.message),
+            ]
         })
         .collect();
     output::table(["VERSION", "SAVED", "AUTHOR", "MESSAGE"], &rows);

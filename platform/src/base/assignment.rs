@@ -2,6 +2,7 @@
 
 use std::{collections::HashSet, hash::Hasher};
 
+use hermod_model::document::{BundleRef, ConnectorRef};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -45,12 +46,12 @@ pub(crate) fn pin<'a>(
 
 /// Returns the worker that a bundle is pinned to.
 pub(crate) fn bundle_pin(bundle: &Value) -> Result<Option<String>, PinConflict> {
-    let workflow = bundle.get("workflow").and_then(Value::as_object);
-    let connectors = ["sources", "sinks"]
-        .into_iter()
-        .filter_map(|key| bundle.get(key)?.as_array())
-        .flatten()
-        .filter_map(Value::as_object);
+    let bundle = BundleRef::from(bundle);
+    let workflow = bundle.workflow().members();
+    let connectors = bundle
+        .sources()
+        .chain(bundle.sinks())
+        .filter_map(ConnectorRef::members);
     pin(workflow.into_iter().chain(connectors))
 }
 

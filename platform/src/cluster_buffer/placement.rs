@@ -7,6 +7,7 @@
 use std::collections::HashMap;
 
 use hermod_api::platform::DocumentDiagnostic;
+use hermod_model::document::{BundleRef, WorkflowRef};
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction,
     registry::{MetadataRegistry, RegistryError},
@@ -26,10 +27,11 @@ pub(crate) enum RequestedBuffer {
 
 impl RequestedBuffer {
     pub(crate) fn of(workflow: &Map<String, Value>) -> Self {
-        let Some(buffer) = workflow.get("buffer").filter(|buffer| !buffer.is_null()) else {
+        let workflow = WorkflowRef::from(workflow);
+        if workflow.buffer_section().is_null() {
             return Self::Unspecified;
-        };
-        match buffer.get("type").and_then(Value::as_str) {
+        }
+        match workflow.buffer().kind() {
             Some(kind) if kind.trim().eq_ignore_ascii_case("cluster") => Self::Cluster,
             _ => Self::Other,
         }
@@ -178,7 +180,7 @@ pub(crate) fn unsupported_reason(has_raft_store: bool, is_pinned: bool) -> Optio
 
 /// Rejects a bundle that asks for the cluster buffer and cannot have it.
 pub(crate) fn check_bundle(bundle: &Value, has_raft_store: bool) -> Option<DocumentDiagnostic> {
-    let workflow = bundle.get("workflow")?.as_object()?;
+    let workflow = BundleRef::from(bundle).workflow().members()?;
     let is_pinned = matches!(assignment::bundle_pin(bundle), Ok(Some(_)));
     let reason = unsupported_reason(has_raft_store, is_pinned)?;
     (RequestedBuffer::of(workflow) == RequestedBuffer::Cluster).then(|| DocumentDiagnostic {

@@ -12,7 +12,7 @@ pub(crate) async fn load(
     registry: &MetadataRegistry,
 ) -> Result<AlertRules, registry::RegistryError> {
     let setting = registry.find(ObjectKind::Setting, RULES_SETTING).await?;
-    let value = setting.and_then(|setting| setting.document.get("value").cloned());
+    let value = setting.and_then(|setting| setting.setting().cloned());
     let rules = value.map(|value| AlertRules::read(&value));
     Ok(rules.and_then(Result::ok).unwrap_or_default())
 }

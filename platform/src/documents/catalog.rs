@@ -5,7 +5,10 @@ use std::{collections::BTreeSet, sync::OnceLock};
 use hermod_api::platform::{ConnectorDescriptor, ConnectorDirection, DocumentDiagnostic};
 use hermod_connectors_kit::registry::ConnectorRegistry;
 use hermod_engine::{ConnectorCatalog, ValidatedWorkflow};
-use hermod_sdk::{ConfigProblem, ConnectorSpec, PushProtocol, SourceOpener};
+use hermod_model::document::{BundleRef, ConnectorRef};
+use hermod_sdk::{
+    ConfigProblem, ConnectorSpec, PushProtocol, SourceOpener, internal::OptionSchema,
+};
 use hermod_storage::{ObjectKey, registry};
 use serde_json::{Map, Value, json};
 
@@ -60,11 +63,10 @@ pub(crate) fn schema(direction: ConnectorDirection, kind: &str) -> Option<&'stat
 
 /// Returns the roles of the options of the source and the sink of a document's type.
 pub(crate) fn option_roles(document: &serde_json::Map<String, Value>) -> hermod_sdk::OptionRoles {
-    let of_type = connectors().iter().filter(|connector| {
-        document
-            .get("type")
-            .is_some_and(|kind| *kind == connector.kind)
-    });
+    let kind = ConnectorRef::from(document).kind();
+    let of_type = connectors()
+        .iter()
+        .filter(|connector| connector.kind == kind);
     hermod_sdk::OptionRoles::of_all(of_type.map(|connector| &connector.schema))
 }
 
@@ -192,7 +194,7 @@ pub(crate) fn validate(bundle: &Value) -> Vec<DocumentDiagnostic> {
 /// Runs a workflow's embedded tests. Failures are warnings, unless the workflow requires its tests
 /// to pass.
 fn run_embedded_tests(bundle: &Value, validated: &ValidatedWorkflow) -> Vec<DocumentDiagnostic> {
-    let Some(workflow) = bundle["workflow"].as_object() else {
+    let Some(workflow) = BundleRef::from(bundle).workflow().members() else {
         return Vec::new();
     };
     // Tests can take seconds, and must not block other requests.
@@ -228,7 +230,7 @@ pub(crate) fn validate_connection(
         ConnectorDirection::Sink => ("sinks", "/sinks/0"),
     };
     let mut bundle = minimal_bundle(section, &document, &members);
-    if document.get("lanes").is_some_and(|lanes| !lanes.is_null()) {
+    if !ConnectorRef::from(&document).lanes().is_null() {
         // Whether there is one is checked with each workflow that uses the sink.
         bundle["workflow"]["shard_key"] = "key".into();
     }
@@ -256,7 +258,10 @@ pub(crate) fn member_keys(direction: ConnectorDirection, document: &Value) -> BT
 /// Wraps a source or sink in a minimal workflow with a stub at the other end. `members` are the
 /// sinks that a sink writes through.
 fn minimal_bundle(section: &str, document: &Value, members: &[Value]) -> Value {
-    let id = document.get("id").cloned().unwrap_or_else(|| "one".into());
+    let id = ConnectorRef::from(document)
+        .id_value()
+        .cloned()
+        .unwrap_or_else(|| "one".into());
     let stub = if section == "sources" {
         json!({"id": "other", "type": "stdout", "config": {}})
     } else {
@@ -323,40 +328,46 @@ pub(crate) fn configure(
 
 /// Returns the protocol and path of a push source.
 pub(crate) fn push_path(source: &Map<String, Value>) -> Option<(PushProtocol, String)> {
-    let kind = source.get("type")?.as_str()?;
+    let source = ConnectorRef::from(source);
+    let kind = source.kind();
     let entry = installed()
         .sources()
         .iter()
         .find(|entry| entry.spec.kind == kind)?;
     // The source is not opened: its path is reserved even if its secret is missing or another key is invalid.
     let protocol = entry.push?;
-    let path = source.get("config").and_then(|config| config.get("path"));
-    let default = &schema(ConnectorDirection::Source, kind)?["properties"]["path"]["default"];
+    let path = source.config().get("path");
+    let default = OptionSchema::from(schema(ConnectorDirection::Source, kind)?)
+        .property("path")
+        .default_value();
     let path = path.unwrap_or(default).as_str()?;
     Some((protocol, protocol.clean_path(path).to_owned()))
 }
 
 /// Returns whether a source can be read again from a position.
 pub(crate) fn is_rereadable(source: &Map<String, Value>) -> bool {
-    let kind = source.get("type").and_then(Value::as_str);
+    let kind = ConnectorRef::from(source).kind();
     installed()
         .sources()
         .iter()
-        .any(|entry| Some(entry.spec.kind) == kind && entry.spec.rereadable && entry.push.is_none())
+        .any(|entry| entry.spec.kind == kind && entry.spec.rereadable && entry.push.is_none())
 }
 
 /// Returns the stream that a sink publishes to subscribers, if any.
 pub(crate) fn stream(sink: &Map<String, Value>) -> Option<String> {
-    let is_sse = sink.get("type")?.as_str()? == "sse";
-    let name = sink.get("config").filter(|_| is_sse)?.get("stream")?;
-    name.as_str().map(str::to_owned)
+    let sink = ConnectorRef::from(sink);
+    sink.config()["stream"]
+        .as_str()
+        .filter(|_| sink.kind() == "sse")
+        .map(str::to_owned)
 }
 
 /// Returns the name of a `queue` sink's queue.
 pub(crate) fn queue(sink: &Map<String, Value>) -> Option<String> {
-    let is_queue = sink.get("type")? == "queue";
-    sink.get("config").filter(|_| is_queue)?["name"]
+    let sink = ConnectorRef::from(sink);
+    sink.config()["name"]
         .as_str()
+        .filter(|_| sink.kind() == "queue")
         .map(str::to_owned)
 }
 
@@ -368,10 +379,10 @@ pub(crate) fn complete_new(
     document: &mut Map<String, Value>,
     previous: Option<&Map<String, Value>>,
 ) {
-    let kind = document.get("type").and_then(Value::as_str);
-    let connector = connectors_with_defaults(version).iter().find(|connector| {
-        connector.direction == direction && kind.is_some_and(|kind| connector.kind == kind)
-    });
+    let kind = ConnectorRef::from(&*document).kind();
+    let connector = connectors_with_defaults(version)
+        .iter()
+        .find(|connector| connector.direction == direction && connector.kind == kind);
     if let Some(connector) = connector {
         hermod_sdk::apply_new_defaults(document, &connector.schema, previous);
     }

@@ -2,6 +2,7 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
+use hermod_model::document::{StepRef, WorkflowRef};
 use hermod_sdk::Position;
 use hermod_storage::{ObjectKey, ObjectKind, ReadConsistency};
 use serde::{Deserialize, Serialize};
@@ -68,10 +69,8 @@ pub(crate) async fn has_saved_state(
     workflow: &str,
     document: &Map<String, Value>,
 ) -> bool {
-    let nodes = document.get("nodes").and_then(Value::as_array);
-    let mut nodes = nodes.into_iter().flatten();
-    let source = nodes.find(|node| node["type"] == "source");
-    let Some(source) = source.and_then(|source| source["ref_id"].as_str()) else {
+    let source = WorkflowRef::from(document).steps_of("source").next();
+    let Some(source) = source.and_then(StepRef::ref_id) else {
         return false;
     };
     let key = checkpoint_key(workflow, source);

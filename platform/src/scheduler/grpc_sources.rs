@@ -2,6 +2,7 @@
 
 use hermod_api::platform::DocumentDiagnostic;
 use hermod_host::node::{GrpcIngress, ServerBackend};
+use hermod_model::document::BundleRef;
 use serde_json::{Map, Value};
 
 use crate::context::PlatformContext;
@@ -19,8 +20,9 @@ fn unreachable_reason(ingress: GrpcIngress) -> Option<String> {
 }
 
 fn grpc_source_index(bundle: &Value) -> Option<usize> {
-    let mut sources = bundle["sources"].as_array()?.iter();
-    sources.position(|source| source["type"] == "grpc")
+    BundleRef::from(bundle)
+        .sources()
+        .position(|source| source.kind() == "grpc")
 }
 
 /// Returns a warning if the bundle has a source that this node cannot serve.

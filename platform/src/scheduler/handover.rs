@@ -11,6 +11,7 @@
 use std::{collections::HashSet, time::Duration};
 
 use hermod_engine::{AcknowledgmentLevel, BufferBacklog, Workflow};
+use hermod_model::document::WorkflowRef;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, ReadConsistency, StoreObject,
     StoreOperation, StoreTransaction, registry::RegistryError,
@@ -74,8 +75,7 @@ pub(super) fn is_ordered(stream: &str) -> bool {
 
 /// Returns whether a workflow document sets `buffer.failover` to `wait`.
 pub(super) fn waits_after_crash(workflow: &Map<String, Value>) -> bool {
-    let buffer = workflow.get("buffer");
-    let mode = buffer.and_then(|buffer| buffer.get("failover")?.as_str());
+    let mode = WorkflowRef::from(workflow).buffer().failover();
     mode.is_some_and(|mode| mode.trim().eq_ignore_ascii_case("wait"))
 }
 

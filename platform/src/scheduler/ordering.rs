@@ -2,6 +2,7 @@
 
 use hermod_api::platform::DocumentDiagnostic;
 use hermod_engine::{AcknowledgmentLevel, SinkPlan};
+use hermod_model::document::{BundleRef, ConnectorRef, WorkflowRef};
 use hermod_sdk::{DeliveryGuarantee, SinkOrdering};
 use hermod_storage::{ObjectKind, registry::RegistryError};
 use serde_json::{Map, Value};
@@ -23,7 +24,11 @@ pub(crate) fn warnings(context: &PlatformContext, bundle: &Value) -> Vec<Documen
     let can_fail_over = context.metadata.has_peers()
         && context.sharding == ShardingStrategy::Live
         && assignment::bundle_pin(bundle) == Ok(None);
-    let Some(workflow) = bundle["workflow"].as_object().filter(|_| can_fail_over) else {
+    let Some(workflow) = BundleRef::from(bundle)
+        .workflow()
+        .members()
+        .filter(|_| can_fail_over)
+    else {
         return Vec::new();
     };
     let mut without_secrets = bundle.clone();
@@ -45,12 +50,15 @@ pub(crate) fn warnings(context: &PlatformContext, bundle: &Value) -> Vec<Documen
     let is_shared = tokio::task::block_in_place(|| runtime.block_on(is_shared)).unwrap_or(false);
     let can_be_orphaned =
         plan.acknowledge == AcknowledgmentLevel::Durable && !handover::waits_after_crash(workflow);
-    let documents = bundle["sinks"].as_array().map_or(&[][..], Vec::as_slice);
+
     let warnings = keyed.into_iter().filter_map(|sink| {
         let id = &*sink.id;
-        let index = documents.iter().position(|document| document["id"] == id)?;
+        let (index, document) = BundleRef::from(bundle)
+            .sinks()
+            .enumerate()
+            .find(|(_, document)| document.id() == Some(id))?;
         if is_shared {
-            (!rejects_stale_writes(sink, &documents[index])).then(|| late_write_warning(id, index))
+            (!rejects_stale_writes(sink, document)).then(|| late_write_warning(id, index))
         } else {
             can_be_orphaned.then(|| orphaned_backlog_warning(id))
         }
@@ -67,8 +75,8 @@ fn is_keyed(sink: &SinkPlan) -> bool {
 }
 
 /// Returns whether a sink fences former owners or versions its writes.
-fn rejects_stale_writes(sink: &SinkPlan, document: &Value) -> bool {
-    let versions = &document["config"]["versions"];
+fn rejects_stale_writes(sink: &SinkPlan, document: ConnectorRef<'_>) -> bool {
+    let versions = &document.config()["versions"];
     sink.factory.repeats() == DeliveryGuarantee::Transactional
         || (sink.kind == "elasticsearch" && *versions != false && *versions != "false")
 }
@@ -80,8 +88,7 @@ async fn has_shared_buffer(
     id: &str,
     has_push_source: bool,
 ) -> Result<bool, RegistryError> {
-    let buffer = workflow.get("buffer");
-    if buffer.is_some_and(|buffer| buffer["sink_id"].is_string()) {
+    if WorkflowRef::from(workflow).buffer().sink_id().is_some() {
         return Ok(true);
     }
     let has_run = context

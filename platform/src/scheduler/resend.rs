@@ -4,9 +4,9 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use hermod_engine::ResendCheck;
+use hermod_model::document::BundleRef;
 use hermod_sdk::{PushProtocol, PushRequest};
 use hermod_storage::ObjectKind;
-use serde_json::json;
 use tokio::{sync::Mutex, time::Instant};
 
 use crate::{
@@ -59,8 +59,8 @@ async fn load(context: &PlatformContext, workflow: &str) -> Option<ResendCheck> 
     let mut bundle = context.decrypt_bundle(bundle).ok()?;
     let is_placed = placement::is_placed(registry, workflow).await.ok()?;
     let is_pinned = !matches!(assignment::bundle_pin(&bundle), Ok(None));
-    if is_placed && !is_pinned && bundle["workflow"]["buffer"].is_null() {
-        bundle["workflow"]["buffer"] = json!({"type": "cluster"});
+    if is_placed && !is_pinned {
+        BundleRef::default_to_cluster_buffer(&mut bundle);
     }
     let plan = catalog::check(&bundle).ok()?.plan;
     // An older member could own a workflow with a remote buffer, and stores no keys.

@@ -6,6 +6,7 @@ use std::{collections::HashMap, time::Duration};
 
 use hermod_engine::{SourcePlan, WorkflowPlan};
 use hermod_host::node::pull_sources::pull_sources;
+use hermod_model::document::{BundleRef, ConnectorRef};
 use hermod_sdk::{SourceContext, SourceFactory, SourceOpener, Text};
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreObject, StoreTransaction,
@@ -82,10 +83,9 @@ pub(crate) async fn record(
     bundle: &Value,
     generation: u64,
 ) -> Result<(), String> {
-    let sources = bundle.get("sources").and_then(Value::as_array);
+    let sources = BundleRef::from(bundle).sources().values();
     for (source, description) in resources_of(&plan.source, &plan.id, generation) {
-        let mut sources = sources.into_iter().flatten();
-        let document = sources.find(|candidate| candidate["id"] == *source);
+        let document = ConnectorRef::find(sources, &source);
         let resource = SourceResourceRecord {
             workflow: plan.id.to_string(),
             source: source.to_string(),

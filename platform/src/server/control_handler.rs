@@ -26,6 +26,10 @@ use hermod_host::{
     error::CommandError,
     node::ServerBackend,
 };
+use hermod_model::{
+    control::{ChangedBacklog, LocalBacklog, RaftMemberReport, RaftReport, SetupLink},
+    resources::WithDocument,
+};
 use hermod_sdk::Secret;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
@@ -175,7 +179,7 @@ impl PlatformControlHandler {
     async fn renew_setup(&self) -> Result<Value, CommandError> {
         let offer = hermod_api::offer_setup(self.context.registry(), true).await;
         match offer.map_err(|error| CommandError::new(ErrorCode::Store, error))? {
-            SetupOffer::Made { token } => Ok(json!({"token": token})),
+            SetupOffer::Made { token } => Ok(json!(SetupLink { token })),
             SetupOffer::Done => Err(CommandError::new(
                 ErrorCode::Configuration,
                 "the platform already has an administrator",
@@ -239,24 +243,28 @@ impl PlatformControlHandler {
                 .members
                 .iter()
                 .find(|known| hex(known.id) == member.id);
-            json!({
-                "id": member.id, "name": member.name, "address": member.address,
-                "voter": member.voter, "leader": member.role == "leader",
-                "silent_ms": member.heard_ms_ago,
-                "matched": known.and_then(|known| known.matched),
-            })
+            RaftMemberReport {
+                id: member.id.clone(),
+                name: member.name.clone(),
+                address: member.address.clone(),
+                voter: member.voter,
+                leader: member.role == "leader",
+                silent_ms: member.heard_ms_ago,
+                matched: known.and_then(|known| known.matched),
+            }
         });
 
-        let mut response = json!(status);
-        response["members"] = members.collect();
-        response["advice"] = json!(status.advice);
-        response["buffer_groups"] = json!(groups);
-        response["stalled_workflows"] = json!(stalled::workflows(&self.context).await);
-        response["cluster"] = json!(hex(local.cluster));
-        response["applied"] = json!(local.applied);
-        response["last_log"] = json!(local.last_log);
-        response["snapshot"] = json!(local.snapshot);
-        Ok(response)
+        let report = RaftReport {
+            members: members.collect(),
+            advice: status.advice.clone(),
+            buffer_groups: groups,
+            stalled_workflows: stalled::workflows(&self.context).await,
+            cluster: hex(local.cluster),
+            applied: local.applied,
+            last_log: local.last_log,
+            snapshot: local.snapshot,
+        };
+        Ok(json!(WithDocument::new(json!(status), report)))
     }
 
     /// Describes the buffer groups, and names this node.
@@ -299,16 +307,16 @@ impl PlatformControlHandler {
                 continue;
             }
             let is_lost = self.is_declared_lost(&backlog).await?;
-            let mut row = json!({
-                "workflow": backlog.workflow, "stream": backlog.stream,
-                "messages": backlog.messages(), "set_aside": backlog.is_orphaned(), "barred": is_lost,
+            rows.push(LocalBacklog {
+                messages: backlog.messages(),
+                set_aside: backlog.is_orphaned(),
+                barred: is_lost,
+                workflow_exists: (!has_workflow).then_some(false),
+                workflow: backlog.workflow,
+                stream: backlog.stream,
             });
-            if !has_workflow {
-                row["workflow_exists"] = false.into();
-            }
-            rows.push(row);
         }
-        Ok(Value::Array(rows))
+        Ok(json!(rows))
     }
 
     /// Discards a backlog that is orphaned or has no workflow.
@@ -334,7 +342,10 @@ impl PlatformControlHandler {
         };
         discarded.map_err(|error| CommandError::new(ErrorCode::Control, error))?;
         self.clear_lost_marker(&backlog, None).await?;
-        Ok(json!({"stream": stream, "messages": messages}))
+        Ok(json!(ChangedBacklog {
+            stream: stream.to_owned(),
+            messages
+        }))
     }
 
     /// Allows a backlog that was declared lost to be drained after all.
@@ -353,7 +364,10 @@ impl PlatformControlHandler {
             .with("workflow", backlog.workflow.as_str());
         let entry = audit.draft_of("stream", stream);
         self.clear_lost_marker(&backlog, Some(entry)).await?;
-        Ok(json!({"stream": stream, "messages": backlog.messages()}))
+        Ok(json!(ChangedBacklog {
+            stream: stream.to_owned(),
+            messages: backlog.messages()
+        }))
     }
 
     async fn has_workflow(

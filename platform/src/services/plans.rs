@@ -2,6 +2,7 @@
 
 use hermod_api::platform::{PlatformError, PlatformErrorKind};
 use hermod_engine::WorkflowPlan;
+use hermod_model::document::BundleRef;
 
 use crate::{base::error::from_registry_error, context::PlatformContext, documents::catalog};
 
@@ -27,8 +28,12 @@ pub(crate) fn build_plan(
 ) -> Option<WorkflowPlan> {
     let mut bundle = context.decrypt_bundle(bundle).ok()?;
     // The workflow may use the cluster buffer by default, whose levels are invalid without it.
-    if bundle["workflow"]["buffer"].is_null() {
-        bundle["workflow"].as_object_mut()?.remove("acknowledge");
+    if BundleRef::from(&bundle)
+        .workflow()
+        .buffer_section()
+        .is_null()
+    {
+        BundleRef::workflow_mut(&mut bundle)?.remove("acknowledge");
     }
     Some(catalog::check(&bundle).ok()?.plan)
 }

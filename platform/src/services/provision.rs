@@ -20,6 +20,7 @@ use std::{
 use hermod_api::{ErrorCode, SchemaError, import_schemas, platform::EndpointClaim};
 use hermod_engine::internal::Edition;
 use hermod_host::error::CommandError;
+use hermod_model::document::{BundleRef, WorkflowRef};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, StoreErrorKind, StoreKey,
@@ -338,7 +339,7 @@ impl DocumentProvisioner<'_> {
         }
         let mut changes = changes;
         let _claim = self.claim_endpoints(&changes).await?;
-        if let Some(Value::Array(schemas)) = self.bundle.get("schemas") {
+        if let Some(Value::Array(schemas)) = BundleRef::from(self.bundle).schemas_section() {
             let audit = self.audit(AuditKind::SchemaProvision);
             import_schemas(registry, &mut changes.workflow, schemas, &audit).await?;
         }
@@ -429,7 +430,7 @@ impl DocumentProvisioner<'_> {
         }
         // A changed file also resets whether the workflow is active.
         let is_changed = matches!(baseline, ProvisionBaseline::Record) || changes.changed_parts > 0;
-        let was_active = current.map(|current| current.get("active") == Some(&Value::Bool(true)));
+        let was_active = current.map(|current| WorkflowRef::from(current).is_active());
         let active = was_active.filter(|_| !is_changed);
         let active = active.unwrap_or(declared.get("active") != Some(&Value::Bool(false)));
         changes.workflow.insert("active".to_owned(), active.into());
@@ -561,7 +562,10 @@ fn is_up_to_date(changes: &ProvisionChanges, current: Option<&Map<String, Value>
         return false;
     };
     let is_same = normalized(current) == normalized(&changes.workflow);
-    is_same && changes.parts.is_empty() && current.get("active") == changes.workflow.get("active")
+    is_same
+        && changes.parts.is_empty()
+        && WorkflowRef::from(current).is_active()
+            == WorkflowRef::from(&changes.workflow).is_active()
 }
 
 /// Returns a workflow document without the store's change metadata and the `active` flag.

@@ -1,6 +1,7 @@
 //! Validates and encrypts the definitions of named connections, which only administrators can change.
 
 use hermod_engine::internal::check_connection;
+use hermod_model::document::ConnectorRef;
 use hermod_sdk::{OptionRole, OptionRoles};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
@@ -108,7 +109,9 @@ pub(super) async fn prepare(
     }
 
     let previous = stored.map(|stored| &stored.document);
-    if previous.is_some_and(|previous| previous.get("type") != document.get("type")) {
+    if previous.is_some_and(|previous| {
+        ConnectorRef::from(previous).kind() != ConnectorRef::from(&document).kind()
+    }) {
         return Err(invalid_at(
             "/type",
             "the type of a connection cannot be changed",
@@ -117,9 +120,9 @@ pub(super) async fn prepare(
     document.retain(|name, value| !value.is_null() && !READ_ONLY_FIELDS.contains(&name.as_str()));
     document.insert("id".to_owned(), id.into());
 
-    let submitted = document.get("config").cloned().unwrap_or_default();
+    let submitted = ConnectorRef::from(&document).config().clone();
     secret::prepare(platform, DIRECTION, &key, &mut document, previous)?;
-    if let Some(Value::Object(config)) = document.get_mut("config") {
+    if let Some(Value::Object(config)) = ConnectorRef::config_mut(&mut document) {
         config.retain(|_, value| !value.is_null());
     }
     if let Some(previous) = previous {
@@ -175,24 +178,20 @@ pub(crate) async fn validate(
 
 /// Returns a complete sink with a connection's options, and the connector's example for the rest.
 pub(super) fn example_sink(context: &ApiContext, connection: &Value) -> Value {
+    let connection = ConnectorRef::from(connection);
     let sink = context
         .platform
         .connectors
         .connectors()
         .iter()
-        .find(|known| known.direction == DIRECTION && connection["type"] == known.kind);
+        .find(|known| known.direction == DIRECTION && connection.kind() == known.kind);
     let roles = OptionRoles::of_all(sink.map(|sink| &sink.schema));
 
     let mut config = sink
         .and_then(|sink| sink.example.as_object().cloned())
         .unwrap_or_default();
     config.retain(|key, _| !roles.has(key, OptionRole::Connection));
-    config.extend(
-        connection["config"]
-            .as_object()
-            .cloned()
-            .unwrap_or_default(),
-    );
+    config.extend(connection.config().as_object().cloned().unwrap_or_default());
 
-    json!({"id": "example", "type": connection["type"], "config": config})
+    json!({"id": "example", "type": connection.kind(), "config": config})
 }

@@ -1,6 +1,6 @@
 //! Where a connector sends its credentials: the address, the proxy and the TLS verification (I10).
 
-use hermod_sdk::{OptionRole, OptionRoles};
+use hermod_sdk::{OptionRole, OptionRoles, internal::OptionSchema};
 use serde_json::{Map, Value};
 
 /// The destination of a configuration, normalized for comparison.
@@ -17,7 +17,7 @@ impl SecretDestination {
         for pointer in OptionRoles::of(schema).pointers(OptionRole::Destination) {
             let key = pointer.trim_start_matches('/');
             // Forms send defaults and nulls that a stored document omits.
-            let default = &schema["properties"][key]["default"];
+            let default = OptionSchema::from(schema).property(key).default_value();
             let mut value = config.pointer(pointer).unwrap_or(default).clone();
             if let Value::Object(fields) = &mut value {
                 fields.retain(|_, field| !field.is_null());

@@ -4,13 +4,14 @@
 //! placeholders: `{"$secret": "set"}` for a secret that the draft holds, and `{"$secret": "saved"}`
 //! for that of the saved source or sink, which is never copied into the draft.
 
+use hermod_model::document::ConnectorRef;
 use hermod_storage::ObjectKey;
 use serde_json::{Map, Value};
 
 use super::{
     PLACEHOLDER, PrepareSecretsError, SEALED, SecretDestination, carry_over_all, contains_sealed,
     decrypt_all, expand_pairs, is_reference, is_same_item, mask_sealed, masked,
-    remove_null_secrets, schema, single_field, string_field,
+    remove_null_secrets, schema, single_field,
 };
 use crate::{
     diagnostic::DocumentDiagnostic,
@@ -30,9 +31,9 @@ pub(crate) struct DraftSecrets<'a> {
 impl DraftSecrets<'_> {
     /// Completes a connector with the secrets that it omits, and removes those that are `null`.
     pub(crate) fn keep_omitted(&self, connector: &mut Map<String, Value>) {
-        let kind = string_field(connector, "type").to_owned();
+        let kind = ConnectorRef::from(&*connector).kind().to_owned();
         let mut stored = self.stored_config(connector).clone();
-        let Some(config) = connector.get_mut("config") else {
+        let Some(config) = ConnectorRef::config_mut(connector) else {
             return;
         };
 
@@ -56,9 +57,9 @@ impl DraftSecrets<'_> {
         &self,
         connector: &mut Map<String, Value>,
     ) -> Result<(), PrepareSecretsError> {
-        let kind = string_field(connector, "type").to_owned();
+        let kind = ConnectorRef::from(&*connector).kind().to_owned();
         let stored = self.stored_config(connector);
-        let Some(config) = connector.get_mut("config") else {
+        let Some(config) = ConnectorRef::config_mut(connector) else {
             return Ok(());
         };
         if contains_sealed(config) {
@@ -85,9 +86,9 @@ impl DraftSecrets<'_> {
         &self,
         connector: &mut Map<String, Value>,
     ) -> Result<(), PrepareSecretsError> {
-        let kind = string_field(connector, "type").to_owned();
+        let kind = ConnectorRef::from(&*connector).kind().to_owned();
         let stored = self.stored_config(connector);
-        let Some(config) = connector.get_mut("config") else {
+        let Some(config) = ConnectorRef::config_mut(connector) else {
             return Ok(());
         };
 
@@ -114,11 +115,11 @@ impl DraftSecrets<'_> {
             self.direction,
             connector,
         ));
-        let Some(config) = connector.get("config") else {
+        let Some(config) = ConnectorRef::from(connector).config_value() else {
             return shown;
         };
 
-        for pointer in self.pointers(string_field(connector, "type"), config) {
+        for pointer in self.pointers(ConnectorRef::from(connector).kind(), config) {
             if has_placeholder(config, &pointer, "saved")
                 && let Some(state) = shown.pointer_mut(&format!("/config{pointer}/{PLACEHOLDER}"))
             {
@@ -129,13 +130,15 @@ impl DraftSecrets<'_> {
     }
 
     fn stored_config(&self, connector: &Map<String, Value>) -> &Value {
+        let connector = ConnectorRef::from(connector);
         self.stored
             .iter()
+            .map(ConnectorRef::from)
             .find(|stored| {
-                stored.get("id") == connector.get("id")
-                    && stored.get("type") == connector.get("type")
+                stored.id_value() == connector.id_value() && stored.kind() == connector.kind()
             })
-            .map_or(&Value::Null, |stored| &stored["config"])
+            .unwrap_or_default()
+            .config()
     }
 
     fn pointers(&self, kind: &str, config: &Value) -> Vec<String> {

@@ -1,9 +1,10 @@
 //! Finds the secrets that earlier releases stored unencrypted (I10).
 
+use hermod_model::document::ConnectorRef;
 use hermod_storage::{ObjectKey, ObjectKind};
 use serde_json::{Map, Value};
 
-use super::{contains_sealed, expand_pairs, is_reference, string_field};
+use super::{contains_sealed, expand_pairs, is_reference};
 use crate::platform::{ConnectorDescriptor, ConnectorDirection, secret_pointers};
 
 /// Expands each `"NAME:VALUE,…"` in a stored source, sink or connection into an object, and returns
@@ -17,8 +18,8 @@ pub fn plain_secrets(
         ObjectKind::Source => ConnectorDirection::Source,
         _ => ConnectorDirection::Sink,
     };
-    let kind = string_field(document, "type").to_owned();
-    let Some(config) = document.get_mut("config") else {
+    let kind = ConnectorRef::from(&*document).kind().to_owned();
+    let Some(config) = ConnectorRef::config_mut(document) else {
         return Vec::new();
     };
     expand_pairs(connectors, direction, &kind, config);

@@ -3,13 +3,14 @@
 use std::{sync::Arc, time::Duration};
 
 use hermod_engine::{BottleneckKind, BufferPlan, internal::StepChange};
+use hermod_model::document::BundleRef;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKind, ObjectPrecondition,
     internal::{backlog_update, save_for_backlog},
     registry::{ConnectorWrite, RegistryError, WorkflowWrite},
 };
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{load_view, strip_read_only};
 use crate::{
@@ -147,7 +148,7 @@ impl BacklogDecision {
         }
 
         let is_wanted = options.is_requested || has_pending_request(context, id, &status).await;
-        let mut effect = BacklogEffect::new(messages, is_wanted, removed_step, obstacle);
+        let mut effect = backlog_effect(messages, is_wanted, removed_step, obstacle);
         if effect.can_apply && change.has_several_sinks {
             effect.message.push_str(ROUTING_WARNING);
         }
@@ -189,45 +190,40 @@ impl BacklogDecision {
         request: &ApiRequest,
         id: &str,
     ) -> Result<ApiResponse, HttpProblem> {
-        let (mut view, entity) = load_view(context, request, id).await?;
-        view.extend(
-            self.effect
-                .map(|effect| ("backlog".to_owned(), json!(effect))),
-        );
-        Ok(ApiResponse::json(&view).etag(entity.version))
+        let (mut workflow, entity) = load_view(context, request, id).await?;
+        workflow.view.backlog = self.effect;
+        Ok(ApiResponse::json(&workflow).etag(entity.version))
     }
 }
 
-impl BacklogEffect {
-    fn new(
-        messages: u64,
-        is_requested: bool,
-        removed_step: Option<String>,
-        obstacle: Option<String>,
-    ) -> Self {
-        let can_apply = obstacle.is_none();
-        let applied = can_apply && (is_requested || removed_step.is_some());
-        let outcome = match (obstacle, removed_step) {
-            (Some(obstacle), Some(step)) => format!(
-                "keeps the old steps, because {obstacle}. It still needs step `{step}` and what that step uses"
-            ),
-            (Some(obstacle), None) => format!("keeps the old steps, because {obstacle}"),
-            (None, Some(step)) if !is_requested => {
-                format!("gets the new steps, because it could not pass the old step `{step}`")
-            }
-            (None, _) if applied => "gets the new steps".to_owned(),
-            (None, _) => "keeps the old steps, unless you apply the new ones to it".to_owned(),
-        };
-        let message = format!(
-            "The backlog of {} {outcome}.",
-            super::effects::count(messages, "message")
-        );
-        Self {
-            messages,
-            applied,
-            can_apply,
-            message,
+fn backlog_effect(
+    messages: u64,
+    is_requested: bool,
+    removed_step: Option<String>,
+    obstacle: Option<String>,
+) -> BacklogEffect {
+    let can_apply = obstacle.is_none();
+    let applied = can_apply && (is_requested || removed_step.is_some());
+    let outcome = match (obstacle, removed_step) {
+        (Some(obstacle), Some(step)) => format!(
+            "keeps the old steps, because {obstacle}. It still needs step `{step}` and what that step uses"
+        ),
+        (Some(obstacle), None) => format!("keeps the old steps, because {obstacle}"),
+        (None, Some(step)) if !is_requested => {
+            format!("gets the new steps, because it could not pass the old step `{step}`")
         }
+        (None, _) if applied => "gets the new steps".to_owned(),
+        (None, _) => "keeps the old steps, unless you apply the new ones to it".to_owned(),
+    };
+    let message = format!(
+        "The backlog of {} {outcome}.",
+        super::effects::count(messages, "message")
+    );
+    BacklogEffect {
+        messages,
+        applied,
+        can_apply,
+        message,
     }
 }
 
@@ -314,9 +310,9 @@ async fn compare(
 /// Returns the step that messages are waiting for, if a bundle lacks it.
 fn removed_bottleneck(status: &ExtendedWorkflowStatus, bundle: &Value) -> Option<String> {
     let bottleneck = &status.lag()?.bottleneck;
-    let is_kept = bundle["workflow"]["nodes"]
-        .as_array()?
-        .iter()
-        .any(|step| step["id"] == bottleneck.id);
+    let is_kept = BundleRef::from(bundle)
+        .workflow()
+        .steps()
+        .any(|step| step.id() == Some(&bottleneck.id));
     (bottleneck.kind == BottleneckKind::Step && !is_kept).then(|| bottleneck.id.clone())
 }

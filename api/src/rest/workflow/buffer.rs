@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_model::document::WorkflowRef;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, ObjectPrecondition, registry::WorkflowWrite};
 use schemars::JsonSchema;
@@ -44,7 +45,7 @@ enum MigrationTarget {
 
 /// Returns the buffer type that a document asks for, if it names one.
 fn requested_type(document: &Map<String, Value>) -> Option<String> {
-    let kind = document.get("buffer")?.get("type")?.as_str()?;
+    let kind = WorkflowRef::from(document).buffer().kind()?;
     let kind = kind.trim().to_ascii_lowercase();
     // The Go version's names end in `_buffer`.
     Some(kind.trim_end_matches("_buffer").to_owned())
@@ -110,7 +111,7 @@ pub(crate) async fn migrate(
         let mut buffer = json!({"type": kind});
         // The `bytes` of a ring limit memory, and are no disk quota.
         if matches!(requested.as_deref(), Some(FILE | CLUSTER))
-            && let Some(quota) = document.get("buffer").and_then(|old| old.get("bytes"))
+            && let Some(quota) = WorkflowRef::from(&document).buffer().bytes()
         {
             buffer["bytes"] = quota.clone();
         }
@@ -162,7 +163,7 @@ pub(crate) async fn ensure_order_is_kept(
     document: &Map<String, Value>,
 ) -> Result<(), HttpProblem> {
     let workflows = &context.platform.workflows;
-    if let Some(id) = document.get("id").and_then(Value::as_str)
+    if let Some(id) = WorkflowRef::from(document).id()
         && requested_type(document).as_deref() == Some(CLUSTER)
         && workflows.buffer_group(id).await.is_none()
         && workflows.is_passing_on_dead_letters(id).await

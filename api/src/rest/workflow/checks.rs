@@ -1,5 +1,6 @@
 //! Validates a workflow document before it is saved or started.
 
+use hermod_model::document::{ConnectorRef, WorkflowRef};
 use hermod_storage::registry::{auxiliary_sinks, lookup_sources};
 use serde_json::{Map, Value};
 
@@ -90,7 +91,7 @@ fn dangling_references(document: &Map<String, Value>, bundle: &Value) -> Vec<Doc
         items
             .into_iter()
             .flatten()
-            .any(|item| item.get("id").and_then(Value::as_str) == Some(id))
+            .any(|item| ConnectorRef::from(item).id() == Some(id))
     };
     let missing = |pointer: String, list: &str, id: &str| DocumentDiagnostic {
         pointer,
@@ -98,14 +99,13 @@ fn dangling_references(document: &Map<String, Value>, bundle: &Value) -> Vec<Doc
         warning: false,
     };
     let mut diagnostics = Vec::new();
-    let steps = document.get("nodes").and_then(Value::as_array);
-    for (index, step) in steps.into_iter().flatten().enumerate() {
-        let list = match step.get("type").and_then(Value::as_str) {
-            Some("source") => "sources",
-            Some("sink") => "sinks",
+    for (index, step) in WorkflowRef::from(document).steps().enumerate() {
+        let list = match step.kind() {
+            "source" => "sources",
+            "sink" => "sinks",
             _ => continue,
         };
-        if let Some(id) = step.get("ref_id").and_then(Value::as_str)
+        if let Some(id) = step.ref_id()
             && !exists(list, id)
         {
             diagnostics.push(missing(format!("/nodes/{index}/ref_id"), list, id));

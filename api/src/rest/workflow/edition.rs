@@ -1,6 +1,7 @@
 //! The edition of a workflow that is saved or validated.
 
 use hermod_engine::internal::Edition;
+use hermod_model::document::{BundleRef, ConnectorRef};
 use hermod_storage::ObjectKind;
 use serde_json::{Map, Value};
 
@@ -48,12 +49,14 @@ pub(super) fn describe_changes(context: &ApiContext, bundle: &Value) -> Option<V
                 continue;
             };
             let role = list.trim_end_matches('s');
-            let id = connector["id"].as_str().unwrap_or_default();
-            for change in edition.changes_to_latest(&connector["config"], schema) {
+            let connector = ConnectorRef::from(connector);
+            let id = connector.id().unwrap_or_default();
+            for change in edition.changes_to_latest(connector.config(), schema) {
                 lines.push(format!("{role} `{id}`: {change}"));
             }
             if role == "sink" {
-                let changes = edition.delivery_changes(&bundle["workflow"], connector);
+                let changes =
+                    edition.delivery_changes(BundleRef::from(bundle).workflow(), connector);
                 lines.extend(
                     changes
                         .iter()

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use hermod_engine::{BufferPlan, SinkPlan, WorkflowPlan};
+use hermod_model::{
+    document::BundleRef,
+    resources::{ActionEffect, ActionPreview},
+};
 use hermod_sdk::{DeliveryGuarantee, SourceContext, SourceOpener, TableEventKind};
-use schemars::JsonSchema;
-use serde::Serialize;
 use serde_json::Value;
 
 use super::backlog::{BacklogDecision, BacklogOptions, recent_status};
@@ -35,69 +37,6 @@ pub(crate) const ACTION: QueryParameter = QueryParameter {
 };
 
 const NOT_RUNNING: &str = "The workflow is not running.";
-
-/// What an action would do.
-#[derive(Default, Serialize, JsonSchema)]
-pub(crate) struct ActionPreview {
-    /// Its effects, if it is possible.
-    effects: Vec<ActionEffect>,
-    /// Why it is not possible now.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    refusal: Option<String>,
-}
-
-/// One effect of an action.
-#[derive(Serialize, JsonSchema)]
-struct ActionEffect {
-    /// The sink that it concerns. Absent if it concerns the whole workflow.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    sink: Option<String>,
-    /// One or more sentences.
-    message: String,
-    /// Whether data is removed, or never delivered.
-    destructive: bool,
-}
-
-impl ActionEffect {
-    fn of_workflow(message: impl Into<String>) -> Self {
-        Self {
-            sink: None,
-            message: message.into(),
-            destructive: false,
-        }
-    }
-
-    fn of_sink(sink: &str, predicate: &str) -> Self {
-        Self {
-            sink: Some(sink.to_owned()),
-            message: format!("Sink `{sink}` {predicate}"),
-            destructive: false,
-        }
-    }
-
-    fn destructive(self) -> Self {
-        Self {
-            destructive: true,
-            ..self
-        }
-    }
-}
-
-impl ActionPreview {
-    fn refused(reason: impl Into<String>) -> Self {
-        Self {
-            effects: Vec::new(),
-            refusal: Some(reason.into()),
-        }
-    }
-
-    fn of(effects: impl IntoIterator<Item = ActionEffect>) -> Self {
-        Self {
-            effects: effects.into_iter().collect(),
-            refusal: None,
-        }
-    }
-}
 
 pub(crate) async fn preview(
     context: Arc<ApiContext>,
@@ -129,7 +68,7 @@ pub(crate) async fn preview(
     };
 
     if let Some(only) = request.query_param("sink") {
-        if facts.sink_document(only).is_none() {
+        if BundleRef::from(&facts.bundle).sink(only).is_none() {
             return Err(not_found(format!("the workflow has no sink `{only}`")));
         }
         preview
@@ -187,9 +126,9 @@ impl WorkflowFacts {
     fn snapshot_into(&self, sink: &SinkPlan) -> ActionEffect {
         let terms = sink.factory.terms();
         let takes_truncates = terms.events.contains(&TableEventKind::Truncate);
-        let ignores_events = self
-            .sink_document(&sink.id)
-            .is_some_and(|document| document["on_table_event"] == "ignore");
+        let ignores_events = BundleRef::from(&self.bundle)
+            .sink(&sink.id)
+            .is_some_and(|document| document.on_table_event() == Some("ignore"));
         let keeps_deleted = sink
             .factory
             .settings()
@@ -299,7 +238,7 @@ impl WorkflowFacts {
     }
 
     fn delete(&self, dead_letters: u64) -> ActionPreview {
-        if self.bundle["workflow"]["active"] == true {
+        if BundleRef::from(&self.bundle).workflow().is_active() {
             return ActionPreview::refused("The workflow is active. Stop it first.");
         }
 
@@ -330,13 +269,6 @@ impl WorkflowFacts {
 
     fn sinks(&self) -> impl Iterator<Item = &SinkPlan> {
         self.plan.iter().flat_map(WorkflowPlan::written)
-    }
-
-    fn sink_document(&self, id: &str) -> Option<&Value> {
-        self.bundle["sinks"]
-            .as_array()?
-            .iter()
-            .find(|sink| sink["id"] == id)
     }
 
     fn is_running(&self) -> bool {

@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use hermod_model::document::{ConnectorRef, StepRef, WorkflowRef};
 use hermod_storage::{
     ObjectKey, ObjectKind, ReadConsistency, StoreObject, registry::RegistryEntity,
 };
@@ -222,10 +223,8 @@ async fn connector_types(
 ) -> BTreeMap<String, String> {
     let ids: Vec<_> = workflows
         .iter()
-        .filter_map(|workflow| workflow.document.get("nodes")?.as_array())
-        .flatten()
-        .filter(|step| step["type"] == step_type)
-        .filter_map(|step| step["ref_id"].as_str())
+        .flat_map(|workflow| WorkflowRef::from(&workflow.document).steps_of(step_type))
+        .filter_map(StepRef::ref_id)
         .collect();
 
     let mut types = BTreeMap::new();
@@ -234,9 +233,11 @@ async fn connector_types(
         let store = context.registry.store();
         if let Ok(Some(object)) = store.get(&key, ReadConsistency::Local).await
             && let Ok(connector) = serde_json::from_slice::<Value>(&object.document)
-            && let Some(connector_type) = connector["type"].as_str()
         {
-            types.insert(id.to_owned(), connector_type.to_owned());
+            types.insert(
+                id.to_owned(),
+                ConnectorRef::from(&connector).kind().to_owned(),
+            );
         }
     }
     types

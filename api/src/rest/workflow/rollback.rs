@@ -9,13 +9,14 @@ mod secrets;
 
 use std::sync::Arc;
 
+use hermod_model::resources::{RolledBackWorkflow, WithDocument};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition,
     internal::{SnapshotKind, connection_of, snapshot_connectors, version_connectors},
     registry::{ConnectorWrite, RegistryError, WorkflowVersionRecord, WorkflowWrite},
 };
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use self::part::RollbackPart;
 use super::{
@@ -114,9 +115,12 @@ pub(crate) async fn roll_back(
         .await
         .map_err(precondition_failed)?;
 
-    let (mut view, entity) = load_view(&context, &request, id).await?;
-    view.insert("rollback".to_owned(), json!(report));
-    Ok(ApiResponse::json(&view).etag(entity.version))
+    let (WithDocument { document, view }, entity) = load_view(&context, &request, id).await?;
+    let view = RolledBackWorkflow {
+        workflow: view,
+        rollback: Some(report),
+    };
+    Ok(ApiResponse::json(&WithDocument { document, view }).etag(entity.version))
 }
 
 /// A version, compared with what is stored.

@@ -3,6 +3,7 @@
 use std::{io, path::PathBuf, pin::pin};
 
 use axum::body::Body;
+use hermod_model::resources::ProblemDetails;
 use hermod_storage::channel::BoxedIo;
 use http_body_util::{BodyExt as _, Limited};
 use hyper::{
@@ -97,10 +98,9 @@ async fn read_body(response: Response<Incoming>) -> io::Result<Vec<u8>> {
 async fn response_error(response: Response<Incoming>) -> io::Error {
     let status = response.status();
     let body = read_body(response).await.unwrap_or_default();
-    let problem: Value = serde_json::from_slice(&body).unwrap_or_default();
-    let detail = problem.get("detail").and_then(Value::as_str);
-    io::Error::other(match detail {
-        Some(detail) => format!("the platform responded with {status}: {detail}"),
+    let problem: Option<ProblemDetails> = serde_json::from_slice(&body).ok();
+    io::Error::other(match problem {
+        Some(problem) => format!("the platform responded with {status}: {}", problem.detail),
         None => format!("the platform responded with {status}"),
     })
 }

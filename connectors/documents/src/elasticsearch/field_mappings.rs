@@ -9,6 +9,22 @@ use serde_json::{Map, Value, json};
 
 use super::{change::DocumentMapper, client::ElasticsearchClient, index_name};
 
+hermod_sdk::view! {
+    /// The response to a request for the mappings of an index.
+    pub(super) struct IndexDescription<'a> {
+        mappings: IndexMappings<'a>,
+    }
+}
+
+hermod_sdk::view! {
+    pub(super) struct IndexMappings<'a> {
+        dynamic: &'a Value,
+        dynamic_templates: &'a [Value],
+        properties: &'a Value,
+        meta: Option<&'a Map<String, Value>> = "_meta",
+    }
+}
+
 /// Maximum number of pairs of index and row schema that are remembered (I9).
 const PREPARED_MAX: usize = 10_000;
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
@@ -86,7 +102,9 @@ async fn add_mappings(
         let indexes: Map<String, Value> =
             serde_json::from_slice(&response.body).unwrap_or_default();
         fields.retain(|name, _| {
-            let mut mappings = indexes.values().map(|index| &index["mappings"]);
+            let mut mappings = indexes
+                .values()
+                .map(|index| IndexDescription::from(index).mappings());
             !indexes.is_empty() && mappings.all(|mappings| would_guess(mappings, name))
         });
         if fields.is_empty() {
@@ -111,12 +129,11 @@ async fn add_mappings(
 }
 
 /// Returns whether an index has neither a mapping for a field nor rules of its own for new fields.
-fn would_guess(mappings: &Value, field: &str) -> bool {
-    let dynamic = &mappings["dynamic"];
-    let templates = mappings["dynamic_templates"].as_array();
-    mappings["properties"].get(field).is_none()
+fn would_guess(mappings: IndexMappings<'_>, field: &str) -> bool {
+    let dynamic = mappings.dynamic();
+    mappings.properties().get(field).is_none()
         && (dynamic.is_null() || *dynamic == "true" || *dynamic == true)
-        && templates.is_none_or(Vec::is_empty)
+        && mappings.dynamic_templates().is_empty()
 }
 
 fn mapping(column: &Column) -> Option<Value> {

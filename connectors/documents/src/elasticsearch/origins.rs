@@ -4,7 +4,10 @@ use async_trait::async_trait;
 use hermod_sdk::{ConnectorError, ErrorKind};
 use serde_json::{Map, Value, json};
 
-use super::client::{ElasticsearchClient, ElasticsearchResponse};
+use super::{
+    client::{ElasticsearchClient, ElasticsearchResponse},
+    field_mappings::IndexDescription,
+};
 use crate::truncates::{RecordedOrigins, TruncatableStore};
 
 const RESPONSE_BYTES_MAX: usize = 16 << 20;
@@ -52,7 +55,8 @@ impl TruncatableStore for ElasticsearchClient {
                 break;
             }
             let meta = indexes.values().next();
-            let meta = meta.and_then(|index| index["mappings"]["_meta"].as_object().cloned());
+            let meta =
+                meta.and_then(|index| IndexDescription::from(index).mappings().meta().cloned());
             let mut meta: Map<String, Value> = meta.unwrap_or_default();
             let recorded = meta.get("hermod_origins").cloned().unwrap_or_default();
             let mut origins: Vec<String> = serde_json::from_value(recorded).unwrap_or_default();

@@ -215,10 +215,7 @@ impl ConsumerQueue {
                     let unsettled = delivery
                         .progress
                         .unsettled(delivery.index, delivery.buffer.bounds().1);
-                    let depth = QueueDepth {
-                        waiting: unsettled.saturating_sub(in_flight),
-                        in_flight,
-                    };
+                    let depth = QueueDepth::new(unsettled.saturating_sub(in_flight), in_flight);
                     drop(reply.send(Ok(QueueResponse::Describe(
                         depth,
                         self.settings.visibility_timeout,
@@ -322,10 +319,7 @@ impl ConsumerQueue {
                 )
             });
         *delivery.flow.keyed() = KeyedFlow {
-            queue: Some(QueueDepth {
-                in_flight: self.in_flight(now),
-                ..QueueDepth::default()
-            }),
+            queue: Some(QueueDepth::new(0, self.in_flight(now))),
             bottleneck: self.describe_limit().or(repeats),
             ..KeyedFlow::default()
         };

@@ -5,6 +5,7 @@
 
 use std::{collections::HashMap, sync::atomic::Ordering};
 
+use hermod_model::operations::DivergenceCause;
 use hermod_sdk::{Message, RecordOutcome, SinkOrdering, SinkRecord};
 
 use super::{
@@ -15,7 +16,6 @@ use crate::{
     dead_letter::{DeadLetterEntry, DeadLetterQueue},
     primitives::stop::StopReason,
     storage::envelope::ReplayTarget,
-    tables::status::DivergenceCause,
 };
 
 impl SinkTables {

@@ -6,6 +6,7 @@
 
 use std::{collections::HashMap, hash::Hash, ops::Range, time::Duration};
 
+use hermod_model::operations::DivergenceCause;
 use hermod_sdk::{Batch, ConnectorError, Message, Sink, SinkRecord, TargetRowId, fingerprint};
 use tokio::{
     sync::Mutex,
@@ -22,7 +23,6 @@ use crate::{
     plan::follows_row_exits,
     primitives::stop::StopReason,
     storage::resend_mark::ResendMark,
-    tables::status::DivergenceCause,
 };
 
 /// How long an index is kept for the next slice of a resend.

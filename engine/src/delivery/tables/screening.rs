@@ -1,13 +1,12 @@
 //! Marks the tables whose changes a sink cannot follow, before their records are written (I12).
 
+use hermod_model::operations::DivergenceCause;
 use hermod_sdk::{ColumnChange, Message, MessageMetadata, SinkRecord, TableEvent, TableEventKind};
 
 use super::{LATE_REPLAY_REASON, SinkTables};
 use crate::{
-    graph::DIVERGED_REASON,
-    plan::follows_row_exits,
-    primitives::stop::StopReason,
-    tables::{is_table_change, status::DivergenceCause},
+    graph::DIVERGED_REASON, plan::follows_row_exits, primitives::stop::StopReason,
+    tables::is_table_change,
 };
 
 impl SinkTables {

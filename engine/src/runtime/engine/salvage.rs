@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use hermod_model::control::SalvageReport;
 use hermod_wal::{Batch, Log, LogStreamInfo, Seq};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -57,17 +58,6 @@ pub trait SurvivingLog: Sync {
     /// See [`RecordDigest::read`].
     async fn digest(&self, stream: &str, from: u64)
     -> Result<Option<RecordDigest>, MigrationError>;
-}
-
-/// What was found in the copy.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub struct SalvageReport {
-    /// Messages that are now in orphaned backlogs.
-    pub messages: u64,
-    /// Open dead letters that were rescued.
-    pub dead_letters: u64,
-    /// Messages that stateful steps hold. State cannot be merged, so they stay in the copy.
-    pub held: u64,
 }
 
 /// Moves the undelivered messages and open dead letters of `copy` to the node's log, except for

@@ -6,6 +6,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use hermod_model::operations::{DivergenceCause, TableStatus};
 use hermod_sdk::{
     ConnectorError, ErrorKind, FindingSeverity, Position, SourceContext, SourceFactory, TablePhase,
     Text,
@@ -21,10 +22,7 @@ use crate::{
     observe::status::WorkflowRunState,
     plan::WorkflowPlan,
     primitives::backoff::Backoff,
-    tables::{
-        basis::{CopyDefinition, pull_sources},
-        status::{DivergenceCause, TableStatus},
-    },
+    tables::basis::{CopyDefinition, pull_sources},
 };
 
 /// Interval between checks of the workflow, and between requests to a source.

@@ -209,10 +209,7 @@ impl PipelineShared {
         let bottleneck = match (slowest, self.sink_that_fills_ring()) {
             (Some((sink, lag)), _) => self.bottleneck_of(sink, lag.slow_step),
             (None, Some(sink)) => self.bottleneck_of(sink, None),
-            (None, None) => Bottleneck {
-                kind: BottleneckKind::Source,
-                id: self.plan.source.id.to_string(),
-            },
+            (None, None) => Bottleneck::new(BottleneckKind::Source, &self.plan.source.id),
         };
         // The workflow catches up only if all of its sinks do, and little is left at the source.
         let catch_up_ms = sinks
@@ -220,12 +217,8 @@ impl PipelineShared {
             .try_fold(0, |longest: u64, lag| Some(longest.max(lag.catch_up_ms?)))
             .filter(|_| source_ms < buffered_ms);
 
-        Some(WorkflowLag {
-            age_ms,
-            behind: Duration::from_millis(age_ms) > limit,
-            bottleneck,
-            catch_up_ms,
-        })
+        let is_behind = Duration::from_millis(age_ms) > limit;
+        Some(WorkflowLag::new(age_ms, is_behind, bottleneck, catch_up_ms))
     }
 
     fn bottleneck_of(&self, sink: usize, slow_step: Option<Text>) -> Bottleneck {
@@ -236,10 +229,7 @@ impl PipelineShared {
             _ if stateful_kind(plan.kind).is_some() => (BottleneckKind::Step, plan.id.clone()),
             _ => (BottleneckKind::Sink, plan.id.clone()),
         };
-        Bottleneck {
-            kind,
-            id: id.to_string(),
-        }
+        Bottleneck::new(kind, &id)
     }
 
     /// A ring is too small to show a lag, so a slow sink makes its source fall behind.

@@ -6,10 +6,12 @@ use std::{
     time::Duration,
 };
 
+use hermod_model::operations::{DivergenceCause, TableStatus, TableSummary, TableVerification};
 use hermod_sdk::TablePhase;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Pipeline, PipelineShared, Workflow};
+use crate::tables::timeline::TableTimelineEntry;
 use crate::{
     buffer::table_store::{TableStorage, TableStore},
     dead_letter::DeadLetterQueue,
@@ -17,13 +19,7 @@ use crate::{
     primitives::{clock, stop::StopReason},
     runtime::takeover::WorkflowTakeover,
     storage::log::{DataLog, LogError},
-    tables::{
-        RunStart, SaveUrgency,
-        basis::CopyDefinition,
-        status::{
-            DivergenceCause, TableStatus, TableSummary, TableTimelineEntry, TableVerification,
-        },
-    },
+    tables::{RunStart, SaveUrgency, basis::CopyDefinition},
 };
 
 /// Interval between updates.

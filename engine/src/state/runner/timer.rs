@@ -85,11 +85,10 @@ impl OperatorRunnerInner {
             .report_output(&setup.operator.step_id, OutputReport { seq, progress });
 
         let watermark = EventTimeClock::watermark(&state.store);
-        let status = OperatorStatus {
-            watermark_ms: (watermark > i64::MIN).then_some(watermark),
-            late_events: state.late_events,
-            state_bytes: state.store.bytes() as u64,
-        };
+        let mut status = OperatorStatus::default();
+        status.watermark_ms = (watermark > i64::MIN).then_some(watermark);
+        status.late_events = state.late_events;
+        status.state_bytes = state.store.bytes() as u64;
         setup.statuses.set(setup.index, status);
     }
 

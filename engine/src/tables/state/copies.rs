@@ -1,5 +1,6 @@
 //! Compares each copy with the workflow's definition, and drives its [state](CopyState) (I12).
 
+use hermod_model::operations::DivergenceRemedy;
 use hermod_sdk::Text;
 
 use super::{TrackerState, now_ms, shorten};
@@ -9,7 +10,6 @@ use crate::tables::{
     copy::{CopyEvent, CopyState},
     entry::RepairProgress,
     snapshot::SnapshotStage,
-    status::DivergenceRemedy,
 };
 
 const REMEDY: &str = "run `hermod verify --repair`, or request a snapshot";

@@ -1,14 +1,15 @@
 //! Follows the source's listing of its tables, and their snapshots up to the sinks.
 
+use hermod_model::operations::DivergenceCause;
 use hermod_sdk::{TablePhase, TableReport};
 
 use super::{COPIED_AGAIN, TrackerState, shorten};
+use crate::tables::timeline::TableTimelineKind;
 use crate::tables::{
     SaveUrgency,
     copy::CopyEvent,
     entry::{RepairProgress, TableListing},
     snapshot::TableSnapshot,
-    status::{DivergenceCause, TableTimelineKind},
 };
 
 impl TrackerState {

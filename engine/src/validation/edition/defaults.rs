@@ -13,6 +13,7 @@
 use std::fmt;
 
 use hermod_sdk::ConfigProblems;
+use hermod_sdk::internal::OptionSchema;
 use serde_json::{Map, Value};
 
 use super::Edition;
@@ -72,25 +73,25 @@ impl Edition {
         };
 
         let mut defaults = Vec::new();
-        for (key, property) in schema["properties"].as_object().into_iter().flatten() {
-            let rule = &property["x-edition"];
-            let Some(value) = rule.get("default").or(property.get("x-new")) else {
+        for (key, property) in OptionSchema::from(schema).properties() {
+            let rule = property.edition();
+            let Some(value) = rule.default_value().or(property.new_default()) else {
                 continue;
             };
 
-            let since = rule["since"].as_u64().unwrap_or(CREATION_DEFAULTS_SINCE);
-            let with_value = rule["with"].as_str().and_then(|key| config.get(key));
-            let among = rule["among"].as_array().zip(with_value);
+            let since = rule.since().unwrap_or(CREATION_DEFAULTS_SINCE);
+            let with_value = rule.with().and_then(|key| config.get(key));
+            let among = rule.among().as_array().zip(with_value);
             let applies = since <= u64::from(self.0)
                 && among.is_none_or(|(values, value)| values.contains(value))
-                && rule["with"].as_str().is_none_or(is_set)
-                && !rule["without"].as_str().is_some_and(is_set);
+                && rule.with().is_none_or(is_set)
+                && !rule.without().is_some_and(is_set);
             if applies && !is_set(key) {
                 defaults.push(EditionChange {
-                    key: key.clone(),
+                    key: key.to_owned(),
                     value: value.clone(),
-                    effect: rule["effect"].as_str().map(str::to_owned),
-                    is_creation_default: rule.is_null() && !config.contains_key(key),
+                    effect: rule.effect().map(str::to_owned),
+                    is_creation_default: rule.members().is_none() && !config.contains_key(key),
                 });
             }
         }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use hermod_model::document::{ConnectorRef, WorkflowRef};
 use serde_json::Value;
 
 use super::{Edition, defaults::EditionChange};
@@ -18,11 +19,15 @@ impl Edition {
     }
 
     /// Returns the delivery settings of a workflow's sink that the latest edition would change.
-    pub fn delivery_changes(self, workflow: &Value, sink: &Value) -> Vec<EditionChange> {
+    pub fn delivery_changes(
+        self,
+        workflow: WorkflowRef<'_>,
+        sink: ConnectorRef<'_>,
+    ) -> Vec<EditionChange> {
         let is_set = |value: &Value| !value.is_null() && value != "";
-        let is_sharded = is_set(&workflow["shard_key"]) || is_set(&workflow["shard_key_meta"]);
-        let is_pooled = sink["type"] == "http";
-        let lanes = [&sink["lanes"], &workflow["lanes"]]
+        let is_sharded = is_set(workflow.shard_key()) || is_set(workflow.shard_key_meta());
+        let is_pooled = sink.kind() == "http";
+        let lanes = [sink.lanes(), workflow.lanes()]
             .into_iter()
             .find(|lanes| is_set(lanes));
         let is_serial = lanes.is_some_and(|lanes| *lanes == 1 || *lanes == "1");
@@ -40,7 +45,7 @@ impl Edition {
             });
         };
         let count = lanes.cloned().unwrap_or(REQUESTS_MAX.into());
-        if is_pooled && sink["ordered"] == false {
+        if is_pooled && *sink.ordered() == false {
             add(
                 "lanes",
                 count,
@@ -53,7 +58,7 @@ impl Edition {
                 "messages with different keys are sent concurrently, and only each key's order is kept",
             );
         }
-        if !is_set(&sink["dead_letter_after"]) {
+        if !is_set(sink.dead_letter_after()) {
             add(
                 "dead_letter_after",
                 "1h".into(),

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use hermod_model::document::ConnectorRef;
 use hermod_sdk::ConfigProblems;
 use serde_json::Value;
 
@@ -83,7 +84,7 @@ pub(super) fn read(
                 example(role)
             );
             problems.add(field.pointer, message);
-            let id = field.value["id"].as_str().unwrap_or(&spare_id);
+            let id = ConnectorRef::from(&field.value).id().unwrap_or(&spare_id);
             connectors.push(ShortEntry::stand_in(id));
             continue;
         };

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use hermod_model::document::StepRef;
 use hermod_sdk::{ConfigProblems, nearest};
 use serde_json::{Map, Value, json};
 
@@ -289,7 +290,7 @@ impl ChainBuilder {
             let pointer = format!("/workflow/edges/{}", self.edges.len());
             self.origins.insert(pointer, &entry.pointer);
             self.edges
-                .push(json!({"source_id": tail, "target_id": node["id"]}));
+                .push(json!({"source_id": tail, "target_id": StepRef::from(&node).id_value()}));
         }
 
         let pointer = self.next_node_pointer();

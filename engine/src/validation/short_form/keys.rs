@@ -1,5 +1,6 @@
 //! Where each key of the short form belongs in the long form.
 
+use hermod_sdk::internal::OptionSchema;
 use hermod_sdk::nearest;
 
 /// Top-level keys that describe the pipeline.
@@ -71,9 +72,10 @@ pub(in crate::validation) fn misspelled_setting<'a>(
     key: &str,
     schema: &'a serde_json::Value,
 ) -> Option<&'a str> {
-    let options = schema["properties"]
-        .as_object()
-        .filter(|_| schema["additionalProperties"] == false)?;
+    let schema = OptionSchema::from(schema);
+    let options = schema
+        .property_schemas()
+        .filter(|_| schema.other_properties() == Some(&false.into()))?;
     let candidates = options
         .keys()
         .map(String::as_str)

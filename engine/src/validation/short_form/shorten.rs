@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use hermod_model::document::{BundleRef, ConnectorRef, StepRef, WorkflowRef};
 use serde_json::{Map, Value};
 
 use super::{connector, expand_short_form, keys, step};
@@ -27,7 +28,7 @@ pub enum NotLinear {
 /// # Errors
 /// Fails if the short form cannot express the workflow.
 pub fn to_short_form(bundle: &Value) -> Result<Value, NotLinear> {
-    let workflow = &bundle["workflow"];
+    let workflow = BundleRef::from(bundle).workflow();
     let branches = sink_branches(workflow);
     let steps = chain(workflow, &branches)?;
     let sources = nodes_of_type(workflow, "source");
@@ -36,12 +37,18 @@ pub fn to_short_form(bundle: &Value) -> Result<Value, NotLinear> {
         || steps
             .iter()
             .chain(branches.values().flatten())
-            .any(|node| step::has_stored_state(text(&node["type"])));
+            .any(|node| step::has_stored_state(node.kind()));
 
     let mut short = Map::new();
-    short.insert("id".to_owned(), id_of(workflow).into());
-    short.extend(members_except(workflow, &["id", "nodes", "edges"]));
-    short.extend(members_except(bundle, &["workflow", "sources", "sinks"]));
+    short.insert("id".to_owned(), workflow_id(workflow).into());
+    short.extend(members_except(
+        workflow.members(),
+        &["id", "nodes", "edges"],
+    ));
+    short.extend(members_except(
+        bundle.as_object(),
+        &["workflow", "sources", "sinks"],
+    ));
     short.extend([connector_section(
         bundle,
         "source",
@@ -62,7 +69,9 @@ pub fn to_short_form(bundle: &Value) -> Result<Value, NotLinear> {
     let short = Value::Object(short);
     let expanded = expand_short_form(&short, None).map_err(|_| NotLinear::Connectors)?;
     for role in ["source", "sink"] {
-        if references(&expanded.bundle["workflow"], role) != references(workflow, role) {
+        if references(BundleRef::from(&expanded.bundle).workflow(), role)
+            != references(workflow, role)
+        {
             return Err(NotLinear::Connectors);
         }
     }
@@ -70,9 +79,9 @@ pub fn to_short_form(bundle: &Value) -> Result<Value, NotLinear> {
 }
 
 /// The steps that lead to only one of several sinks, in order, by the ID of that sink's step.
-type SinkBranches<'a> = HashMap<&'a str, Vec<&'a Value>>;
+type SinkBranches<'a> = HashMap<&'a str, Vec<StepRef<'a>>>;
 
-fn sink_branches(workflow: &Value) -> SinkBranches<'_> {
+fn sink_branches(workflow: WorkflowRef<'_>) -> SinkBranches<'_> {
     let sinks = nodes_of_type(workflow, "sink");
     let mut branches = SinkBranches::new();
     if sinks.len() < 2 {
@@ -93,22 +102,21 @@ fn sink_branches(workflow: &Value) -> SinkBranches<'_> {
 }
 
 /// Returns the step that is a node's only input, if it has no other output.
-fn exclusive_input<'a>(workflow: &'a Value, node: &Value) -> Option<&'a Value> {
-    let mut inputs = items(&workflow["edges"]).filter(|edge| edge["target_id"] == node["id"]);
+fn exclusive_input<'a>(workflow: WorkflowRef<'a>, node: StepRef<'_>) -> Option<StepRef<'a>> {
+    let mut inputs = workflow.edges().filter(|edge| edge.enters(node));
     let edge = inputs.next().filter(|_| inputs.next().is_none())?;
-    items(&workflow["nodes"]).find(|step| {
-        step["id"] == edge["source_id"]
-            && step["type"] != "source"
-            && step["type"] != "sink"
-            && targets(workflow, step).is_ok_and(|targets| targets.len() == 1)
+    workflow.steps().find(|step| {
+        edge.leaves(*step)
+            && !step.is_connector()
+            && targets(workflow, *step).is_ok_and(|targets| targets.len() == 1)
     })
 }
 
 /// Returns the steps between the sources and the sinks' branches, in order.
 fn chain<'a>(
-    workflow: &'a Value,
+    workflow: WorkflowRef<'a>,
     branches: &SinkBranches<'a>,
-) -> Result<Vec<&'a Value>, NotLinear> {
+) -> Result<Vec<StepRef<'a>>, NotLinear> {
     let mut stage = nodes_of_type(workflow, "source");
     let sinks: BTreeSet<_> = nodes_of_type(workflow, "sink")
         .into_iter()
@@ -117,8 +125,9 @@ fn chain<'a>(
             id_of(first_step.copied().unwrap_or(sink))
         })
         .collect();
-    let mut remaining: Vec<_> = items(&workflow["nodes"])
-        .filter(|node| node["type"] != "source" && node["type"] != "sink")
+    let mut remaining: Vec<_> = workflow
+        .steps()
+        .filter(|node| !node.is_connector())
         .filter(|node| !branches.values().flatten().any(|step| step == node))
         .collect();
 
@@ -127,7 +136,7 @@ fn chain<'a>(
         let first = *stage.first().ok_or(NotLinear::NoChain)?;
         let next = targets(workflow, first)?;
         for other in &stage {
-            if targets(workflow, other)? != next {
+            if targets(workflow, *other)? != next {
                 return Err(NotLinear::NoChain);
             }
         }
@@ -143,32 +152,29 @@ fn chain<'a>(
         }
 
         stage = remaining
-            .extract_if(.., |node| next.contains(id_of(node)))
+            .extract_if(.., |node| next.contains(id_of(*node)))
             .collect();
         steps.extend_from_slice(&stage);
     }
 }
 
 /// Returns the IDs of the steps that receive a step's output.
-fn targets<'a>(workflow: &'a Value, node: &Value) -> Result<BTreeSet<&'a str>, NotLinear> {
+fn targets<'a>(
+    workflow: WorkflowRef<'a>,
+    node: StepRef<'_>,
+) -> Result<BTreeSet<&'a str>, NotLinear> {
     let mut targets = BTreeSet::new();
-    for edge in items(&workflow["edges"]).filter(|edge| edge["source_id"] == node["id"]) {
-        let branch = [
-            &edge["label"],
-            &edge["config"]["label"],
-            &edge["source_handle"],
-        ];
-        let is_labeled = branch.into_iter().any(|name| !text(name).is_empty());
-        if is_labeled || !targets.insert(text(&edge["target_id"])) {
+    for edge in workflow.edges().filter(|edge| edge.leaves(node)) {
+        if !edge.branch().is_empty() || !targets.insert(edge.target_id()) {
             return Err(NotLinear::Branches(id_of(node).to_owned()));
         }
     }
     Ok(targets)
 }
 
-fn shorten_step(node: &Value, prefix: &str) -> Value {
-    let kind = text(&node["type"]);
-    let config = members_except(&node["config"], &[]);
+fn shorten_step(node: StepRef<'_>, prefix: &str) -> Value {
+    let kind = node.kind();
+    let config = members_except(node.config().as_object(), &[]);
     let argument = step::main_option(kind)
         .and_then(|key| config.get(key))
         .filter(|value| config.len() == 1 && !value.is_object())
@@ -176,7 +182,7 @@ fn shorten_step(node: &Value, prefix: &str) -> Value {
 
     let mut short = Map::new();
     if id_of(node).strip_prefix(prefix) != Some(kind) {
-        short.insert("id".to_owned(), node["id"].clone());
+        short.insert("id".to_owned(), node.id_value().clone());
     }
     short.insert(kind.to_owned(), argument.unwrap_or(Value::Object(config)));
     short.into()
@@ -190,23 +196,29 @@ fn connector_section(
     branches: &SinkBranches<'_>,
 ) -> (String, Value) {
     let list = format!("{role}s");
-    let nodes = nodes_of_type(&bundle["workflow"], role);
-    let node_index = |document: &Value| {
+    let workflow = BundleRef::from(bundle).workflow();
+    let nodes = nodes_of_type(workflow, role);
+    let node_index = |document: ConnectorRef<'_>| {
         nodes
             .iter()
-            .position(|node| node["ref_id"] == id_of(document))
+            .position(|node| node.ref_id() == Some(connector_id(document)))
     };
 
     // The first source step is the default entry point, so the order of the steps is kept.
-    let mut documents: Vec<_> = items(&bundle[&list]).collect();
-    documents.sort_by_key(|document| node_index(document).unwrap_or(usize::MAX));
+    let mut documents: Vec<_> = bundle[&list]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .map(ConnectorRef::from)
+        .collect();
+    documents.sort_by_key(|document| node_index(*document).unwrap_or(usize::MAX));
 
     let mut entries = Vec::new();
     for document in documents {
-        let mut entry = shorten_connector(document, role, id_of(&bundle["workflow"]));
+        let mut entry = shorten_connector(document, role, workflow_id(workflow));
         if keeps_step_ids
             && let Some(step_id) = node_index(document).map(|index| id_of(nodes[index]))
-            && step_id != connector::derived_step_id(role, id_of(document))
+            && step_id != connector::derived_step_id(role, connector_id(document))
         {
             entry.insert(keys::STEP_ID.to_owned(), step_id.into());
         }
@@ -214,12 +226,12 @@ fn connector_section(
             .and_then(|index| branches.get(id_of(nodes[index])))
             .filter(|steps| !steps.is_empty())
         {
-            let prefix = connector::step_prefix(id_of(document));
-            let steps = steps.iter().map(|node| shorten_step(node, &prefix));
+            let prefix = connector::step_prefix(connector_id(document));
+            let steps = steps.iter().map(|node| shorten_step(*node, &prefix));
             entry.insert(keys::SINK_STEPS.to_owned(), steps.collect());
         }
         entries.push(if entry.len() == 1 {
-            document["type"].clone()
+            document.kind().into()
         } else {
             entry.into()
         });
@@ -231,11 +243,11 @@ fn connector_section(
     }
 }
 
-fn shorten_connector(document: &Value, role: &str, workflow: &str) -> Map<String, Value> {
-    let kind = text(&document["type"]);
-    let config = members_except(&document["config"], &[]);
-    let settings = members_except(document, &["id", "type", "config"]);
-    let needs_id = id_of(document) != connector::derived_id(workflow, kind);
+fn shorten_connector(document: ConnectorRef<'_>, role: &str, workflow: &str) -> Map<String, Value> {
+    let kind = document.kind();
+    let config = members_except(document.config().as_object(), &[]);
+    let settings = members_except(document.members(), &["id", "type", "config"]);
+    let needs_id = connector_id(document) != connector::derived_id(workflow, kind);
     let is_ambiguous = (needs_id && keys::has_id_option(role, kind))
         || connector::implies_csv(kind, |key| config.get(key))
         || config.keys().any(|key| keys::is_connector_setting(key))
@@ -243,7 +255,7 @@ fn shorten_connector(document: &Value, role: &str, workflow: &str) -> Map<String
 
     let mut short = Map::new();
     if needs_id {
-        short.insert("id".to_owned(), id_of(document).into());
+        short.insert("id".to_owned(), connector_id(document).into());
     }
     short.insert("type".to_owned(), kind.into());
     if is_ambiguous {
@@ -256,37 +268,33 @@ fn shorten_connector(document: &Value, role: &str, workflow: &str) -> Map<String
 }
 
 /// Returns the sources or sinks that the graph refers to.
-fn references<'a>(workflow: &'a Value, role: &str) -> Vec<&'a Value> {
-    nodes_of_type(workflow, role)
-        .into_iter()
-        .map(|node| &node["ref_id"])
-        .collect()
+fn references<'a>(workflow: WorkflowRef<'a>, role: &str) -> Vec<&'a Value> {
+    workflow.steps_of(role).map(StepRef::ref_id_value).collect()
 }
 
-fn nodes_of_type<'a>(workflow: &'a Value, kind: &str) -> Vec<&'a Value> {
-    items(&workflow["nodes"])
-        .filter(|node| node["type"] == kind)
-        .collect()
+fn nodes_of_type<'a>(workflow: WorkflowRef<'a>, kind: &str) -> Vec<StepRef<'a>> {
+    workflow.steps_of(kind).collect()
 }
 
 /// Returns an object's ID, which in the long form defaults to its name.
-fn id_of(object: &Value) -> &str {
-    match text(&object["id"]) {
-        "" => text(&object["name"]),
-        id => id,
-    }
+fn id_or_name<'a>(id: Option<&'a str>, name: Option<&'a str>) -> &'a str {
+    id.filter(|id| !id.is_empty()).or(name).unwrap_or_default()
 }
 
-fn members_except(object: &Value, excluded: &[&str]) -> Map<String, Value> {
-    let mut members = object.as_object().cloned().unwrap_or_default();
+fn id_of(step: StepRef<'_>) -> &str {
+    id_or_name(step.id(), step.name())
+}
+
+fn connector_id(connector: ConnectorRef<'_>) -> &str {
+    id_or_name(connector.id(), connector.name())
+}
+
+fn workflow_id(workflow: WorkflowRef<'_>) -> &str {
+    id_or_name(workflow.id(), workflow.name())
+}
+
+fn members_except(object: Option<&Map<String, Value>>, excluded: &[&str]) -> Map<String, Value> {
+    let mut members = object.cloned().unwrap_or_default();
     members.retain(|key, _| !excluded.contains(&key.as_str()));
     members
-}
-
-fn items(array: &Value) -> impl Iterator<Item = &Value> {
-    array.as_array().into_iter().flatten()
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }

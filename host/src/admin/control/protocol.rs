@@ -132,6 +132,32 @@ pub enum ControlRequest {
     },
 }
 
+/// The response to [`ControlRequest::HoldLog`].
+#[derive(Debug, Serialize, Deserialize)]
+pub struct HeldLog {
+    pub hold: u64,
+    pub files: Vec<HeldFile>,
+    /// Empty if the node runs an older version.
+    #[serde(default)]
+    pub cluster_buffer: ReplicaListing,
+}
+
+/// The response to [`ControlRequest::HoldRaftLog`].
+#[derive(Debug, Serialize, Deserialize)]
+pub struct HeldRaftLog {
+    pub files: Vec<HeldFile>,
+}
+
+/// A file of a log that is held for a backup.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct HeldFile {
+    pub name: String,
+    /// How many bytes to copy.
+    pub bytes: u64,
+    /// The length that the copy must have.
+    pub length: u64,
+}
+
 /// The replicas of the cluster buffer that are held for a backup.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct ReplicaListing {

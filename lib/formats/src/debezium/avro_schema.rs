@@ -9,6 +9,23 @@ use serde_json::{Value, json};
 
 use super::connect::DECIMAL;
 
+hermod_sdk::view! {
+    /// A named or annotated type of Avro, or a field of a record.
+    struct AvroType<'a> {
+        stated_type: Option<&'a Value> = "type",
+        name: Option<&'a str>,
+        namespace: Option<&'a str>,
+        logical_type: Option<&'a str> = "logicalType",
+        items: Option<&'a Value>,
+        fields: &'a Value,
+        scale: Option<u64>,
+        precision: Option<u64>,
+        connect_type: Option<&'a str> = "connect.type",
+        connect_name: Option<&'a str> = "connect.name",
+        connect_parameters: &'a Value = "connect.parameters",
+    }
+}
+
 /// Maximum number of types in the result (I9). References can expand exponentially.
 const TYPES_MAX: usize = 20_000;
 /// Maximum nesting of records and arrays, including that of the types referred to.
@@ -62,34 +79,36 @@ impl<'a> AvroTranslator<'a> {
         namespace: &str,
         depth: usize,
     ) -> Option<Value> {
-        let Some(avro_type) = avro["type"].as_str() else {
-            return self.translate(avro.get("type")?, namespace, depth);
+        let stated = AvroType::from(avro);
+        let Some(avro_type) = stated.stated_type()?.as_str() else {
+            return self.translate(stated.stated_type()?, namespace, depth);
         };
-        let mut namespace = avro["namespace"].as_str().unwrap_or(namespace).to_owned();
-        if let Some(name) = avro["name"].as_str() {
+        let mut namespace = stated.namespace().unwrap_or(namespace).to_owned();
+        if let Some(name) = stated.name() {
             let name = full_name(name, &namespace);
             let (qualifier, _) = name.rsplit_once('.').unwrap_or_default();
             qualifier.clone_into(&mut namespace);
             self.named.insert(name, (avro, namespace.clone()));
         }
+        let parameters = if stated.logical_type() == Some("decimal") {
+            let text = |number: Option<u64>| number.unwrap_or_default().to_string();
+            json!({"scale": text(stated.scale()), "connect.decimal.precision": text(stated.precision())})
+        } else {
+            stated.connect_parameters().clone()
+        };
         let mut schema = json!({
-            "type": avro["connect.type"].as_str().unwrap_or(literal_type(avro_type)),
+            "type": stated.connect_type().unwrap_or(literal_type(avro_type)),
             "optional": false,
-            "name": avro["connect.name"].as_str().or(logical_name(avro)),
-            "parameters": avro["connect.parameters"],
+            "name": stated.connect_name().or(logical_name(stated)),
+            "parameters": parameters,
         });
-        if avro["logicalType"] == "decimal" {
-            let text = |name: &str| avro[name].as_u64().unwrap_or_default().to_string();
-            schema["parameters"] =
-                json!({"scale": text("scale"), "connect.decimal.precision": text("precision")});
-        }
         if avro_type == "array" {
-            schema["items"] = self.translate(avro.get("items")?, &namespace, depth)?;
+            schema["items"] = self.translate(stated.items()?, &namespace, depth)?;
         }
-        if let Some(fields) = avro["fields"].as_array() {
-            let fields = fields.iter().map(|field| {
-                let mut schema = self.translate(field.get("type")?, &namespace, depth)?;
-                schema["field"] = field["name"].clone();
+        if let Some(fields) = stated.fields().as_array() {
+            let fields = fields.iter().map(AvroType::from).map(|field| {
+                let mut schema = self.translate(field.stated_type()?, &namespace, depth)?;
+                schema["field"] = field.name().into();
                 Some(schema)
             });
             schema["fields"] = fields.collect::<Option<Vec<Value>>>()?.into();
@@ -117,8 +136,8 @@ fn literal_type(avro_type: &str) -> &str {
 }
 
 /// Returns the Connect name for a logical type, whose values the Avro decoder has converted.
-fn logical_name(avro: &Value) -> Option<&'static str> {
-    Some(match avro["logicalType"].as_str()? {
+fn logical_name(avro: AvroType<'_>) -> Option<&'static str> {
+    Some(match avro.logical_type()? {
         "decimal" => DECIMAL,
         "uuid" => "io.debezium.data.Uuid",
         "date" => "io.debezium.time.Date",

@@ -11,6 +11,19 @@ use hermod_sdk::{
 };
 use serde_json::{Map, Value};
 
+hermod_sdk::view! {
+    /// A schema of Kafka Connect.
+    struct ConnectSchema<'a> {
+        literal_type: &'a str = "type",
+        name: &'a str,
+        field: Option<&'a str>,
+        fields: &'a Value,
+        items: ConnectSchema<'a>,
+        optional: &'a Value,
+        parameters: &'a Value,
+    }
+}
+
 /// Debezium's placeholder for an unchanged value that is not available to it.
 pub(super) const UNAVAILABLE_VALUE: &str = "__debezium_unavailable_value";
 
@@ -68,16 +81,21 @@ impl ConnectRow {
     /// Reads the schema of a struct. Returns `None` for any other schema.
     pub(crate) fn from_struct(schema: &Value) -> Option<Self> {
         Some(Self {
-            fields: read_fields(schema).filter(|fields| !fields.is_empty())?,
+            fields: read_fields(schema.into()).filter(|fields| !fields.is_empty())?,
             described: OnceLock::new(),
         })
     }
 
     /// Reads the schema of the rows in an envelope.
     pub(crate) fn from_envelope(schema: &Value) -> Option<Self> {
-        let images = schema["fields"].as_array()?.iter();
+        let images = ConnectSchema::from(schema).fields().as_array()?.iter();
         images
-            .filter(|field| field["field"] == "after" || field["field"] == "before")
+            .filter(|field| {
+                matches!(
+                    ConnectSchema::from(*field).field(),
+                    Some("after" | "before")
+                )
+            })
             .find_map(Self::from_struct)
     }
 
@@ -155,15 +173,15 @@ pub(super) fn is_unavailable(value: &Value) -> bool {
     }
 }
 
-fn read_fields(schema: &Value) -> Option<Vec<ConnectField>> {
-    let fields = schema["fields"].as_array()?.iter();
+fn read_fields(schema: ConnectSchema<'_>) -> Option<Vec<ConnectField>> {
+    let fields = schema.fields().as_array()?.iter().map(ConnectSchema::from);
     fields
-        .map(|field| Some(read_field(field["field"].as_str()?, field)))
+        .map(|field| Some(read_field(field.field()?, field)))
         .collect()
 }
 
-fn read_field(name: &str, schema: &Value) -> ConnectField {
-    let literal_type = schema["type"].as_str().unwrap_or_default();
+fn read_field(name: &str, schema: ConnectSchema<'_>) -> ConnectField {
+    let literal_type = schema.literal_type();
     let mut column = Column::new(name, ColumnKind::Json);
     let encoding = if let Some((kind, size, encoding)) = semantic_type(schema) {
         (column.kind, column.size) = (kind, size);
@@ -172,7 +190,7 @@ fn read_field(name: &str, schema: &Value) -> ConnectField {
         }
         encoding
     } else if literal_type == "array" {
-        let item = read_field(name, &schema["items"]);
+        let item = read_field(name, schema.items());
         // A database's arrays must be rectangular, so arrays of arrays stay JSON.
         if !item.column.list {
             column = item.column;
@@ -196,17 +214,17 @@ fn read_field(name: &str, schema: &Value) -> ConnectField {
         };
         ConnectEncoding::Plain
     };
-    column.nullable = schema["optional"] != false;
+    column.nullable = *schema.optional() != false;
     ConnectField { column, encoding }
 }
 
 /// Returns the kind, size and encoding that a schema's name or parameters stand for.
-fn semantic_type(schema: &Value) -> Option<(ColumnKind, Option<u32>, ConnectEncoding)> {
+fn semantic_type(schema: ConnectSchema<'_>) -> Option<(ColumnKind, Option<u32>, ConnectEncoding)> {
     use ColumnKind as Kind;
     use ConnectEncoding as Encoding;
 
-    let parameter = |name: &str| schema["parameters"][name].as_str();
-    let name = schema["name"].as_str().unwrap_or_default();
+    let parameter = |name: &str| schema.parameters()[name].as_str();
+    let name = schema.name();
     let short_name = ["io.debezium.time.", "org.apache.kafka.connect.data."]
         .into_iter()
         .find_map(|package| name.strip_prefix(package));
@@ -236,7 +254,7 @@ fn semantic_type(schema: &Value) -> Option<(ColumnKind, Option<u32>, ConnectEnco
         (_, "NanoDuration") => (Kind::Interval, None, Encoding::Duration(NANOS)),
         (_, "Interval") => (Kind::Interval, None, Encoding::Plain),
         // With `decimal.handling.mode=string`, only the propagated source type reveals a decimal.
-        _ if schema["type"] == "string" => {
+        _ if schema.literal_type() == "string" => {
             let source_type = parameter("__debezium.source.column.type")?.to_ascii_uppercase();
             let is_decimal = ["DECIMAL", "NUMERIC"].contains(&source_type.split(' ').next()?);
             is_decimal.then_some((Kind::Decimal, None, Encoding::DecimalText))?

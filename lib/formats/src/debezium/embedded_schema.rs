@@ -16,9 +16,10 @@ pub(super) fn embed(
     row_schema: Option<&RowSchema>,
 ) -> Result<Value, TransformError> {
     let mut columns = row_schema.map_or_else(Vec::new, |schema| schema.columns().to_vec());
-    add_untyped(&mut columns, &[&envelope["after"], &envelope["before"]]);
+    let stated = super::ChangeEnvelope::from(&envelope);
+    add_untyped(&mut columns, &[stated.after(), stated.before()]);
     let mut source = Vec::new();
-    add_untyped(&mut source, &[&envelope["source"]]);
+    add_untyped(&mut source, &[stated.source()]);
     let mut fields = Vec::new();
     for (name, columns) in [
         ("before", &columns),

@@ -10,6 +10,11 @@ use hermod_host::{
     console::output::truncate,
     error::CommandError,
 };
+use hermod_model::{
+    document::{ConnectorRef, WorkflowRef},
+    operations::ConnectorDescriptor,
+    resources::{BacklogEffect, DependentWorkflows, WorkflowView},
+};
 use reqwest::Method;
 use serde_json::{Map, Value, json};
 
@@ -105,8 +110,8 @@ pub(super) struct ApplyOutcome {
     pub(super) id: String,
     pub(super) effect: ApplyEffect,
     pub(super) started: bool,
-    /// What the save has done to a workflow's backlog, or null.
-    pub(super) backlog: Value,
+    /// What the save has done to a workflow's backlog.
+    pub(super) backlog: Option<BacklogEffect>,
     /// The error, if the object was saved but could not be started.
     pub(super) start_error: Option<CommandError>,
     pub(super) changes: Vec<RedactedChange>,
@@ -145,15 +150,10 @@ impl ApplyObject<'_> {
             ApplyObjectKind::Connection => "usage",
             ApplyObjectKind::Source | ApplyObjectKind::Sink => "workflows",
         };
-        let usage = client.get(&[self.kind.collection(), self.id, route])?;
-
-        Ok(usage.body["workflows"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_str)
-            .map(str::to_owned)
-            .collect())
+        let usage: DependentWorkflows = client
+            .get(&[self.kind.collection(), self.id, route])?
+            .parse()?;
+        Ok(usage.workflows)
     }
 
     /// Creates or updates the object on the server.
@@ -184,13 +184,15 @@ impl ApplyObject<'_> {
             .unwrap_or_default();
         let is_active = existing
             .as_ref()
-            .is_some_and(|existing| existing.body["active"] == true);
+            .is_some_and(|existing| WorkflowRef::from(&existing.body).is_active());
         let should_start = arguments.start && self.kind == ApplyObjectKind::Workflow && !is_active;
         let mut start_error = None;
-        let mut backlog = Value::Null;
+        let mut backlog = None;
         if !arguments.dry_run {
-            backlog = self.save(client, arguments, effect, existing, desired, versions)?["backlog"]
-                .clone();
+            let saved = self.save(client, arguments, effect, existing, desired, versions)?;
+            if self.kind == ApplyObjectKind::Workflow && !saved.is_null() {
+                backlog = client::parse::<WorkflowView<Value>>(&saved)?.backlog;
+            }
             if should_start {
                 start_error = client.post(&["workflows", self.id, "start"]).err();
             }
@@ -260,7 +262,7 @@ impl ApplyObject<'_> {
 
     /// Returns the schema of a source's or sink's configuration.
     fn schema(&self) -> Option<Value> {
-        let kind = self.members.get("type")?.as_str()?;
+        let kind = ConnectorRef::from(self.members).kind();
         match self.kind {
             ApplyObjectKind::Source => {
                 hermod_connectors::source(kind).map(hermod_sdk::SourceEntry::schema)
@@ -286,8 +288,10 @@ impl ApplyObject<'_> {
             return desired;
         }
         desired.entry("config").or_insert_with(|| json!({}));
-        let old = existing.map_or(&Value::Null, |existing| &existing.body["config"]);
-        if let Some(Value::Object(config)) = desired.get_mut("config") {
+        let old = existing.map_or(&Value::Null, |existing| {
+            ConnectorRef::from(&existing.body).config()
+        });
+        if let Some(Value::Object(config)) = ConnectorRef::config_mut(&mut desired) {
             // `null` removes an existing value or suppresses a default on creation. Otherwise it
             // has no effect.
             let is_meaningful = |name: &str| existing.is_none() || old.get(name).is_some();
@@ -297,7 +301,7 @@ impl ApplyObject<'_> {
             // Defaults that the server adds on creation are not a difference.
             hermod_sdk::apply_new_defaults(&mut desired, &schema, existing.body.as_object());
         }
-        if keep_secrets && let Some(config) = desired.get_mut("config") {
+        if keep_secrets && let Some(config) = ConnectorRef::config_mut(&mut desired) {
             keep_existing_secrets(old, config);
         }
         desired
@@ -346,21 +350,18 @@ impl RedactedChange {
             };
             return Ok(changes.into_iter().map(unredacted).collect());
         }
-        let kind = desired
-            .get("type")
-            .and_then(Value::as_str)
-            .unwrap_or_default();
+        let desired = ConnectorRef::from(desired);
         // A connection has the schema of a sink.
         let direction = if object.kind == ApplyObjectKind::Source {
             "source"
         } else {
             "sink"
         };
-        let connector = client.find(&["connectors", direction, kind])?;
-        let secrets = connector.map(|connector| {
-            let config = desired.get("config").unwrap_or(&Value::Null);
-            hermod_api::secret_pointers(&connector.body["schema"], config)
-        });
+        let connector = client.find(&["connectors", direction, desired.kind()])?;
+        let connector: Option<ConnectorDescriptor> =
+            connector.map(|found| found.parse()).transpose()?;
+        let secrets = connector
+            .map(|connector| hermod_api::secret_pointers(&connector.schema, desired.config()));
         let is_secret =
             |change: &DocumentChange| match (change.pointer.strip_prefix("/config"), &secrets) {
                 (None, _) => false,

@@ -12,13 +12,13 @@ use hermod_host::{
     console::output,
     error::{CommandError, ErrorDetail},
 };
+use hermod_model::document::{ConnectorRef, StepRef, WorkflowRef};
 use hermod_storage::registry::{auxiliary_sinks, lookup_sources, members_of};
 use serde_json::{Map, Value};
 
 use super::{
     super::{document, workflow},
     object::{ApplyObject, ApplyObjectKind},
-    text,
 };
 
 /// Reads the given files and the bundles in the given directories.
@@ -162,7 +162,7 @@ impl<'a> ApplyPlan<'a> {
             let ids = referenced_ids(workflow.members, kind).into_iter();
             let mut ids: VecDeque<String> = ids.map(str::to_owned).collect();
             while let Some(id) = ids.pop_front() {
-                if parts.iter().any(|part| part["id"] == *id) {
+                if ConnectorRef::find(&parts, &id).is_some() {
                     continue;
                 }
                 let bundle_pointer = format!("/{}/{}", kind.collection(), parts.len());
@@ -188,7 +188,7 @@ impl<'a> ApplyPlan<'a> {
             .values()
             .filter_map(Value::as_array)
             .flatten()
-            .filter_map(|part| part["connection"].as_str())
+            .filter_map(|part| ConnectorRef::from(part).connection())
             .collect();
         let mut connections = Vec::new();
         for part in used
@@ -288,12 +288,10 @@ fn split_bundle(document: &ParsedDocument) -> Result<Vec<ApplyObject<'_>>, Comma
 
 /// Returns the unique IDs of the sources or sinks that a workflow references.
 fn referenced_ids(workflow: &Map<String, Value>, kind: ApplyObjectKind) -> Vec<&str> {
-    let nodes = workflow.get("nodes").and_then(Value::as_array);
-    let matching = nodes
-        .into_iter()
-        .flatten()
-        .filter(|node| node["type"] == kind.to_string());
-    let mut ids: Vec<&str> = matching.map(|node| text(&node["ref_id"])).collect();
+    let mut ids: Vec<&str> = WorkflowRef::from(workflow)
+        .steps_of(&kind.to_string())
+        .filter_map(StepRef::ref_id)
+        .collect();
     if kind == ApplyObjectKind::Sink {
         ids.extend(auxiliary_sinks(workflow).map(|(_, id)| id));
     }

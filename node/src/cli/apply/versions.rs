@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hermod_host::client::ApiClient;
+use hermod_model::{document::WorkflowRef, resources::RollbackPreview};
 use serde_json::Value;
 
 use super::{
@@ -73,12 +74,10 @@ impl<'a> DeferredVersions<'a> {
 
         // A file's literal secret is always sent, so only the server knows whether anything has
         // changed. An earlier release has no such route, and its versions hold no sinks.
-        let latest = stored["version"].to_string();
+        let latest = WorkflowRef::from(stored).version()?.to_string();
         let preview = client.get(&["workflows", object.id, "rollback", &latest]);
-        let preview = preview.ok()?.body;
-        let is_recorded = ["changes", "not_restored"]
-            .iter()
-            .all(|list| preview[list].as_array().is_some_and(Vec::is_empty));
+        let preview: RollbackPreview = preview.ok()?.parse().ok()?;
+        let is_recorded = preview.changes.is_empty() && preview.not_restored.is_empty();
 
         let message = match labels.as_slice() {
             [only] => format!("changed {only}"),

@@ -1,6 +1,7 @@
 //! Warns about the effects of an `apply` that its files do not show.
 
 use hermod_host::{client::ApiClient, console::output};
+use hermod_model::document::ConnectorRef;
 use serde_json::{Value, json};
 
 use super::{
@@ -42,12 +43,15 @@ pub(super) fn print(
 
 /// Returns the stored secrets that a definition lacks, and that the server therefore keeps.
 pub(super) fn omitted_secrets(object: &ApplyObject<'_>, stored: &Value) -> Vec<String> {
-    if object.members.get("type") != stored.get("type") {
+    let stated = ConnectorRef::from(object.members);
+    let stored = ConnectorRef::from(stored);
+    if stated.kind() != stored.kind() {
         return Vec::new();
     }
 
-    let config = object.members.get("config").unwrap_or(&Value::Null);
-    stored["config"]
+    let config = stated.config();
+    stored
+        .config()
         .as_object()
         .into_iter()
         .flatten()

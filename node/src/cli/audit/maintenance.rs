@@ -5,10 +5,11 @@ use std::time::{Duration, UNIX_EPOCH};
 use clap::Subcommand;
 use hermod_api::ErrorCode;
 use hermod_host::{
-    client::ApiClient,
+    client::{ApiClient, ClientResponse},
     console::output,
     error::{CommandError, ProcessExit},
 };
+use hermod_model::resources::{AuditPage, TrimAuditRequest, TrimAuditResponse};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -45,12 +46,21 @@ impl AuditCommand {
             Self::Export { before } => {
                 export(client, before.map_or(AuditPeriod::All, AuditPeriod::Before))?;
             }
-            Self::Trim { before } => arguments.client.print(&trim(client, before)?, |response| {
-                output::line(match response["first"].as_u64() {
-                    Some(first) => format!("the audit log now starts at entry {first}"),
-                    None => "no entry is that old".to_owned(),
-                });
-            }),
+            Self::Trim { before } => match trim(client, before)? {
+                Some(response) => {
+                    arguments
+                        .client
+                        .print_as(&response.body, |trimmed: &TrimAuditResponse| {
+                            output::line(format!(
+                                "the audit log now starts at entry {}",
+                                trimmed.first
+                            ));
+                        })?;
+                }
+                None => arguments.client.print(&json!({"first": null}), |_| {
+                    output::line("no entry is that old");
+                }),
+            },
         }
         Ok(ProcessExit::Success)
     }
@@ -75,7 +85,7 @@ fn read_page(
     period: AuditPeriod,
     before: Option<u64>,
     limit: u64,
-) -> Result<Value, CommandError> {
+) -> Result<ClientResponse, CommandError> {
     let request = client
         .request(Method::GET, &["audit"])
         .query("limit", limit)
@@ -85,14 +95,14 @@ fn read_page(
         AuditPeriod::Before(time_ms) => request.query("until_ms", time_ms),
         AuditPeriod::Since(time_ms) => request.query("from_ms", time_ms),
     };
-    Ok(request.send()?.body)
+    request.send()
 }
 
 fn export(client: &ApiClient, period: AuditPeriod) -> Result<(), CommandError> {
     let mut next = None;
     loop {
-        let page = read_page(client, period, next, PAGE_SIZE)?;
-        for entry in page["data"].as_array().into_iter().flatten() {
+        let page: AuditPage<Value> = read_page(client, period, next, PAGE_SIZE)?.parse()?;
+        for entry in &page.data {
             // A trim may follow, so an incomplete export must fail.
             if !output::try_line(entry.to_string()) {
                 let message = "cannot write to standard output, so the export is incomplete";
@@ -100,14 +110,14 @@ fn export(client: &ApiClient, period: AuditPeriod) -> Result<(), CommandError> {
             }
         }
 
-        next = page["next"].as_u64();
+        next = page.next;
         if next.is_none() {
             return Ok(());
         }
     }
 }
 
-fn trim(client: &ApiClient, until_ms: u64) -> Result<Value, CommandError> {
+fn trim(client: &ApiClient, until_ms: u64) -> Result<Option<ClientResponse>, CommandError> {
     if Duration::from_millis(until_ms) > UNIX_EPOCH.elapsed().unwrap_or_default() {
         output::error_line(
             "warning: `--before` is in the future, so this also deletes the entries \
@@ -115,30 +125,30 @@ fn trim(client: &ApiClient, until_ms: u64) -> Result<Value, CommandError> {
         );
     }
     let Some(first) = first_to_keep(client, until_ms)? else {
-        return Ok(json!({"first": null}));
+        return Ok(None);
     };
 
     let response = client
         .request(Method::POST, &["audit", "trim"])
-        .body(&json!({"first": first}))
+        .body(&TrimAuditRequest { first })
         .send()?;
-    Ok(response.body)
+    Ok(Some(response))
 }
 
 /// Returns the first entry that an export up to `until_ms` leaves out, or `None` if it is empty.
 fn first_to_keep(client: &ApiClient, until_ms: u64) -> Result<Option<u64>, CommandError> {
-    let page = read_page(client, AuditPeriod::Before(until_ms), None, 1)?;
-    let Some(last) = page["data"][0]["sequence"].as_u64() else {
+    let page: AuditPage = read_page(client, AuditPeriod::Before(until_ms), None, 1)?.parse()?;
+    let Some(last) = page.data.first() else {
         return Ok(None);
     };
 
     // The server deletes by sequence number, and an imported log need not be in order of time.
-    let mut first = last + 1;
+    let mut first = last.sequence + 1;
     loop {
-        let page = read_page(client, AuditPeriod::Since(until_ms), Some(first), PAGE_SIZE)?;
-        let oldest = page["data"].as_array().and_then(|entries| entries.last());
-        match oldest.and_then(|entry| entry["sequence"].as_u64()) {
-            Some(sequence) => first = sequence,
+        let page: AuditPage =
+            read_page(client, AuditPeriod::Since(until_ms), Some(first), PAGE_SIZE)?.parse()?;
+        match page.data.last() {
+            Some(oldest) => first = oldest.sequence,
             None => return Ok(Some(first)),
         }
     }

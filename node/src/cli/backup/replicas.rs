@@ -76,9 +76,10 @@ pub(super) fn copy_replicas(
         }
         sync_directory(&to)?;
     }
-    let raft_log = control::request_node(data_dir, &ControlRequest::HoldRaftLog { hold })?;
+    let raft_log: control::HeldRaftLog =
+        super::request_hold(data_dir, &ControlRequest::HoldRaftLog { hold })?;
     let raft_dir = to.join(RAFT_LOG_DIRECTORY);
-    copy_log(&raft_log, &from.join(RAFT_LOG_DIRECTORY), &raft_dir)?;
+    copy_log(&raft_log.files, &from.join(RAFT_LOG_DIRECTORY), &raft_dir)?;
     sync_directory(&raft_dir)?;
     sync_directory(&to)
 }

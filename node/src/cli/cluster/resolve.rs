@@ -6,11 +6,11 @@ use clap::{ArgGroup, Args};
 use hermod_api::ErrorCode;
 use hermod_host::{
     admin::control::{self, ControlRequest},
+    client::parse,
     console::output,
     error::{CommandError, ProcessExit},
 };
-
-use super::text;
+use hermod_model::control::ConflictResolution;
 
 #[derive(Args)]
 #[command(group(ArgGroup::new("resolution").required(true)))]
@@ -40,25 +40,23 @@ pub(super) fn run(data_dir: &Path, arguments: &ResolveArgs) -> Result<ProcessExi
             return Err(CommandError::new(ErrorCode::Configuration, message));
         }
     };
-    let response = control::request_node(data_dir, &request)?;
+    let resolution: ConflictResolution = parse(&control::request_node(data_dir, &request)?)?;
 
-    let salvaged = &response["salvaged"];
-    if salvaged.is_object() {
+    if let Some(salvaged) = resolution.salvaged {
         output::line(format!(
             "recovered {} messages and {} dead letters; this node delivers the messages as an \
              orphaned backlog (`hermod backlog list`)",
-            salvaged["messages"], salvaged["dead_letters"]
+            salvaged.messages, salvaged.dead_letters
         ));
     }
-    if let Some(held @ 1..) = salvaged["held"].as_u64() {
+    if let Some(held @ 1..) = resolution.salvaged.map(|salvaged| salvaged.held) {
         output::error_line(format!(
             "warning: {held} messages that stateful steps held were not recovered"
         ));
     }
-    for path in response["kept"].as_array().into_iter().flatten() {
+    for path in &resolution.kept {
         output::line(format!(
-            "a copy remains in {}; delete it when you no longer need it",
-            text(path)
+            "a copy remains in {path}; delete it when you no longer need it"
         ));
     }
     output::line("the conflict is resolved");

@@ -10,6 +10,7 @@ use hermod_host::{
     single_workflow::RunEnd,
 };
 use hermod_migration::{MigrationPlan, ObjectRemark, summarize};
+use hermod_model::resources::WithDocument;
 use serde_json::{Value, json};
 
 use crate::cli::verify;
@@ -64,9 +65,7 @@ pub(super) fn finish(
 }
 
 fn to_json(outcome: &CopyOutcome) -> Value {
-    let mut document = json!(outcome.summary.totals);
-    document["tables"] = json!(outcome.summary.tables);
-    document["verification"] = match &outcome.verdict {
+    let verification = match &outcome.verdict {
         None => Value::Null,
         Some(CopyVerdict::Rows(verification)) => json!(verification),
         Some(CopyVerdict::Counts(counts)) => json!(counts),
@@ -75,21 +74,29 @@ fn to_json(outcome: &CopyOutcome) -> Value {
         }
     };
 
-    match &outcome.schema {
-        SchemaOutcome::Omitted(objects) => document["left_out"] = json!(objects),
-        SchemaOutcome::Interrupted(_) => {}
+    let schema = match &outcome.schema {
+        SchemaOutcome::Omitted(objects) => json!({"left_out": objects}),
+        SchemaOutcome::Interrupted(_) => json!({}),
         SchemaOutcome::Migrated(schema) if schema.flags.data_only => {
-            document["left_out"] = json!(schema.left_out);
+            json!({"left_out": schema.left_out})
         }
         SchemaOutcome::Migrated(schema) => {
-            let is_equal = schema.comparison.differences.is_empty();
-            document["schema"] = json!(schema.comparison);
-            document["schema"]["outcome"] = if is_equal { "equal" } else { "different" }.into();
-            document["left_out"] = json!(schema.left_out);
-            document["changed"] = json!(schema.changed);
+            let verdict = if schema.comparison.differences.is_empty() {
+                "equal"
+            } else {
+                "different"
+            };
+            let comparison =
+                WithDocument::new(json!(schema.comparison), json!({"outcome": verdict}));
+            json!({"schema": comparison, "left_out": schema.left_out, "changed": schema.changed})
         }
-    }
-    document
+    };
+
+    let rows = json!({"tables": outcome.summary.tables, "verification": verification});
+    json!(WithDocument::new(
+        json!(outcome.summary.totals),
+        WithDocument::new(rows, schema)
+    ))
 }
 
 pub(super) fn print_verdict(verdict: &CopyVerdict) {

@@ -7,27 +7,21 @@ use hermod_api::{
     platform::{JobAction, JobState, extended::ExtendedDeadLetterJob},
 };
 use hermod_host::{
-    client::ApiClient,
+    client::{ApiClient, parse},
     console::output::{self, CliOutputFormat},
     error::CommandError,
 };
+use hermod_model::resources::UnpagedList;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{
-    remote::invalid_response,
-    replay_outcome::{self, ReplayWatch},
-};
+use super::replay_outcome::{self, ReplayWatch};
 
 /// Interval between job status polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Interval between progress lines.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
-
-fn parse_job(response: Value) -> Result<ExtendedDeadLetterJob, CommandError> {
-    serde_json::from_value(response).map_err(|error| invalid_response(&error))
-}
 
 /// Starts a job and polls it until it finishes.
 pub(super) fn start(
@@ -37,12 +31,15 @@ pub(super) fn start(
     format: CliOutputFormat,
 ) -> Result<(), CommandError> {
     let path = ["workflows", workflow, "dead-letters", "jobs"];
-    let response = client.request(Method::POST, &path).body(body).send()?.body;
-    let mut job = parse_job(response)?;
+    let mut job: ExtendedDeadLetterJob = client
+        .request(Method::POST, &path)
+        .body(body)
+        .send()?
+        .parse()?;
     let mut last_report = Instant::now();
     while job.state == JobState::Running {
         std::thread::sleep(POLL_INTERVAL);
-        job = parse_job(client.get(&["jobs", &job.id])?.body)?;
+        job = client.get(&["jobs", &job.id])?.parse()?;
         if last_report.elapsed() >= PROGRESS_INTERVAL {
             last_report = Instant::now();
             output::error_line(format!(
@@ -93,9 +90,9 @@ pub(super) fn list(
         output::json(&response);
         return Ok(());
     }
-    let jobs = response["data"].as_array().cloned().unwrap_or_default();
-    let jobs: Vec<_> = jobs.into_iter().map(parse_job).collect::<Result<_, _>>()?;
+    let jobs: UnpagedList<ExtendedDeadLetterJob> = parse(&response)?;
     let rows: Vec<_> = jobs
+        .data
         .iter()
         .map(|job| {
             [
@@ -128,7 +125,7 @@ pub(super) fn cancel(
     id: &str,
     format: CliOutputFormat,
 ) -> Result<(), CommandError> {
-    let job = parse_job(client.post(&["jobs", id, "cancel"])?.body)?;
+    let job = client.post(&["jobs", id, "cancel"])?.parse()?;
     print(&job, format);
     Ok(())
 }

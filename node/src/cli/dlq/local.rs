@@ -22,6 +22,7 @@ use hermod_host::{
     data_log,
     error::CommandError,
 };
+use hermod_model::resources::WithDocument;
 use hermod_platform::buffer_records::name_workflows;
 use hermod_wal::Log;
 use serde::de::DeserializeOwned;
@@ -201,7 +202,7 @@ impl LocalDlq {
                 closed,
             } => Ok(json!(self.list(&workflow, *from, *limit, *closed)?)),
             DlqOperation::Groups => self.groups(workflow),
-            DlqOperation::Show { seq } => self.show(workflow, *seq),
+            DlqOperation::Show { seq } => self.show(&workflow, *seq),
             DlqOperation::Replay {
                 selection,
                 overwrite,
@@ -307,15 +308,16 @@ impl LocalDlq {
         Ok(merged)
     }
 
-    fn show(&self, workflow: String, seq: u64) -> Result<Value, CommandError> {
+    fn show(&self, workflow: &str, seq: u64) -> Result<Value, CommandError> {
         let dead_letter: ExtendedDeadLetter = self.request(LocalDeadLetterRequest::DeadLetter {
-            workflow: workflow.clone(),
+            workflow: workflow.to_owned(),
             seq,
         })?;
-        let mut details = json!(DlqListEntry::from(&dead_letter));
-        details["workflow"] = workflow.into();
-        details["message"] = dead_letter.message.unwrap_or(Value::Null);
-        Ok(details)
+        let entry = json!(DlqListEntry::from(&dead_letter));
+        Ok(json!(WithDocument::new(
+            entry,
+            json!({"workflow": workflow, "message": dead_letter.message})
+        )))
     }
 }
 

@@ -8,9 +8,13 @@ use hermod_api::{
     },
 };
 use hermod_host::{
-    client::ApiClient,
+    client::{ApiClient, parse},
     console::output::{self, CliOutputFormat, truncate},
     error::CommandError,
+};
+use hermod_model::{
+    operations::{DeadLetterJobOptions, DeadLetterJobRequest, DeadLetterPage},
+    resources::{WithDocument, WorkflowView},
 };
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -75,7 +79,7 @@ pub(super) fn run(
             let response = context.list(&workflow, *from, *limit, *closed)?;
             match format {
                 CliOutputFormat::Json => output::json(&response),
-                CliOutputFormat::Table => print_list(&workflow, *limit, &parse_page(response)?),
+                CliOutputFormat::Table => print_list(&workflow, *limit, &parse(&response)?),
             }
         }
         DlqOperation::Groups => print_groups(context, &workflow, format)?,
@@ -119,8 +123,7 @@ fn print_groups(
     match format {
         CliOutputFormat::Json => output::json(&response),
         CliOutputFormat::Table => {
-            let result: ExtendedDeadLetterGroups =
-                serde_json::from_value(response).map_err(|error| invalid_response(&error))?;
+            let result: ExtendedDeadLetterGroups = parse(&response)?;
             print::groups(&result);
             warn_unreachable(&result.nodes);
         }
@@ -134,30 +137,34 @@ impl RemoteDlq<'_> {
         if let Some(specified) = self.workflow {
             return Ok(vec![specified.to_owned()]);
         }
-        let workflows = self.client.list_all("workflows", None)?;
-        let ids = |predicate: &dyn Fn(&&Value) -> bool| -> Vec<String> {
-            let matching = workflows.iter().filter(predicate);
-            matching
-                .filter_map(|item| Some(item["id"].as_str()?.to_owned()))
-                .collect()
-        };
+        let workflows: Vec<WorkflowView> = parse(&self.client.list_all("workflows", None)?.into())?;
         // A status counts only the dead letters on the workflow's owner; the groups cover all nodes.
-        let groups = self.client.find(&["dead-letters", "groups"])?;
-        let groups = groups.map(|response| response.body).unwrap_or_default();
-        let has_group = |id: &Value| {
-            let mut groups = groups["groups"].as_array().into_iter().flatten();
-            groups.any(|group| group["workflow"] == *id)
+        let groups: Option<ExtendedDeadLetterGroups> = self
+            .client
+            .find(&["dead-letters", "groups"])?
+            .map(|response| response.parse())
+            .transpose()?;
+
+        let has_dead_letters = |workflow: &WorkflowView| {
+            let on_owner = workflow
+                .status
+                .as_ref()
+                .and_then(|view| view.status.dead_letters);
+            on_owner > Some(0)
+                || groups.as_ref().is_some_and(|causes| {
+                    !causes.complete
+                        || causes
+                            .groups
+                            .iter()
+                            .any(|group| group.workflow == workflow.id)
+                })
         };
-        let with_dead_letters = ids(&|item| {
-            item["status"]["dead_letters"].as_u64().unwrap_or(0) > 0
-                || has_group(&item["id"])
-                || groups["complete"] == false
-        });
-        Ok(if with_dead_letters.is_empty() {
-            ids(&|_| true)
-        } else {
-            with_dead_letters
-        })
+        let has_any = workflows.iter().any(has_dead_letters);
+        Ok(workflows
+            .into_iter()
+            .filter(|workflow| !has_any || has_dead_letters(workflow))
+            .map(|workflow| workflow.id)
+            .collect())
     }
 
     /// Lists the dead letters of each workflow in turn.
@@ -171,31 +178,37 @@ impl RemoteDlq<'_> {
         }: DlqPageRequest,
         format: CliOutputFormat,
     ) -> Result<(), CommandError> {
-        let (mut data, mut total, mut nodes) = (Vec::new(), 0, Value::Null);
+        let mut all = DeadLetterPage::default();
         let mut counts = Vec::new();
         for workflow in workflows {
-            let mut response = self.list(workflow, from, limit, closed)?;
-            let count = response["total"].as_u64().unwrap_or(0);
-            total += count;
+            let response = self.list(workflow, from, limit, closed)?;
+            let page: DeadLetterPage<Value> = parse(&response)?;
+            let count = page.total;
+            all.total += count;
             counts.push(json!({"workflow": workflow, "total": count}));
             if format == CliOutputFormat::Table {
                 if count > 0 {
-                    print_list(workflow, limit, &parse_page(response)?);
+                    print_list(workflow, limit, &parse(&response)?);
                 }
                 continue;
             }
-            nodes = response["nodes"].take();
-            for dead_letter in response["data"].as_array_mut().into_iter().flatten() {
-                dead_letter["workflow"] = workflow.as_str().into();
-                data.push(dead_letter.take());
-            }
+            all.nodes = page.nodes;
+            all.data.extend(
+                page.data
+                    .into_iter()
+                    .map(|letter| WithDocument::new(letter, json!({"workflow": workflow}))),
+            );
         }
         match format {
-            CliOutputFormat::Json => output::json(
-                &json!({"data": data, "total": total, "nodes": nodes, "workflows": counts}),
-            ),
+            CliOutputFormat::Json => {
+                output::json(&WithDocument::new(json!(all), json!({"workflows": counts})));
+            }
             CliOutputFormat::Table => {
-                output::line(format!("{total} matching in {} workflows", workflows.len()));
+                output::line(format!(
+                    "{} matching in {} workflows",
+                    all.total,
+                    workflows.len()
+                ));
             }
         }
         Ok(())
@@ -229,7 +242,7 @@ impl RemoteDlq<'_> {
         if let Some(node) = self.node {
             return Ok(node.to_owned());
         }
-        let page = parse_page(self.list(workflow, seq, 1, true)?)?;
+        let page: ExtendedDeadLetterPage = parse(&self.list(workflow, seq, 1, true)?)?;
         let mut matches = page
             .data
             .into_iter()
@@ -257,7 +270,7 @@ impl RemoteDlq<'_> {
         if let Some(node) = self.node {
             return Ok(node.to_owned());
         }
-        let page = parse_page(self.list(workflow, 0, 1, true)?)?;
+        let page: ExtendedDeadLetterPage = parse(&self.list(workflow, 0, 1, true)?)?;
         match page.nodes.as_slice() {
             [only] => Ok(only.node.clone()),
             candidates => {
@@ -297,14 +310,15 @@ impl RemoteDlq<'_> {
         };
         // Selecting all may match many dead letters, so the server runs it as a job.
         if selection.all || overwrite || !self.job_options.is_none() {
-            let mut operation = json!({
-                "action": action, "which": selection,
-                "rate_per_second": self.job_options.rate, "dry_run": self.job_options.dry_run,
-            });
-            // Older servers refuse the field.
-            if overwrite {
-                operation["overwrite"] = true.into();
-            }
+            let request = DeadLetterJobRequest {
+                action,
+                which: selection,
+                rate_per_second: self.job_options.rate,
+                dry_run: self.job_options.dry_run,
+            };
+            let mut options = DeadLetterJobOptions::default();
+            options.overwrite = overwrite;
+            let operation = json!(WithDocument::new(json!(request), options));
             return job::start(self.client, workflow, &operation, format);
         }
         self.change_listed(workflow, action, &selection, format)
@@ -329,8 +343,7 @@ impl RemoteDlq<'_> {
         let path = ["workflows", workflow, "dead-letters", job::verb(action)];
         let request = client.request(Method::POST, &path);
         let response = request.body(&json!(selection)).send()?.body;
-        let result: DeadLetterActionResult =
-            serde_json::from_value(response.clone()).map_err(|error| invalid_response(&error))?;
+        let result: DeadLetterActionResult = parse(&response)?;
         let outcome = end
             .filter(|_| result.changed > 0)
             .and_then(|end| watch.outcome(&[(node, end)]));
@@ -369,10 +382,6 @@ pub(super) fn invalid_response(error: &serde_json::Error) -> CommandError {
         ErrorCode::Control,
         format!("cannot parse the response: {error}"),
     )
-}
-
-fn parse_page(response: Value) -> Result<ExtendedDeadLetterPage, CommandError> {
-    serde_json::from_value(response).map_err(|error| invalid_response(&error))
 }
 
 fn print_list(workflow: &str, limit: u64, page: &ExtendedDeadLetterPage) {

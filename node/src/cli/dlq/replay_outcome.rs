@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use hermod_api::platform::{
     WorkflowState,
-    extended::{ExtendedDeadLetter, ExtendedDeadLetterPage},
+    extended::{ExtendedDeadLetter, ExtendedDeadLetterPage, ExtendedWorkflowStatus},
 };
 use hermod_host::{
     admin::dead_letters::{RepeatedFailures, ReplayOutcome, ReplayProgress, SETTLE_TIMEOUT},
@@ -15,7 +15,7 @@ use hermod_host::{
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::remote::{LIMIT_MAX, invalid_response};
+use super::remote::LIMIT_MAX;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -91,17 +91,16 @@ impl ReplayWatch<'_> {
         let mut first_end = None;
         loop {
             let path = ["workflows", self.workflow, "status"];
-            let status = self.client.get(&path)?.body;
+            let status: ExtendedWorkflowStatus = self.client.get(&path)?.parse()?;
             let has_ended = [
                 WorkflowState::Stopped,
                 WorkflowState::Completed,
                 WorkflowState::Failed,
             ]
-            .iter()
-            .any(|state| status["state"] == json!(state));
+            .contains(&status.state);
 
-            if let Some(next) = status["next"].as_u64().filter(|_| !has_ended) {
-                let processed = next.saturating_sub(status["buffered"].as_u64().unwrap_or(0));
+            if let Some(next) = status.next.filter(|_| !has_ended) {
+                let processed = next.saturating_sub(status.buffered.unwrap_or(0));
                 if processed >= *first_end.get_or_insert(next) {
                     return Ok(ReplayProgress::Processed);
                 }
@@ -130,8 +129,7 @@ impl ReplayWatch<'_> {
             .query("limit", limit)
             .query("closed", true)
             .send()?;
-        let page: ExtendedDeadLetterPage =
-            serde_json::from_value(response.body).map_err(|error| invalid_response(&error))?;
+        let page: ExtendedDeadLetterPage = response.parse()?;
         Ok(page.data)
     }
 }

@@ -3,6 +3,14 @@
 use clap::Args;
 use hermod_api::ErrorCode;
 use hermod_host::{client::ApiClient, console::output, error::CommandError};
+use hermod_model::{
+    document::{StepRef, WorkflowRef},
+    operations::{
+        BufferedMessagePage, ResendJob, ResendJobRequest, ResendJobState, SkipBacklogRequest,
+        extended::ExtendedWorkflowStatus, outcome::ResendStatus,
+    },
+    resources::WorkflowView,
+};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -33,12 +41,8 @@ impl WorkflowPauseArgs {
         let mut sinks = self.sinks.clone();
         if sinks.is_empty() {
             let workflow = client.get(&["workflows", id])?.body;
-            let steps = workflow["nodes"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .filter(|step| step["type"] == "sink");
-            sinks.extend(steps.filter_map(|step| step["ref_id"].as_str().map(str::to_owned)));
+            let steps = WorkflowRef::from(&workflow).steps_of("sink");
+            sinks.extend(steps.filter_map(StepRef::ref_id).map(str::to_owned));
         }
 
         for sink in &sinks {
@@ -75,9 +79,8 @@ impl WorkflowSkipArgs {
     ) -> Result<(), CommandError> {
         let id = self.workflow.id.as_str();
         let sink = &self.sink;
-        let until = client.get(&["workflows", id, "status"])?.body["next"]
-            .as_u64()
-            .unwrap_or(0);
+        let status: ExtendedWorkflowStatus = client.get(&["workflows", id, "status"])?.parse()?;
+        let until = status.next.unwrap_or(0);
         let action = WorkflowAction {
             workflow: id,
             name: "skip",
@@ -89,7 +92,7 @@ impl WorkflowSkipArgs {
 
         client
             .request(Method::POST, &["workflows", id, "sinks", sink, "skip"])
-            .body(&json!({"until": until}))
+            .body(&SkipBacklogRequest { until })
             .send()?;
         client_args.print(&json!({"id": id, "sink": sink, "until": until}), |_| {
             output::line(format!("sink `{sink}` continues with message {until}"));
@@ -155,52 +158,57 @@ impl WorkflowResendArgs {
             client.request(Method::POST, &path).body(&job).send()?
         };
 
-        client_args.print(&response.body, |status| print_job(id, &status["job"]));
-        Ok(())
+        client_args.print_as(&response.body, |status: &ResendStatus| {
+            print_job(id, status.job.as_ref());
+        })
     }
 
     /// Finds the sequence numbers of the time range in the owner's buffer.
-    fn job(&self, client: &ApiClient) -> Result<Value, CommandError> {
+    fn job(&self, client: &ApiClient) -> Result<ResendJobRequest, CommandError> {
         let id = self.workflow.id.as_str();
-        let status = client.get(&["workflows", id, "status"])?.body;
-        let page = client
+        let status: ExtendedWorkflowStatus = client.get(&["workflows", id, "status"])?.parse()?;
+        let page: BufferedMessagePage = client
             .request(Method::GET, &["workflows", id, "messages"])
             .query("limit", 1)
-            .query_if("node", status["node"].as_str())
+            .query_if("node", status.node.as_deref())
             .query_if("from_ms", self.since.as_ref())
             .query_if("until_ms", self.until.as_ref())
             .send()?
-            .body;
+            .parse()?;
 
-        let newest = &page["data"][0];
-        let Some(last) = newest["seq"].as_u64() else {
+        let first = page.parts.first().and_then(|part| part.first);
+        let Some((newest, from)) = page.data.first().zip(first) else {
             return Err(CommandError::new(
                 ErrorCode::Conflict,
                 "the workflow retains no messages of that time",
             )
             .with_hint("delivered messages are retained only with the workflow's setting `keep`"));
         };
-        Ok(json!({
-            "id": format!("cli-{}", status["at_ms"]),
-            "epoch": newest["epoch"],
-            "from": page["parts"][0]["first"],
-            "until": last + 1,
-            "contains": self.contains,
-            "sinks": self.sinks,
-        }))
+        Ok(ResendJobRequest {
+            id: format!("cli-{}", status.at_ms),
+            epoch: newest.epoch,
+            from,
+            until: newest.seq + 1,
+            contains: self.contains.clone(),
+            sinks: self.sinks.clone(),
+        })
     }
 }
 
-fn print_job(workflow: &str, job: &Value) {
-    let Some(state) = job["state"].as_str() else {
+fn print_job(workflow: &str, job: Option<&ResendJob>) {
+    let Some(job) = job else {
         return output::line("no messages have been resent");
     };
 
     output::line(format!(
-        "resend of messages {} until {} is {state}: {} queued, {} no longer retained",
-        job["request"]["from"], job["end"], job["sent"], job["expired"]
+        "resend of messages {} until {} is {}: {} queued, {} no longer retained",
+        job.request.from,
+        job.end,
+        output::cell(&job.state),
+        job.sent,
+        job.expired
     ));
-    if state == "running" {
+    if job.state == ResendJobState::Running {
         output::line(format!(
             "follow it with `hermod workflow resend {workflow} --status`"
         ));
@@ -232,12 +240,12 @@ impl ApplyToBacklogArgs {
             },
         )? {
             let response = client.post(&["workflows", id, "apply-to-backlog"])?;
-            client_args.print(&response.body, |saved| {
+            client_args.print_as(&response.body, |saved: &WorkflowView<Value>| {
                 output::line(format!(
                     "saved workflow `{id}` as version {}",
-                    saved["version"]
+                    saved.version
                 ));
-            });
+            })?;
         }
         Ok(())
     }

@@ -3,12 +3,17 @@
 use clap::Args;
 use hermod_api::{ErrorCode, platform::DocumentDiagnostic};
 use hermod_host::{
-    bundle::{FileFindingSeverity, ParsedDocument, edition},
+    bundle::{FileFinding, FileFindingSeverity, ParsedDocument, edition},
     client::{ApiClient, RequestBodyOrigin},
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::{
+    document::{BundleRef, WorkflowRef},
+    resources::{ValidationResponse, WorkflowView},
+};
 use reqwest::Method;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{super::document, ClientArgs, WorkflowFileArg};
@@ -53,7 +58,10 @@ pub(super) struct WorkflowValidateArgs {
 
 /// Returns the JSON pointer to the workflow, which is either the whole file or part of a bundle.
 fn workflow_pointer(document: &ParsedDocument) -> &'static str {
-    if document.value.get("workflow").is_some() {
+    if BundleRef::from(&document.value)
+        .workflow_section()
+        .is_some()
+    {
         "/workflow"
     } else {
         ""
@@ -62,10 +70,8 @@ fn workflow_pointer(document: &ParsedDocument) -> &'static str {
 
 /// Returns whether a file also defines sources or sinks.
 fn has_connections(document: &ParsedDocument) -> bool {
-    ["sources", "sinks"].iter().any(|section| {
-        let items = document.value.get(section).and_then(Value::as_array);
-        items.is_some_and(|items| !items.is_empty())
-    })
+    let bundle = BundleRef::from(&document.value);
+    bundle.sources().chain(bundle.sinks()).next().is_some()
 }
 
 impl WorkflowCreateArgs {
@@ -96,7 +102,7 @@ impl WorkflowCreateArgs {
         };
         let mut response = request.send()?.body;
         if self.start
-            && let Some(id) = response["id"].as_str()
+            && let Some(id) = WorkflowRef::from(&response).id()
         {
             response = client.post(&["workflows", id, "start"])?.body;
         }
@@ -109,7 +115,7 @@ impl WorkflowCreateArgs {
             };
             output::line(format!(
                 "created workflow `{}`{suffix}",
-                cell(&created["id"])
+                cell(&WorkflowRef::from(created).id())
             ));
         });
         Ok(())
@@ -147,8 +153,7 @@ impl WorkflowUpdateArgs {
             .body(&Value::Object(workflow.clone()))
             .with_origin(RequestBodyOrigin::at(&document, pointer))
             .send()?;
-        client_args.print(&response.body, print_saved);
-        Ok(())
+        client_args.print_as(&response.body, print_saved)
     }
 }
 
@@ -168,10 +173,13 @@ pub(in crate::cli) fn base_etag(
     }
 }
 
-fn print_saved(workflow: &Value) {
-    let (id, version) = (cell(&workflow["id"]), cell(&workflow["version"]));
-    output::line(format!("saved workflow `{id}` as version {version}"));
-    super::preview::print_backlog(&id, &workflow["backlog"]);
+fn print_saved(workflow: &WorkflowView<Value>) {
+    let id = cell(&workflow.id);
+    output::line(format!(
+        "saved workflow `{id}` as version {}",
+        workflow.version
+    ));
+    super::preview::print_backlog(&id, workflow.backlog.as_ref());
 }
 
 impl WorkflowValidateArgs {
@@ -181,11 +189,16 @@ impl WorkflowValidateArgs {
         client: &ApiClient,
     ) -> Result<ProcessExit, CommandError> {
         let mut edition_changes: Option<Vec<String>> = None;
-        let findings = match (&self.id, &self.file) {
+        let findings: Vec<WorkflowFinding> = match (&self.id, &self.file) {
             (Some(id), _) => {
-                let response = client.get(&["workflows", id, "validate"])?.body;
-                edition_changes = serde_json::from_value(response["edition_changes"].clone()).ok();
-                saved_findings(&response)
+                let response: ValidationResponse =
+                    client.get(&["workflows", id, "validate"])?.parse()?;
+                edition_changes = response.edition_changes;
+                response
+                    .problems
+                    .into_iter()
+                    .map(WorkflowFinding::saved)
+                    .collect()
             }
             (None, Some(file)) => {
                 let document = document::read(file)?;
@@ -203,19 +216,17 @@ impl WorkflowValidateArgs {
                 let diagnostics = validate_bundle(client, &body, &origin)?;
                 diagnostics
                     .iter()
-                    .map(|problem| json!(origin.finding(problem)))
+                    .map(|problem| WorkflowFinding::InFile(origin.finding(problem)))
                     .collect()
             }
             (None, None) => Vec::new(),
         };
-        let is_error =
-            |finding: &&Value| finding["severity"] != json!(FileFindingSeverity::Warning);
-        let valid = findings.iter().find(is_error).is_none();
+        let valid = findings.iter().all(WorkflowFinding::is_warning);
         let report =
             json!({"valid": valid, "problems": findings, "edition_changes": edition_changes});
         client_args.print(&report, |_| {
             for finding in &findings {
-                output::line(format_finding(finding));
+                output::line(finding.describe());
             }
             if valid {
                 output::line("valid");
@@ -243,41 +254,51 @@ pub(in crate::cli) fn validate_bundle(
         .body(body)
         .with_origin(origin.clone())
         .send()?;
-    Ok(problems(&response.body))
+    Ok(response.parse::<ValidationResponse>()?.problems)
 }
 
-fn saved_findings(response: &Value) -> Vec<Value> {
-    let diagnostics = problems(response).into_iter();
-    let finding = |problem: DocumentDiagnostic| {
+/// An error or warning about a workflow.
+#[derive(Serialize)]
+#[serde(untagged)]
+enum WorkflowFinding {
+    InFile(FileFinding),
+    Saved {
+        pointer: String,
+        message: String,
+        severity: FileFindingSeverity,
+    },
+}
+
+impl WorkflowFinding {
+    fn saved(problem: DocumentDiagnostic) -> Self {
         let severity = if problem.warning {
             FileFindingSeverity::Warning
         } else {
             FileFindingSeverity::Error
         };
-        json!({"pointer": problem.pointer, "message": problem.message, "severity": severity})
-    };
-    diagnostics.map(finding).collect()
-}
-
-fn problems(response: &Value) -> Vec<DocumentDiagnostic> {
-    serde_json::from_value(response["problems"].clone()).unwrap_or_default()
-}
-
-/// Formats a finding like a compiler message.
-fn format_finding(finding: &Value) -> String {
-    let mut parts = Vec::new();
-    if let Some(file) = finding["file"].as_str() {
-        match finding["line"].as_u64() {
-            Some(line) => parts.push(format!("{file}:{line}:")),
-            None => parts.push(format!("{file}:")),
+        Self::Saved {
+            pointer: problem.pointer,
+            message: problem.message,
+            severity,
         }
     }
-    if let Some(pointer) = finding["pointer"].as_str().filter(|text| !text.is_empty()) {
-        parts.push(format!("{pointer}:"));
+
+    fn is_warning(&self) -> bool {
+        let (Self::InFile(FileFinding { severity, .. }) | Self::Saved { severity, .. }) = self;
+        *severity == FileFindingSeverity::Warning
     }
-    if finding["severity"] == json!(FileFindingSeverity::Warning) {
-        parts.push("warning:".to_owned());
+
+    /// Formats the finding like a compiler message.
+    fn describe(&self) -> String {
+        let label = if self.is_warning() { "warning: " } else { "" };
+        match self {
+            Self::InFile(finding) => finding.to_string(),
+            Self::Saved {
+                pointer, message, ..
+            } if pointer.is_empty() => format!("{label}{message}"),
+            Self::Saved {
+                pointer, message, ..
+            } => format!("{pointer}: {label}{message}"),
+        }
     }
-    parts.push(finding["message"].as_str().unwrap_or_default().to_owned());
-    parts.join(" ")
 }

@@ -8,10 +8,16 @@ use hermod_host::{
     console::output,
     error::CommandError,
 };
+use hermod_model::{
+    document::{ConnectorRef, WorkflowRef},
+    resources::WorkflowVersionView,
+};
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::{ClientArgs, WorkflowIdArg};
+
+type Document = Map<String, Value>;
 
 #[derive(Args)]
 pub(super) struct WorkflowDiffArgs {
@@ -52,7 +58,7 @@ impl WorkflowDiffArgs {
         client: &ApiClient,
     ) -> Result<(), CommandError> {
         let id = self.workflow.id.as_str();
-        let latest = client.get(&["workflows", id])?.body["version"].as_u64();
+        let latest = WorkflowRef::from(&client.get(&["workflows", id])?.body).version();
         let to = self.to.or(latest).unwrap_or(1);
         let from = self.from.unwrap_or(to.saturating_sub(1).max(1));
         let before = read_version(client, id, from)?;
@@ -62,14 +68,19 @@ impl WorkflowDiffArgs {
         objects.extend(compare(
             "workflow",
             id,
-            &before["document"],
-            &after["document"],
+            before.document.as_ref(),
+            after.document.as_ref(),
             Vec::new(),
         ));
+        let replaced = replaced_secrets(&before, &after);
         let mut not_compared = Vec::new();
-        for kind in ["source", "sink", "connection"] {
-            match compare_list(kind, &before, &after) {
-                Some(differences) => objects.extend(differences),
+        for (kind, old, new) in [
+            ("source", &before.sources, &after.sources),
+            ("sink", &before.sinks, &after.sinks),
+            ("connection", &before.connections, &after.connections),
+        ] {
+            match old.as_ref().zip(new.as_ref()) {
+                Some((old, new)) => objects.extend(compare_list(kind, old, new, &replaced)),
                 None => not_compared.push(format!("{kind}s")),
             }
         }
@@ -92,55 +103,73 @@ impl WorkflowDiffArgs {
     }
 }
 
-fn read_version(client: &ApiClient, id: &str, number: u64) -> Result<Value, CommandError> {
+fn read_version(
+    client: &ApiClient,
+    id: &str,
+    number: u64,
+) -> Result<WorkflowVersionView, CommandError> {
     let path = ["workflows", id, "versions", &number.to_string()];
-    let mut version = client.get(&path)?.body;
+    let mut version: WorkflowVersionView = client.get(&path)?.parse()?;
     // Whether the workflow runs is not part of a version.
-    if let Some(document) = version["document"].as_object_mut() {
+    if let Some(document) = &mut version.document {
         document.remove("active");
     }
     Ok(version)
 }
 
-/// Compares the objects of one kind. Returns `None` unless both versions show them.
-fn compare_list(kind: &'static str, before: &Value, after: &Value) -> Option<Vec<ObjectDiff>> {
-    let list = format!("{kind}s");
-    let old = before[&list].as_array()?;
-    let new = after[&list].as_array()?;
+/// Compares the objects of one kind. `replaced` names the secrets that differ, of any kind.
+fn compare_list(
+    kind: &'static str,
+    old: &[Document],
+    new: &[Document],
+    replaced: &[&String],
+) -> Vec<ObjectDiff> {
     let ids: BTreeSet<&str> = old
         .iter()
         .chain(new)
-        .filter_map(|object| object["id"].as_str())
+        .filter_map(|object| ConnectorRef::from(object).id())
         .collect();
 
     let differences = ids.into_iter().filter_map(|id| {
-        let secrets = replaced_secrets(&format!("{kind}/{id}/"), before, after);
-        compare(kind, id, find(old, id), find(new, id), secrets)
+        let prefix = format!("{kind}/{id}/");
+        let secrets = replaced
+            .iter()
+            .copied()
+            .filter(|name| name.starts_with(&prefix))
+            .cloned();
+        compare(kind, id, find(old, id), find(new, id), secrets.collect())
     });
-    Some(differences.collect())
+    differences.collect()
 }
 
-fn find<'a>(objects: &'a [Value], id: &str) -> &'a Value {
-    let found = objects.iter().find(|object| object["id"] == id);
-    found.unwrap_or(&Value::Null)
+fn find<'a>(objects: &'a [Document], id: &str) -> Option<&'a Document> {
+    objects
+        .iter()
+        .find(|object| ConnectorRef::from(*object).id() == Some(id))
 }
 
-fn replaced_secrets(prefix: &str, before: &Value, after: &Value) -> Vec<String> {
-    let marks = before["marks"].as_object().into_iter().flatten();
-    marks
+fn replaced_secrets<'a>(
+    before: &'a WorkflowVersionView,
+    after: &WorkflowVersionView,
+) -> Vec<&'a String> {
+    before
+        .marks
+        .iter()
         .filter(|(name, old)| {
-            let new = &after["marks"][name.as_str()];
-            name.starts_with(prefix) && old["key"] == new["key"] && old["digest"] != new["digest"]
+            after
+                .marks
+                .get(*name)
+                .is_some_and(|new| old.key == new.key && old.digest != new.digest)
         })
-        .map(|(name, _)| name.clone())
+        .map(|(name, _)| name)
         .collect()
 }
 
 fn compare(
     kind: &'static str,
     id: &str,
-    before: &Value,
-    after: &Value,
+    before: Option<&Document>,
+    after: Option<&Document>,
     replaced_secrets: Vec<String>,
 ) -> Option<ObjectDiff> {
     if before == after && replaced_secrets.is_empty() {
@@ -151,8 +180,8 @@ fn compare(
         kind,
         id: id.to_owned(),
         result: match (before, after) {
-            (Value::Null, _) => "added",
-            (_, Value::Null) => "removed",
+            (None, _) => "added",
+            (_, None) => "removed",
             _ => "changed",
         },
         changes: changed_values(before, after),
@@ -161,11 +190,14 @@ fn compare(
 }
 
 /// Returns the values that differ between two documents, either of which may be absent.
-pub(super) fn changed_values(before: &Value, after: &Value) -> Vec<ValueChange> {
-    let object = |document: &Value| {
-        let mut document = document.clone();
-        spell_out_secrets(&mut document);
-        document.as_object().cloned().unwrap_or_default()
+pub(super) fn changed_values(
+    before: Option<&Document>,
+    after: Option<&Document>,
+) -> Vec<ValueChange> {
+    let object = |document: Option<&Document>| {
+        let mut document = document.cloned().unwrap_or_default();
+        document.values_mut().for_each(spell_out_secrets);
+        document
     };
 
     diff_documents(&object(before), &object(after))

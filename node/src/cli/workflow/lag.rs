@@ -4,85 +4,84 @@ use std::time::Duration;
 
 use hermod_alerts::CompactDuration;
 use hermod_host::console::output::{self, cell};
-use serde_json::Value;
+use hermod_model::{
+    operations::{BottleneckKind, WorkflowLag, extended::ExtendedWorkflowStatus},
+    resources::WorkflowStatusView,
+};
 
 /// The health values that say less than "behind" does.
 const MILDER: [&str; 3] = ["running", "degraded", "starting"];
 
-pub(super) fn health_cell(status: &Value) -> String {
-    let health = cell(&status["health"]);
-    match (status["behind"] == true, MILDER.contains(&health.as_str())) {
+pub(super) fn health_cell(view: &WorkflowStatusView) -> String {
+    let health = cell(&view.health);
+    match (view.behind == Some(true), MILDER.contains(&health.as_str())) {
         (true, true) => "behind".to_owned(),
         (true, false) => format!("{health}, behind"),
         (false, _) => health,
     }
 }
 
-pub(super) fn duration_cell(ms: &Value) -> String {
-    ms.as_u64().map_or_else(
-        || cell(ms),
-        |ms| CompactDuration(Duration::from_secs(ms.div_ceil(1_000))).to_string(),
-    )
+pub(super) fn duration(ms: u64) -> String {
+    CompactDuration(Duration::from_secs(ms.div_ceil(1_000))).to_string()
 }
 
 /// Says what takes the time, and whether the workflow is catching up.
-pub(super) fn describe(status: &Value) -> Option<String> {
-    let lag = status["source"].get("lag")?;
-    let trend = lag.get("catch_up_ms").map_or_else(
+pub(super) fn describe(lag: &WorkflowLag) -> String {
+    let trend = lag.catch_up_ms.map_or_else(
         || "not catching up".to_owned(),
-        |left| format!("catching up, about {} left", duration_cell(left)),
+        |left| format!("catching up, about {} left", duration(left)),
     );
-    let bottleneck = &lag["bottleneck"];
     let place = format!(
         "{} `{}`",
-        cell(&bottleneck["kind"]),
-        cell(&bottleneck["id"])
+        cell(&lag.bottleneck.kind),
+        cell(&lag.bottleneck.id)
     );
-    Some(if bottleneck["kind"] == "source" {
+    if lag.bottleneck.kind == BottleneckKind::Source {
         format!("messages wait at {place}")
     } else {
         format!("{place} is the bottleneck; {trend}")
-    })
+    }
 }
 
 /// Prints what the tables of a single workflow's status have no room for.
-pub(super) fn print_notes(id: &str, status: &Value) {
-    let source = &status["source"];
-    if let Some(description) = describe(status) {
+pub(super) fn print_notes(id: &str, status: &ExtendedWorkflowStatus) {
+    if let Some(lag) = status.lag() {
         output::line(format!(
-            "\nlag of {}: {description}",
-            duration_cell(&source["lag"]["age_ms"])
+            "\nlag of {}: {}",
+            duration(lag.age_ms),
+            describe(lag)
         ));
     }
 
-    for sink in status["sinks"].as_array().into_iter().flatten() {
-        if sink["paused"] == true {
-            output::line(format!("\nsink `{}` is paused", cell(&sink["id"])));
+    for sink in &status.sinks {
+        if sink.more.paused {
+            output::line(format!("\nsink `{}` is paused", cell(&sink.id)));
         }
-        if let Some(queue) = sink.get("queue") {
+        if let Some(queue) = sink.more.queue {
             output::line(format!(
                 "\nqueue of sink `{}`: {} waiting, {} in flight",
-                cell(&sink["id"]),
-                queue["waiting"],
-                queue["in_flight"]
+                cell(&sink.id),
+                queue.waiting,
+                queue.in_flight
             ));
         }
     }
 
-    if let Some(messages) = source.get("old_steps") {
+    let Some(source) = &status.source else { return };
+    if let Some(messages) = source.more.old_steps {
         output::line(format!(
             "\nmessages that keep the steps of an earlier version: {messages}"
         ));
-        if source["old_steps_locked"] != true {
+        if !source.more.old_steps_locked {
             output::line(format!(
                 "to apply the current ones: hermod workflow apply-to-backlog {id}"
             ));
         }
     }
 
-    if let Some(objects) = source["not_copied"].as_array() {
+    if !source.more.not_copied.is_empty() {
         output::line("\nnot copied:");
-        for object in objects.iter().filter_map(Value::as_str) {
+        for object in &source.more.not_copied {
             output::line(format!("  {}", output::truncate(object, usize::MAX)));
         }
     }

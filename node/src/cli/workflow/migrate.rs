@@ -8,10 +8,11 @@ use std::{
 use clap::Args;
 use hermod_api::ErrorCode;
 use hermod_host::{
-    client::ApiClient,
+    client::{ApiClient, parse},
     console::output::{self, cell},
     error::CommandError,
 };
+use hermod_model::{document::WorkflowRef, operations::WorkflowState, resources::WorkflowView};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -46,32 +47,48 @@ impl WorkflowMigrateArgs {
         let request = client.request(Method::POST, &["workflows", id, "migrate"]);
         let saved = request.body(&json!({"buffer": buffer})).send()?.body;
         let workflow = self.wait(client, saved)?;
-        client_args.print(&workflow, |workflow| {
-            output::line(if workflow["active"] == true {
-                let node = cell(&workflow["status"]["node"]);
+        client_args.print_as(&workflow, |workflow: &WorkflowView| {
+            let status = workflow.status.as_ref().map(|view| &view.status);
+            output::line(if workflow.active {
+                let node = cell(&status.and_then(|status| status.node.as_ref()));
                 format!("workflow `{id}` uses the {buffer} buffer, on node `{node}`")
             } else {
                 format!("workflow `{id}` is stopped, and uses the {buffer} buffer when it starts")
             });
-            super::status::print_warning(&workflow["status"]);
-        });
-        Ok(())
+            if let Some(status) = status {
+                super::status::print_warning(status);
+            }
+        })
     }
 
     /// Waits until the saved version runs on the new buffer or is stopped, and returns the workflow.
-    fn wait(&self, client: &ApiClient, mut workflow: Value) -> Result<Value, CommandError> {
+    fn wait(&self, client: &ApiClient, mut response: Value) -> Result<Value, CommandError> {
         let (id, started) = (&self.named.id, Instant::now());
-        let version = workflow["version"].as_u64();
+        let version = WorkflowRef::from(&response).version();
         loop {
-            let status = &workflow["status"];
-            let state = status["state"].as_str().unwrap_or("waiting");
-            let is_current = status["version"].as_u64() >= version;
-            let has_started = ["probing", "running", "draining", "completed"].contains(&state);
-            let has_moved = is_current && has_started && status["buffer"]["type"] == *self.buffer;
-            if has_moved || workflow["active"] != true {
-                return Ok(workflow);
+            let workflow: WorkflowView = parse(&response)?;
+            let status = workflow.status.as_ref().map(|view| &view.status);
+            let buffer = workflow
+                .status
+                .as_ref()
+                .and_then(|view| view.buffer.as_ref());
+            let state = status.map_or(WorkflowState::Waiting, |status| status.state);
+            let is_current = status.and_then(|status| status.version) >= version;
+            let has_started = matches!(
+                state,
+                WorkflowState::Probing
+                    | WorkflowState::Running
+                    | WorkflowState::Draining
+                    | WorkflowState::Completed
+            );
+            let has_moved = is_current
+                && has_started
+                && buffer.is_some_and(|buffer| buffer.kind == self.buffer);
+            if has_moved || !workflow.active {
+                return Ok(response);
             }
-            let problem = if is_current && state == "failed" {
+
+            let problem = if is_current && state == WorkflowState::Failed {
                 "has failed, and is being retried"
             } else if started.elapsed() >= self.timeout {
                 "is not running on the new buffer yet"
@@ -79,12 +96,14 @@ impl WorkflowMigrateArgs {
                 sleep(POLL_INTERVAL);
                 // Behind a load balancer, another node may not have the saved version yet.
                 let latest = client.get(&["workflows", id])?.body;
-                if latest["version"].as_u64() >= version {
-                    workflow = latest;
+                if WorkflowRef::from(&latest).version() >= version {
+                    response = latest;
                 }
                 continue;
             };
-            let reason = status["reason"].as_str().unwrap_or(state);
+            let reason = status
+                .and_then(|status| status.reason.clone())
+                .unwrap_or_else(|| cell(&state));
             let message = format!("workflow `{id}` {problem}: {reason}");
             return Err(
                 CommandError::new(ErrorCode::NodeUnavailable, message).with_hint(format!(

@@ -3,12 +3,13 @@
 use clap::Args;
 use hermod_api::ErrorCode;
 use hermod_host::{
-    client::ApiClient,
+    client::{ApiClient, parse},
     console::output::{self, CliOutputFormat},
     error::CommandError,
 };
+use hermod_model::resources::{ActionEffect, ActionPreview, BacklogEffect, WithDocument};
 use reqwest::Method;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::ClientArgs;
 
@@ -36,21 +37,28 @@ impl PreviewArgs {
         client: &ApiClient,
         action: &WorkflowAction<'_>,
     ) -> Result<bool, CommandError> {
-        let preview = action.preview(client);
+        let response = action.preview(client);
         if self.dry_run {
-            let preview = preview?;
-            if let Some(refusal) = preview["refusal"].as_str() {
+            let response = response?;
+            let preview: ActionPreview = parse(&response)?;
+            if let Some(refusal) = preview.refusal {
                 return Err(CommandError::new(ErrorCode::Conflict, refusal));
             }
-            client_args.print(&preview, |preview| messages(preview).for_each(output::line));
+            client_args.print(&response, |_| {
+                for effect in &preview.effects {
+                    output::line(&effect.message);
+                }
+            });
             return Ok(false);
         }
 
         // An earlier release has no preview, and the action itself reports any other failure.
-        if let Ok(preview) = preview
+        if let Ok(preview) = response.and_then(|response| parse::<ActionPreview>(&response))
             && client_args.output == CliOutputFormat::Table
         {
-            messages(&preview).for_each(output::error_line);
+            for effect in &preview.effects {
+                output::error_line(&effect.message);
+            }
         }
         Ok(true)
     }
@@ -59,39 +67,30 @@ impl PreviewArgs {
 impl WorkflowAction<'_> {
     fn preview(&self, client: &ApiClient) -> Result<Value, CommandError> {
         let only_sink = self.sinks.first().filter(|_| self.sinks.len() == 1);
-        let mut preview = client
+        let response = client
             .request(Method::GET, &["workflows", self.workflow, "preview"])
             .query("action", self.name)
             .query_if("sink", only_sink)
-            .send()?
-            .body;
-        if let Some(effects) = preview["effects"]
-            .as_array_mut()
-            .filter(|_| !self.sinks.is_empty())
-        {
-            effects.retain(|effect| {
-                effect["sink"].is_null() || self.sinks.iter().any(|sink| effect["sink"] == *sink)
-            });
-        }
-        Ok(preview)
+            .send()?;
+
+        let mut preview: ActionPreview<Value> = response.parse()?;
+        let is_concerned = |effect: ActionEffect| {
+            self.sinks.is_empty() || effect.sink.is_none_or(|sink| self.sinks.contains(&sink))
+        };
+        preview
+            .effects
+            .retain(|effect| parse(effect).map_or(true, is_concerned));
+        Ok(json!(WithDocument::new(response.body, preview)))
     }
 }
 
-fn messages(preview: &Value) -> impl Iterator<Item = &str> {
-    preview["effects"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(|effect| effect["message"].as_str())
-}
-
 /// Prints what a new version does to a workflow's backlog, and how to change that.
-pub(in crate::cli) fn print_backlog(workflow: &str, backlog: &Value) {
-    let Some(message) = backlog["message"].as_str() else {
+pub(in crate::cli) fn print_backlog(workflow: &str, backlog: Option<&BacklogEffect>) {
+    let Some(backlog) = backlog else {
         return;
     };
-    output::error_line(message);
-    if backlog["can_apply"] == true && backlog["applied"] == false {
+    output::error_line(&backlog.message);
+    if backlog.can_apply && !backlog.applied {
         output::error_line(format!(
             "hint: to apply them, run `hermod workflow apply-to-backlog {workflow}`"
         ));

@@ -1,6 +1,7 @@
 //! `hermod workflow rollback`: restores a version with its sources, sinks and connections.
 
 use std::{
+    collections::BTreeMap,
     io::{self, IsTerminal, Read},
     path::Path,
 };
@@ -12,8 +13,10 @@ use hermod_host::{
     console::output,
     error::CommandError,
 };
+use hermod_model::resources::{
+    NotRestoredReason, RollbackChange, RollbackPreview, RollbackRequest, RolledBackWorkflow,
+};
 use reqwest::Method;
-use serde_json::{Map, Value, json};
 
 use super::{ClientArgs, WorkflowIdArg, diff};
 
@@ -62,31 +65,31 @@ impl WorkflowRollbackArgs {
         let path = ["workflows", id, "rollback", &self.version.to_string()];
         if self.dry_run {
             let preview = client.get(&path)?.body;
-            client_args.print(&preview, |preview| self.print_preview(preview));
-            return Ok(());
+            return client_args.print_as(&preview, |preview| self.print_preview(preview));
         }
 
         let etag = client.get(&["workflows", id])?.etag;
         let mut secrets = self.given_secrets()?;
         // An earlier release has no preview, and the rollback itself reports any other failure.
-        if let Ok(preview) = client.get(&path) {
-            self.ask_for_secrets(&preview.body, &mut secrets)?;
+        if let Ok(preview) = client.get(&path).and_then(|response| response.parse()) {
+            self.ask_for_secrets(&preview, &mut secrets)?;
         }
 
-        let mut options = json!({"shared": self.shared, "keep": self.keep, "secrets": secrets});
-        if self.apply_to_backlog {
-            options["apply_to_backlog"] = true.into();
-        }
+        let options = RollbackRequest {
+            shared: self.shared,
+            apply_to_backlog: self.apply_to_backlog,
+            keep: self.keep.clone(),
+            secrets,
+        };
         let response = client
             .request(Method::POST, &path)
             .if_match(etag)
             .body(&options)
             .send()?;
-        client_args.print(&response.body, print_report);
-        Ok(())
+        client_args.print_as(&response.body, print_report)
     }
 
-    fn given_secrets(&self) -> Result<Map<String, Value>, CommandError> {
+    fn given_secrets(&self) -> Result<BTreeMap<String, String>, CommandError> {
         let from_files = self
             .secret_file
             .iter()
@@ -96,7 +99,7 @@ impl WorkflowRollbackArgs {
             (name, variable, value)
         });
 
-        let mut secrets = Map::new();
+        let mut secrets = BTreeMap::new();
         for (name, place, value) in from_files.chain(from_variables) {
             let invalid = |cause: String| {
                 let message = format!("cannot read the secret `{name}` from `{place}`: {cause}");
@@ -106,16 +109,16 @@ impl WorkflowRollbackArgs {
             if value.is_empty() {
                 return Err(invalid("it is empty".to_owned()));
             }
-            secrets.insert(name.clone(), value.into());
+            secrets.insert(name.clone(), value);
         }
         Ok(secrets)
     }
 
     /// Returns why the flags keep a previewed change from being restored, if they do.
-    fn obstacle(&self, change: &Value) -> Option<&'static str> {
-        if self.keep.iter().any(|name| change["name"] == *name) {
+    fn obstacle(&self, change: &RollbackChange) -> Option<&'static str> {
+        if self.keep.contains(&change.name) {
             Some("kept because of `--keep`")
-        } else if change["shared"] == true && !self.shared {
+        } else if change.shared && !self.shared {
             Some("shared, so restored only with `--shared`")
         } else {
             None
@@ -125,14 +128,16 @@ impl WorkflowRollbackArgs {
     /// Adds the required secrets that were not given, by asking at the terminal.
     fn ask_for_secrets(
         &self,
-        preview: &Value,
-        secrets: &mut Map<String, Value>,
+        preview: &RollbackPreview,
+        secrets: &mut BTreeMap<String, String>,
     ) -> Result<(), CommandError> {
-        let missing: Vec<(&str, &str)> = items(&preview["changes"])
+        let missing: Vec<(&str, &str)> = preview
+            .changes
+            .iter()
             .filter(|change| self.obstacle(change).is_none())
-            .flat_map(|change| items(&change["secrets"]))
-            .filter(|secret| secret["required"] == true)
-            .map(|secret| (text(&secret["name"]), text(&secret["reason"])))
+            .flat_map(|change| &change.secrets)
+            .filter(|secret| secret.required)
+            .map(|secret| (secret.name.as_str(), secret.reason.as_str()))
             .filter(|(name, _)| !secrets.contains_key(*name))
             .collect();
         if !missing.is_empty() && !io::stdin().is_terminal() {
@@ -147,39 +152,40 @@ impl WorkflowRollbackArgs {
         Ok(())
     }
 
-    fn print_preview(&self, preview: &Value) {
+    fn print_preview(&self, preview: &RollbackPreview) {
         output::line(format!(
             "workflow `{}`: would be rolled back to version {}",
             self.workflow.id, self.version
         ));
 
-        for change in items(&preview["changes"]) {
-            let effect = self.obstacle(change).unwrap_or(match change["before"] {
-                Value::Null => "would be created again",
-                _ if change["before"] == change["after"] => "differs only in its secrets",
-                _ => "would be restored",
+        for change in &preview.changes {
+            let effect = self.obstacle(change).unwrap_or(match &change.before {
+                None => "would be created again",
+                Some(before) if *before == change.after => "differs only in its secrets",
+                Some(_) => "would be restored",
             });
-            output::line(format!("{}: {effect}", label(&change["name"])));
-            for line in diff::changed_values(&change["before"], &change["after"]) {
+            output::line(format!("{}: {effect}", label(&change.name)));
+            for line in diff::changed_values(change.before.as_ref(), Some(&change.after)) {
                 output::line(format!("  {}", diff::format_change(&line)));
             }
-            for secret in items(&change["secrets"]) {
-                let verb = if secret["required"] == true {
+            for secret in &change.secrets {
+                let verb = if secret.required {
                     "needs"
                 } else {
                     "keeps the current"
                 };
-                let name = text(&secret["name"]);
-                let reason = text(&secret["reason"]);
-                output::line(format!("  {verb} secret `{name}`: {reason}"));
+                output::line(format!(
+                    "  {verb} secret `{}`: {}",
+                    secret.name, secret.reason
+                ));
             }
         }
 
-        if let Some(message) = preview["backlog"]["message"].as_str() {
-            output::line(message);
+        if let Some(backlog) = &preview.backlog {
+            output::line(&backlog.message);
         }
-        for item in items(&preview["not_restored"]) {
-            output::line(format!("would not be restored: {}", text(&item["message"])));
+        for item in &preview.not_restored {
+            output::line(format!("would not be restored: {}", item.message));
         }
     }
 }
@@ -208,46 +214,37 @@ fn missing_secrets_error(missing: &[(&str, &str)]) -> CommandError {
     )
 }
 
-fn print_report(workflow: &Value) {
-    let id = text(&workflow["id"]);
-    let version = &workflow["version"];
-    output::line(format!("saved workflow `{id}` as version {version}"));
-
-    let report = &workflow["rollback"];
-    if report.is_null() {
-        output::line(
+fn print_report(RolledBackWorkflow { workflow, rollback }: &RolledBackWorkflow) {
+    output::line(format!(
+        "saved workflow `{}` as version {}",
+        workflow.id, workflow.version
+    ));
+    let Some(report) = rollback else {
+        return output::line(
             "not restored: its sources and sinks, because the server's release is too old",
         );
-    }
-    super::preview::print_backlog(id, &report["backlog"]);
-    for name in items(&report["restored"]) {
+    };
+
+    super::preview::print_backlog(&workflow.id, report.backlog.as_ref());
+    for name in &report.restored {
         output::line(format!("restored {}", label(name)));
     }
-    for item in items(&report["not_restored"]) {
-        let remedy = match item["reason"].as_str() {
-            Some("shared") => "; roll back again with `--shared` to restore it for all".to_owned(),
-            Some("secret_changed") => {
-                format!(
-                    "; to replace it, add `--secret-file {}=FILE`",
-                    text(&item["name"])
-                )
+    for item in &report.not_restored {
+        let remedy = match item.reason {
+            NotRestoredReason::Shared => {
+                "; roll back again with `--shared` to restore it for all".to_owned()
+            }
+            NotRestoredReason::SecretChanged => {
+                format!("; to replace it, add `--secret-file {}=FILE`", item.name)
             }
             _ => String::new(),
         };
-        output::line(format!("not restored: {}{remedy}", text(&item["message"])));
+        output::line(format!("not restored: {}{remedy}", item.message));
     }
 }
 
 /// Turns `sink/orders` into ``sink `orders` ``.
-fn label(name: &Value) -> String {
-    let (kind, id) = text(name).split_once('/').unwrap_or_default();
+fn label(name: &str) -> String {
+    let (kind, id) = name.split_once('/').unwrap_or_default();
     format!("{kind} `{id}`")
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }

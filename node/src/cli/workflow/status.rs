@@ -1,12 +1,18 @@
 //! Shows and watches workflow status.
 
-use std::{iter::once, ops::ControlFlow};
+use std::ops::ControlFlow;
 
-use hermod_api::platform::WorkflowStatus;
 use hermod_host::{
-    client::{ApiClient, ServerSentEvent},
+    client::{ApiClient, ServerSentEvent, parse},
     console::output::{self, CliOutputFormat, cell, truncate},
     error::CommandError,
+};
+use hermod_model::{
+    operations::{
+        StateName, WorkflowState,
+        extended::{ExtendedSinkState, ExtendedSourceState, ExtendedWorkflowStatus},
+    },
+    resources::{UnpagedList, WorkflowBufferView, WorkflowStatusView, WorkflowView},
 };
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -26,6 +32,24 @@ const HEADERS: [&str; 10] = [
     "REASON",
 ];
 
+/// A status with its state as the server spells it.
+struct ShownStatus {
+    /// Absent if the workflow never ran.
+    state: Option<String>,
+    view: WorkflowStatusView,
+}
+
+impl ShownStatus {
+    fn parse(status: &Value) -> Result<Self, CommandError> {
+        let StateName { state } = parse(status)?;
+        let view = match state {
+            Some(_) => parse(status)?,
+            None => hermod_host::client::parse_partial(status)?,
+        };
+        Ok(Self { state, view })
+    }
+}
+
 /// Shows the status of one workflow or of all workflows.
 pub(super) fn show(
     client_args: &ClientArgs,
@@ -33,57 +57,63 @@ pub(super) fn show(
     id: Option<&str>,
 ) -> Result<(), CommandError> {
     let Some(id) = id else {
-        let statuses: Vec<_> = client
-            .list_all("workflows", None)?
-            .iter()
-            .map(listed_status)
-            .collect();
-        client_args.print(&json!({"data": statuses}), |response| {
-            print_all(&response["data"], |status| cell(&summary(status)));
-        });
-        return Ok(());
+        return show_all(client_args, client);
     };
     let workflow = client.get(&["workflows", id])?.body;
-    let status = match client.find(&["workflows", id, "status"])? {
+    let response = match client.find(&["workflows", id, "status"])? {
         Some(response) => response.body,
-        None => listed_status(&workflow),
+        None => listed_status(&workflow)?,
     };
-    let first_tables = match client_args.output {
-        CliOutputFormat::Table => tables::first_page(client, id, &status)?,
-        CliOutputFormat::Json => None,
-    };
-    client_args.print(&status, |status| {
-        print_all(&Value::Array(vec![status.clone()]), heading);
-        print_source(&status["source"]);
-        print_sinks(&status["sinks"]);
-        print_bottlenecks(id, &status["sinks"]);
-        lag::print_notes(id, status);
-        if let Some(page) = &first_tables {
-            output::line("");
-            tables::print(id, page);
-        }
-        print_warning(status);
-    });
+    if client_args.output == CliOutputFormat::Json {
+        output::json(&response);
+        return Ok(());
+    }
+
+    let shown = ShownStatus::parse(&response)?;
+    let status = &shown.view.status;
+    let first_tables = tables::first_page(client, id, status)?;
+    print_all(std::slice::from_ref(&shown), heading);
+    status.source.iter().for_each(print_source);
+    print_sinks(&status.sinks);
+    print_bottlenecks(id, &status.sinks);
+    lag::print_notes(id, status);
+    if let Some(page) = &first_tables {
+        output::line("");
+        tables::print(id, page);
+    }
+    print_warning(status);
     Ok(())
 }
 
-/// Returns a running workflow's warning, such as that messages are stranded on another node.
-fn warning(status: &Value) -> Option<&str> {
-    status["source"]["report"]["warning"].as_str()
+fn show_all(client_args: &ClientArgs, client: &ApiClient) -> Result<(), CommandError> {
+    let data: Vec<Value> = client
+        .list_all("workflows", None)?
+        .iter()
+        .map(listed_status)
+        .collect::<Result<_, _>>()?;
+    if client_args.output == CliOutputFormat::Json {
+        output::json(&UnpagedList { data });
+        return Ok(());
+    }
+
+    let statuses: Vec<ShownStatus> = data
+        .iter()
+        .map(ShownStatus::parse)
+        .collect::<Result<_, _>>()?;
+    print_all(&statuses, |view| cell(&summary(view)));
+    Ok(())
 }
 
-pub(super) fn print_warning(status: &Value) {
-    if let Some(warning) = warning(status) {
-        output::line(format!("\nwarning: {}", full_cell(&warning.into())));
+pub(super) fn print_warning(status: &ExtendedWorkflowStatus) {
+    if let Some(warning) = status.warning() {
+        output::line(format!("\nwarning: {}", full_cell(Some(warning))));
     }
 }
 
 /// Returns the status of a workflow list entry. A workflow that never ran has only its name.
-fn listed_status(workflow: &Value) -> Value {
-    match &workflow["status"] {
-        Value::Null => json!({"workflow": workflow["id"], "state": Value::Null}),
-        status => status.clone(),
-    }
+fn listed_status(workflow: &Value) -> Result<Value, CommandError> {
+    let WorkflowView::<Value> { id, status, .. } = parse(workflow)?;
+    Ok(status.unwrap_or_else(|| json!({"workflow": id, "state": null})))
 }
 
 /// Streams status changes.
@@ -135,95 +165,91 @@ fn print_event(
     ControlFlow::Continue(())
 }
 
-fn format_status_line(status: &Value) -> String {
-    let Ok(parsed) = serde_json::from_value::<WorkflowStatus>(status.clone()) else {
-        return truncate(&status.to_string(), 200);
+fn format_status_line(response: &Value) -> String {
+    let Ok(ShownStatus { state, view }) = ShownStatus::parse(response) else {
+        return truncate(&response.to_string(), 200);
     };
+    let status = view.status;
+
     let mut line = format!(
         "{:<24}  {:<10}  {}",
-        hermod_api::rfc3339_ms(parsed.at_ms as i64),
-        state_label(&status["state"]),
-        parsed.workflow,
+        hermod_api::rfc3339_ms(status.at_ms as i64),
+        state_label(state.as_deref()),
+        status.workflow
     );
-    for (name, value) in [("node", &status["node"]), ("buffered", &status["buffered"])] {
-        if !value.is_null() {
-            line += &format!("  {name} {}", cell(value));
-        }
+    if let Some(node) = &status.node {
+        line += &format!("  node {}", cell(node));
     }
-    if let Some(count) = parsed.dead_letters.filter(|count| *count > 0) {
+    if let Some(count) = status.buffered {
+        line += &format!("  buffered {count}");
+    }
+    if let Some(count @ 1..) = status.dead_letters {
         line += &format!("  dead letters {count}");
     }
-    if let Some(lag) = status["source"].get("lag") {
-        let label = if lag["behind"] == true {
-            "behind"
-        } else {
-            "lag"
-        };
-        line += &format!("  {label} {}", lag::duration_cell(&lag["age_ms"]));
+    if let Some(lag) = status.lag() {
+        let label = if lag.behind { "behind" } else { "lag" };
+        line += &format!("  {label} {}", lag::duration(lag.age_ms));
     }
-    let diverged = status["source"]["tables"]["diverged"].as_u64();
-    if let Some(count) = diverged.filter(|count| *count > 0) {
+    let tables = status
+        .source
+        .as_ref()
+        .and_then(|source| source.more.tables.as_ref());
+    if let Some(count @ 1..) = tables.map(|tables| tables.diverged) {
         line += &format!("  diverged tables {count}");
     }
-    if let Some(reason) = &parsed.reason {
+    if let Some(reason) = &status.reason {
         line += &format!("  {}", truncate(reason, 120));
     }
     line
 }
 
 /// Formats a table cell without truncating it, so that an error keeps its cause and its fix.
-fn full_cell(value: &Value) -> String {
-    match value {
-        Value::String(text) => truncate(text, usize::MAX),
-        other => cell(other),
-    }
+fn full_cell(text: Option<&str>) -> String {
+    text.map_or_else(|| cell(&text), |text| truncate(text, usize::MAX))
 }
 
-fn print_all(statuses: &Value, format_reason: fn(&Value) -> String) {
-    let statuses = statuses.as_array().into_iter().flatten();
+fn print_all(statuses: &[ShownStatus], format_reason: fn(&WorkflowStatusView) -> String) {
     let rows: Vec<_> = statuses
-        .map(|status| {
-            let state = match &status["state"] {
-                Value::Null => "never ran".to_owned(),
-                state => state_label(state),
-            };
+        .iter()
+        .map(|ShownStatus { state, view }| {
+            let status = &view.status;
             [
-                cell(&status["workflow"]),
-                state,
-                cell(&status["node"]),
-                cell(&status["version"]),
-                buffer_label(&status["buffer"]),
-                cell(&status["buffered"]),
-                cell(&status["dead_letters"]),
-                lag::health_cell(status),
-                lag::duration_cell(&status["source"]["lag"]["age_ms"]),
-                format_reason(status),
+                cell(&status.workflow),
+                state_label(state.as_deref().or(Some("never ran"))),
+                cell(&status.node),
+                cell(&status.version),
+                cell(&view.buffer.as_ref().map(buffer_label)),
+                cell(&status.buffered),
+                cell(&status.dead_letters),
+                lag::health_cell(view),
+                cell(&status.lag().map(|lag| lag::duration(lag.age_ms))),
+                format_reason(view),
             ]
         })
         .collect();
     output::table(HEADERS, &rows);
 }
 
-fn buffer_label(buffer: &Value) -> String {
-    let kind = cell(&buffer["type"]);
-    if buffer["unreplicated"] == true {
+fn buffer_label(buffer: &WorkflowBufferView) -> String {
+    let kind = &buffer.kind;
+    if buffer.unreplicated {
         format!("{kind} (one disk)")
     } else {
-        kind
+        kind.clone()
     }
 }
 
 /// Formats a workflow's state for a table.
-pub(super) fn state_label(state: &Value) -> String {
-    match state.as_str() {
+pub(super) fn state_label(state: Option<&str>) -> String {
+    match state {
         Some("probing") => "connecting".to_owned(),
-        _ => cell(state),
+        _ => cell(&state),
     }
 }
 
 /// Formats the kind of a source's or sink's error, if it is known.
-fn error_kind_label(connector: &Value) -> Option<&str> {
-    connector["error_kind"].as_str().map(|kind| match kind {
+fn error_kind_label(kind: Option<&str>) -> Option<&str> {
+    kind.map(|kind| match kind {
         "auth" => "authentication failed",
         other => other,
     })
@@ -231,66 +257,89 @@ fn error_kind_label(connector: &Value) -> Option<&str> {
 
 /// Returns the label and the error of the source or sink that explains why a workflow is not
 /// running normally. A workflow at its quota is running, but its source is blocked.
-fn blocking_error(status: &Value) -> Option<(String, &str)> {
-    if status["state"] == "failed" {
+fn blocking_error(status: &ExtendedWorkflowStatus) -> Option<(String, &str)> {
+    if status.state == WorkflowState::Failed {
         return None;
     }
-    let sinks = status["sinks"].as_array().into_iter().flatten();
-    let mut connectors =
-        once(("source", &status["source"])).chain(sinks.map(|sink| ("sink", sink)));
-    connectors.find_map(|(side, connector)| {
-        let error = connector["blocked"].as_str()?;
-        let kind = error_kind_label(connector).unwrap_or("blocked");
-        let label = format!("{side} `{}`: {kind}", cell(&connector["id"]));
-        let reason = status["reason"].as_str();
-        reason
+
+    let source = status.source.iter().map(|source| {
+        (
+            "source",
+            &source.id,
+            &source.trouble,
+            &source.more.error_kind,
+        )
+    });
+    let sinks = status
+        .sinks
+        .iter()
+        .map(|sink| ("sink", &sink.id, &sink.trouble, &sink.more.error_kind));
+    source.chain(sinks).find_map(|(side, id, trouble, kind)| {
+        let error = trouble.as_ref()?.blocked.as_str();
+        let kind = error_kind_label(kind.as_deref()).unwrap_or("blocked");
+        let label = format!("{side} `{}`: {kind}", cell(id));
+        status
+            .reason
+            .as_ref()
             .is_none_or(|reason| reason.contains(error))
             .then_some((label, error))
     })
 }
 
 /// Returns the reason for a list of workflows, which shows no sources or sinks.
-fn summary(status: &Value) -> Value {
+fn summary(view: &WorkflowStatusView) -> Option<String> {
+    let status = &view.status;
     match blocking_error(status) {
-        Some((label, error)) => format!("{label}: {error}").into(),
-        None if status["reason"].is_null() && status["behind"] == true => {
-            lag::describe(status).into()
-        }
-        None if status["reason"].is_null() => warning(status).into(),
-        None => status["reason"].clone(),
+        Some((label, error)) => Some(format!("{label}: {error}")),
+        None if status.reason.is_some() => status.reason.clone(),
+        None if view.behind == Some(true) => status.lag().map(lag::describe),
+        None => status.warning().map(str::to_owned),
     }
 }
 
 /// Returns the reason for a single workflow, without the errors that the following tables show.
-fn heading(status: &Value) -> String {
-    blocking_error(status).map_or_else(|| full_cell(&status["reason"]), |(label, _)| label)
+fn heading(WorkflowStatusView { status, .. }: &WorkflowStatusView) -> String {
+    blocking_error(status).map_or_else(|| full_cell(status.reason.as_deref()), |(label, _)| label)
 }
 
 /// Prints the source if it is blocked.
-fn print_source(source: &Value) {
-    if source["blocked"].is_null() {
+fn print_source(source: &ExtendedSourceState) {
+    let Some(trouble) = &source.trouble else {
         return;
-    }
-    let [id, kind, error] = ["id", "type", "blocked"].map(|name| full_cell(&source[name]));
-    let row = [id, kind, error_kind_cell(source), error];
+    };
+    let row = [
+        full_cell(Some(&source.id)),
+        cell(&source.kind),
+        cell(&error_kind_label(source.more.error_kind.as_deref())),
+        full_cell(Some(&trouble.blocked)),
+    ];
     output::line("");
     output::table(["SOURCE", "TYPE", "ERROR KIND", "BLOCKED"], &[row]);
 }
 
-fn print_sinks(sinks: &Value) {
-    let Some(sinks) = sinks.as_array().filter(|sinks| !sinks.is_empty()) else {
+fn print_sinks(sinks: &[ExtendedSinkState]) {
+    if sinks.is_empty() {
         return;
-    };
+    }
     let rows: Vec<_> = sinks
         .iter()
         .map(|sink| {
-            let [id, kind, backlog, lagging, error] =
-                ["id", "type", "backlog", "lagging", "blocked"].map(|name| full_cell(&sink[name]));
-            let backlog = match sink["held"].as_u64() {
-                Some(held @ 1..) => format!("{backlog} ({held} held)"),
-                _ => backlog,
+            let backlog = match sink.more.held {
+                Some(held @ 1..) => format!("{} ({held} held)", sink.backlog),
+                _ => sink.backlog.to_string(),
             };
-            [id, kind, backlog, lagging, error_kind_cell(sink), error]
+            [
+                full_cell(Some(&sink.id)),
+                cell(&sink.kind),
+                backlog,
+                cell(&sink.lagging),
+                cell(&error_kind_label(sink.more.error_kind.as_deref())),
+                full_cell(
+                    sink.trouble
+                        .as_ref()
+                        .map(|trouble| trouble.blocked.as_str()),
+                ),
+            ]
         })
         .collect();
     output::line("");
@@ -309,14 +358,14 @@ fn print_sinks(sinks: &Value) {
 }
 
 /// Says what holds each sink back, and how to get past a failing message.
-fn print_bottlenecks(workflow: &str, sinks: &Value) {
-    for sink in sinks.as_array().into_iter().flatten() {
-        let id = full_cell(&sink["id"]);
-        if let Some(bottleneck) = sink.get("bottleneck") {
-            output::line(format!("\nsink `{id}`: {}", full_cell(bottleneck)));
+fn print_bottlenecks(workflow: &str, sinks: &[ExtendedSinkState]) {
+    for sink in sinks {
+        let id = full_cell(Some(&sink.id));
+        if let Some(bottleneck) = &sink.more.bottleneck {
+            output::line(format!("\nsink `{id}`: {}", full_cell(Some(bottleneck))));
         }
-        if let Some(seq) = sink["blocking_seq"].as_u64()
-            && sink["operator"].is_null()
+        if let Some(seq) = sink.more.blocking_seq
+            && sink.more.operator.is_none()
         {
             output::line(format!(
                 "\nif one message is the cause, send it to the dead-letter queue: hermod workflow unblock {workflow} {id} --seq {seq}"
@@ -325,33 +374,23 @@ fn print_bottlenecks(workflow: &str, sinks: &Value) {
     }
 }
 
-fn print_operators(sinks: &[Value]) {
+fn print_operators(sinks: &[ExtendedSinkState]) {
     let rows: Vec<_> = sinks
         .iter()
         .filter_map(|sink| {
-            let operator = sink.get("operator")?;
-            let watermark = operator["watermark_ms"]
-                .as_i64()
-                .map(hermod_api::rfc3339_ms);
-            Some(
-                [
-                    &sink["id"],
-                    &json!(watermark),
-                    &operator["late_events"],
-                    &operator["state_bytes"],
-                ]
-                .map(full_cell),
-            )
+            let operator = sink.more.operator.as_ref()?;
+            Some([
+                full_cell(Some(&sink.id)),
+                cell(&operator.watermark_ms.map(hermod_api::rfc3339_ms)),
+                cell(&operator.late_events),
+                cell(&operator.state_bytes),
+            ])
         })
         .collect();
     if !rows.is_empty() {
         output::line("");
         output::table(["STEP", "WATERMARK", "LATE EVENTS", "STATE BYTES"], &rows);
     }
-}
-
-fn error_kind_cell(connector: &Value) -> String {
-    cell(&json!(error_kind_label(connector)))
 }
 
 #[cfg(test)]
@@ -367,9 +406,10 @@ mod tests {
         ] {
             for reason in [Value::Null, json!("sink `db`: the cause")] {
                 let sink = json!({"id": "db", "blocked": "the cause", "error_kind": kind});
-                let status = json!({"state": "probing", "reason": reason, "sinks": [sink]});
+                let status =
+                    parse(&json!({"state": "probing", "reason": reason, "sinks": [sink]})).unwrap();
                 assert_eq!(heading(&status), label);
-                assert_eq!(summary(&status), format!("{label}: the cause"));
+                assert_eq!(summary(&status).unwrap(), format!("{label}: the cause"));
             }
         }
     }
@@ -378,7 +418,8 @@ mod tests {
     fn unrelated_reason_is_kept() {
         let source = json!({"id": "in", "blocked": "an older error"});
         let status = json!({"state": "running", "reason": "the lease is lost", "source": source});
+        let status = parse(&status).unwrap();
         assert_eq!(heading(&status), "the lease is lost");
-        assert_eq!(summary(&status), "the lease is lost");
+        assert_eq!(summary(&status).unwrap(), "the lease is lost");
     }
 }

@@ -5,10 +5,15 @@ use std::time::Duration;
 use clap::Args;
 use hermod_alerts::CompactDuration;
 use hermod_host::{
-    client::ApiClient,
+    client::{ApiClient, parse},
     console::output::{self, cell, truncate},
     error::CommandError,
 };
+use hermod_model::{
+    operations::{DivergenceCause, TablePage, TableStatus, extended::ExtendedWorkflowStatus},
+    resources::{UnpagedList, WithDocument},
+};
+use hermod_sdk::TablePhase;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -22,9 +27,6 @@ const PAGE_SIZE: usize = 250;
 
 /// Number of tables that `workflow status` shows.
 const STATUS_TABLES_MAX: usize = 20;
-
-/// The fields that say why a table's rows do not flow, each with its label.
-const OBSTACLES: [(&str, &str); 2] = [("not_captured", "not captured"), ("paused", "paused")];
 
 const HEADERS: [&str; 8] = [
     "TABLE",
@@ -75,14 +77,15 @@ impl WorkflowTablesArgs {
                 .query_if("diverged", self.diverged.then_some("true"))
                 .send()?
                 .body;
-            tables.extend_from_slice(data(&response));
-            if data(&response).len() < PAGE_SIZE {
+            let UnpagedList::<Value> { data } = parse(&response)?;
+            let is_last = data.len() < PAGE_SIZE;
+            tables.extend(data);
+            if is_last {
                 break;
             }
         }
-        response["data"] = tables.into();
-        client_args.print(&response, |response| print(id, response));
-        Ok(())
+        let all = WithDocument::new(response, UnpagedList { data: tables });
+        client_args.print_as(&json!(all), |page| print(id, page))
     }
 }
 
@@ -138,26 +141,32 @@ impl WorkflowSnapshotArgs {
 pub(super) fn first_page(
     client: &ApiClient,
     id: &str,
-    status: &Value,
-) -> Result<Option<Value>, CommandError> {
-    if status["source"]["tables"].is_null() {
+    status: &ExtendedWorkflowStatus,
+) -> Result<Option<TablePage>, CommandError> {
+    if status
+        .source
+        .as_ref()
+        .is_none_or(|source| source.more.tables.is_none())
+    {
         return Ok(None);
     }
     let request = client.request(Method::GET, &["workflows", id, "tables"]);
-    Ok(Some(request.query("limit", STATUS_TABLES_MAX).send()?.body))
-}
-
-fn data(page: &Value) -> &[Value] {
-    page["data"].as_array().map_or(&[], Vec::as_slice)
+    Ok(Some(
+        request.query("limit", STATUS_TABLES_MAX).send()?.parse()?,
+    ))
 }
 
 /// Prints a page of tables, followed by the reason for each divergence.
-pub(super) fn print(id: &str, page: &Value) {
-    let (tables, is_live) = (data(page), page["live"] == true);
-    let rows: Vec<_> = tables.iter().map(|table| row(table, is_live)).collect();
+pub(super) fn print(id: &str, page: &TablePage) {
+    let TablePage {
+        data: tables,
+        total,
+        live: is_live,
+        ..
+    } = page;
+    let rows: Vec<_> = tables.iter().map(|table| row(table, *is_live)).collect();
     output::table(HEADERS, &rows);
-    let total = page["total"].as_u64().unwrap_or(0);
-    if total > tables.len() as u64 {
+    if *total > tables.len() {
         output::line(format!(
             "{} of {total} tables; run `hermod workflow tables {id}` to see all",
             tables.len()
@@ -180,94 +189,111 @@ pub(super) fn print(id: &str, page: &Value) {
     }
 }
 
-fn row(table: &Value, is_live: bool) -> [String; 8] {
-    let live = |text: String| if is_live { text } else { cell(&Value::Null) };
-    let lag = Duration::from_secs(table["lag_ms"].as_u64().unwrap_or(0) / 1_000);
-    let verification = &table["last_verification"];
-    let verified = match verification["outcome"].as_str() {
-        Some(outcome) => format!("{} {outcome}", time(&verification["finished_ms"])),
-        None => cell(&Value::Null),
-    };
-    let divergences = table["divergences"].as_array();
-    let diverged = match divergences.filter(|divergences| !divergences.is_empty()) {
-        None => "no",
-        Some(divergences) if divergences.iter().all(|one| one["repairing"] == true) => "repairing",
-        Some(divergences) if divergences.iter().all(|one| one["cause"] == "unverified") => {
+fn row(table: &TableStatus, is_live: bool) -> [String; 8] {
+    let lag = CompactDuration(Duration::from_secs(table.lag_ms / 1_000));
+    let phase = obstacles(table)
+        .next()
+        .map_or_else(|| cell(&table.phase), |(label, _)| label.to_owned());
+    let verified = table.last_verification.as_ref().map(|verification| {
+        format!(
+            "{} {}",
+            time(verification.finished_ms),
+            cell(&verification.outcome)
+        )
+    });
+    let diverged = match &table.divergences[..] {
+        [] => "no",
+        all if all.iter().all(|one| one.repairing) => "repairing",
+        all if all
+            .iter()
+            .all(|one| one.cause == DivergenceCause::Unverified) =>
+        {
             "unverified"
         }
-        Some(_) => "yes",
+        _ => "yes",
     };
     [
         name(table),
-        phase(table),
+        phase,
         rows(table),
-        live(cell(&table["changes"])),
-        live(CompactDuration(lag).to_string()),
-        time(&table["last_schema_change"]["at_ms"]),
-        verified,
+        cell(&is_live.then_some(table.changes)),
+        cell(&is_live.then(|| lag.to_string())),
+        cell(
+            &table
+                .last_schema_change
+                .as_ref()
+                .map(|change| time(change.at_ms)),
+        ),
+        cell(&verified),
         diverged.to_owned(),
     ]
 }
 
-fn phase(table: &Value) -> String {
-    OBSTACLES
-        .iter()
-        .find(|(key, _)| table[key].is_string())
-        .map_or_else(|| cell(&table["phase"]), |(_, label)| (*label).to_owned())
+/// Returns why a table's rows do not flow, each reason with its label.
+fn obstacles(table: &TableStatus) -> impl Iterator<Item = (&'static str, &String)> {
+    [
+        ("not captured", &table.not_captured),
+        ("paused", &table.paused),
+    ]
+    .into_iter()
+    .filter_map(|(label, reason)| Some((label, reason.as_ref()?)))
 }
 
 /// Describes the snapshot's progress while it runs, and otherwise the best known number of rows.
-fn rows(table: &Value) -> String {
-    let copied = &table["rows_copied"];
-    let is_copying = table["phase"] == "pending" || table["phase"] == "snapshotting";
-    match table["rows_estimated"].as_u64() {
+fn rows(table: &TableStatus) -> String {
+    let copied = table.rows_copied;
+    let is_copying = matches!(
+        table.phase,
+        Some(TablePhase::Pending | TablePhase::Snapshotting)
+    );
+    match table.rows_estimated {
         Some(estimate) if is_copying => format!("{copied} of about {estimate}{}", progress(table)),
         // The table had no snapshot, or an earlier version took it.
-        Some(estimate) if *copied == 0 && estimate > 0 => format!("about {estimate} at the source"),
-        _ => cell(copied),
+        Some(estimate) if copied == 0 && estimate > 0 => format!("about {estimate} at the source"),
+        _ => copied.to_string(),
     }
 }
 
-fn progress(table: &Value) -> String {
-    match (table["percent"].as_u64(), table["time_left_ms"].as_u64()) {
+fn progress(table: &TableStatus) -> String {
+    match (table.percent, table.time_left_ms) {
         (Some(percent), Some(left_ms)) => {
-            let left = CompactDuration(Duration::from_secs(left_ms.div_ceil(1_000)));
-            format!(" ({percent}%, {left} left)")
+            format!(" ({percent}%, {} left)", super::lag::duration(left_ms))
         }
         (Some(percent), None) => format!(" ({percent}%)"),
         (None, _) => String::new(),
     }
 }
 
-fn obstacle_lines(table: &Value) -> impl Iterator<Item = String> {
-    OBSTACLES.iter().filter_map(move |(key, label)| {
-        let line = format!("`{}` is {label}: {}", name(table), table[key].as_str()?);
-        Some(truncate(&line, usize::MAX))
+fn obstacle_lines(table: &TableStatus) -> impl Iterator<Item = String> {
+    obstacles(table).map(move |(label, reason)| {
+        truncate(
+            &format!("`{}` is {label}: {reason}", table.name),
+            usize::MAX,
+        )
     })
 }
 
 /// Returns a table's whole name, which other commands take as an argument.
-fn name(table: &Value) -> String {
-    truncate(table["name"].as_str().unwrap_or_default(), usize::MAX)
+fn name(table: &TableStatus) -> String {
+    truncate(&table.name, usize::MAX)
 }
 
-fn time(ms: &Value) -> String {
-    ms.as_i64()
-        .map_or_else(|| cell(&Value::Null), hermod_api::rfc3339_ms)
+fn time(ms: u64) -> String {
+    hermod_api::rfc3339_ms(ms as i64)
 }
 
-fn divergence_lines(table: &Value) -> Vec<String> {
-    let divergences = table["divergences"].as_array().into_iter().flatten();
-    let lines = divergences.map(|divergence| {
-        let sink = divergence["sink"].as_str();
-        let place = sink.map_or_else(String::new, |sink| format!(" in sink `{sink}`"));
-        let reason = divergence["reason"].as_str().unwrap_or_default();
-        let state = if divergence["cause"] == "unverified" {
+fn divergence_lines(table: &TableStatus) -> Vec<String> {
+    let lines = table.divergences.iter().map(|divergence| {
+        let place = divergence
+            .sink
+            .as_ref()
+            .map_or_else(String::new, |sink| format!(" in sink `{sink}`"));
+        let state = if divergence.cause == DivergenceCause::Unverified {
             "is unverified"
         } else {
             "has diverged"
         };
-        let line = format!("`{}` {state}{place}: {reason}", name(table));
+        let line = format!("`{}` {state}{place}: {}", table.name, divergence.reason);
         truncate(&line, usize::MAX)
     });
     lines.collect()
@@ -284,6 +310,7 @@ mod tests {
             "changes": 2, "lag_ms": 0, "percent": 55,
             "divergences": [{"sink": "copy", "reason": "column `a`\ncannot be added", "repairing": false}],
         });
+        let table = parse(&table).unwrap();
         let cells = row(&table, true);
         assert_eq!(
             cells[..4],

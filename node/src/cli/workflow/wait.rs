@@ -13,8 +13,9 @@ use hermod_host::{
     console::output::{self, truncate},
     error::{CommandError, ErrorDetail},
 };
+use hermod_model::operations::{WaitProgress, WaitState};
 use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{ClientArgs, WorkflowIdArg, migrate::parse_timeout};
 
@@ -38,26 +39,29 @@ impl WorkflowWaitArgs {
     ) -> Result<(), CommandError> {
         let id = self.named.id.as_str();
         let started = Instant::now();
-        let mut previous = Value::Null;
+        let mut previous = WaitProgress::new(WaitState::Waiting, Vec::new());
         loop {
-            let progress = client
+            let response = client
                 .request(Method::POST, &["workflows", id, "wait"])
-                .body(&json!({"wait_id": previous["wait_id"]}))
-                .send()?
-                .body;
+                .body(&json!({"wait_id": previous.wait_id}))
+                .send()?;
+            let progress: WaitProgress = response.parse()?;
 
-            match progress["state"].as_str() {
-                Some("caught_up") => {
-                    client_args.print(&progress, |progress| print_caught_up(id, progress));
+            match progress.state {
+                WaitState::CaughtUp => {
+                    client_args.print(&response.body, |_| print_caught_up(id, &progress));
                     return Ok(());
                 }
-                Some("waiting") if self.timeout.is_none_or(|limit| started.elapsed() < limit) => {}
-                Some("waiting") => return Err(failure(id, "has not caught up in time", &progress)),
+                WaitState::Waiting
+                    if self.timeout.is_none_or(|limit| started.elapsed() < limit) => {}
+                WaitState::Waiting => {
+                    return Err(failure(id, "has not caught up in time", &progress));
+                }
                 _ => return Err(failure(id, "is not ready for a cutover", &progress)),
             }
 
             if matches!(client_args.output, output::CliOutputFormat::Table)
-                && progress["reasons"] != previous["reasons"]
+                && progress.reasons != previous.reasons
             {
                 for reason in reasons(&progress) {
                     // A closed pipe must not end the wait.
@@ -70,8 +74,8 @@ impl WorkflowWaitArgs {
     }
 }
 
-fn print_caught_up(id: &str, progress: &Value) {
-    let sequences = match progress["sequences"].as_u64().unwrap_or(0) {
+fn print_caught_up(id: &str, progress: &WaitProgress) {
+    let sequences = match progress.sequences {
         0 => String::new(),
         1 => "; 1 sequence is advanced".to_owned(),
         count => format!("; {count} sequences are advanced"),
@@ -81,15 +85,14 @@ fn print_caught_up(id: &str, progress: &Value) {
     ));
 }
 
-fn reasons(progress: &Value) -> impl Iterator<Item = String> {
-    progress["reasons"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(|reason| Some(truncate(reason.as_str()?, usize::MAX)))
+fn reasons(progress: &WaitProgress) -> impl Iterator<Item = String> {
+    progress
+        .reasons
+        .iter()
+        .map(|reason| truncate(reason, usize::MAX))
 }
 
-fn failure(id: &str, problem: &str, progress: &Value) -> CommandError {
+fn failure(id: &str, problem: &str, progress: &WaitProgress) -> CommandError {
     let details = reasons(progress).map(|text| ErrorDetail {
         value: json!({"message": text}),
         text,

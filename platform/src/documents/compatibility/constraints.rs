@@ -4,6 +4,7 @@
 //! keys of the Go version, so the questions here are narrower: whether a schema names a key, and
 //! whether it describes a value.
 
+use hermod_sdk::internal::OptionSchema;
 use hermod_sdk::internal::StringSyntax;
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -17,16 +18,15 @@ pub(super) struct Constraints<'a> {
 impl<'a> Constraints<'a> {
     /// Resolves one of the definitions of a schema.
     pub(super) fn of_definition(root: &'a Value, name: &str, value: &Value) -> Self {
-        Self::resolve(root, [&root["$defs"][name]], value)
+        Self::resolve(root, [&OptionSchema::from(root).definitions()[name]], value)
     }
 
     /// Returns the constraints on a member of this object.
     pub(super) fn of_member(&self, key: &str, value: &Value) -> Self {
         let schemas = self.parts.iter().filter_map(|part| {
-            let other = part
-                .get("additionalProperties")
-                .filter(|other| other.is_object());
-            part["properties"].get(key).or(other)
+            let part = OptionSchema::from(*part);
+            part.declared(key)
+                .or(part.other_properties().filter(|other| other.is_object()))
         });
         Self::resolve(self.root, schemas, value)
     }
@@ -119,10 +119,11 @@ impl<'a> Constraints<'a> {
         if let Some(target) = self.target_of(schema) {
             self.add(target, value);
         }
-        for part in items(&schema["allOf"]) {
+        let keywords = OptionSchema::from(schema);
+        for part in keywords.all_of().values() {
             self.add(part, value);
         }
-        if let Some(condition) = schema.get("if") {
+        if let Some(condition) = keywords.condition() {
             let branch = if self.holds(condition, value) {
                 "then"
             } else {
@@ -132,7 +133,13 @@ impl<'a> Constraints<'a> {
         }
 
         // If the value's tag selects no variant, all apply, so that they list the known tags.
-        let variants = || items(&schema["oneOf"]).chain(items(&schema["anyOf"]));
+        let variants = || {
+            keywords
+                .one_of()
+                .values()
+                .iter()
+                .chain(keywords.any_of().values())
+        };
         let is_tagged = variants().any(|variant| has_tag_of(variant, value));
         for variant in variants().filter(|variant| !is_tagged || has_tag_of(variant, value)) {
             self.add(variant, value);
@@ -144,27 +151,36 @@ impl<'a> Constraints<'a> {
         if let Some(target) = self.target_of(condition) {
             return self.holds(target, value);
         }
-        if let Some(alternatives) = condition.get("anyOf") {
-            return items(alternatives).any(|alternative| self.holds(alternative, value));
+        let keywords = OptionSchema::from(condition);
+        if let alternatives @ [_, ..] = keywords.any_of().values() {
+            return alternatives
+                .iter()
+                .any(|alternative| self.holds(alternative, value));
         }
 
-        let has_required_keys = items(&condition["required"])
+        let has_required_keys = keywords
+            .required()
+            .iter()
             .filter_map(Value::as_str)
             .all(|key| value.get(key).is_some());
-        let members_hold = members(&condition["properties"]).all(|(key, inner)| {
-            value
-                .get(key)
-                .is_none_or(|member| self.holds(inner, member))
-        });
+        let members_hold = keywords
+            .property_schemas()
+            .into_iter()
+            .flatten()
+            .all(|(key, inner)| {
+                value
+                    .get(key)
+                    .is_none_or(|member| self.holds(inner, member))
+            });
         has_required_keys
             && members_hold
             && (!has_choices(condition) || is_listed(condition, value))
-            && (condition.get("type").is_none() || has_type(condition, value))
+            && (keywords.stated_type().is_none() || has_type(condition, value))
     }
 
     fn target_of(&self, schema: &Value) -> Option<&'a Value> {
         self.root
-            .pointer(schema["$ref"].as_str()?.strip_prefix('#')?)
+            .pointer(OptionSchema::from(schema).reference()?.strip_prefix('#')?)
     }
 
     fn values_of(&self, keyword: &'static str) -> impl Iterator<Item = &'a Value> {
@@ -178,17 +194,19 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    object.as_object().into_iter().flatten()
-}
-
 fn has_tag_of(variant: &Value, value: &Value) -> bool {
-    members(&variant["properties"])
-        .any(|(key, property)| property.get("const").is_some() && is_listed(property, &value[key]))
+    OptionSchema::from(variant)
+        .property_schemas()
+        .into_iter()
+        .flatten()
+        .any(|(key, property)| {
+            OptionSchema::from(property).constant().is_some() && is_listed(property, &value[key])
+        })
 }
 
 fn has_choices(schema: &Value) -> bool {
-    schema.get("const").is_some() || schema.get("enum").is_some()
+    let schema = OptionSchema::from(schema);
+    schema.constant().is_some() || schema.listed().is_some()
 }
 
 /// Compares as documents are read: `3` may be written as `"3"`, and some words in any case.
@@ -197,11 +215,9 @@ fn is_listed(schema: &Value, value: &Value) -> bool {
         Value::String(text) => text.trim().to_ascii_lowercase(),
         other => other.to_string(),
     };
-    let mut choices = schema
-        .get("const")
-        .into_iter()
-        .chain(items(&schema["enum"]));
-    choices.any(|choice| text(choice) == text(value))
+    OptionSchema::from(schema)
+        .choices()
+        .any(|choice| text(choice) == text(value))
 }
 
 fn has_type(schema: &Value, value: &Value) -> bool {
@@ -214,10 +230,8 @@ fn has_type(schema: &Value, value: &Value) -> bool {
         Value::Array(_) => &["array"],
         Value::Object(_) => &["object"],
     };
-    let stated = &schema["type"];
-    items(stated)
-        .chain([stated])
-        .filter_map(Value::as_str)
+    OptionSchema::from(schema)
+        .types()
         .any(|name| names.contains(&name))
 }
 

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use hermod_api::platform::DocumentDiagnostic;
+use hermod_model::document::{BundleRef, ConnectorRef};
 use hermod_storage::{ObjectKey, ObjectKind};
 use serde_json::Value;
 
@@ -17,7 +18,6 @@ pub(super) struct ProposedChange {
 
 impl ProposedChange {
     pub(super) fn from_bundle(bundle: &Value) -> Self {
-        let id = |document: &Value| document["id"].as_str().unwrap_or_default().to_owned();
         let mut connectors = HashMap::new();
         for (section, kind) in [("sources", ObjectKind::Source), ("sinks", ObjectKind::Sink)] {
             for (index, connector) in bundle[section].as_array().into_iter().flatten().enumerate() {
@@ -26,13 +26,23 @@ impl ProposedChange {
                         format!("/{section}/{index}"),
                         IndexedConnector::from_document(kind, document),
                     );
-                    connectors.insert(ObjectKey::new(kind, id(connector)), entry);
+                    connectors.insert(
+                        ObjectKey::new(
+                            kind,
+                            ConnectorRef::from(connector).id().unwrap_or_default(),
+                        ),
+                        entry,
+                    );
                 }
             }
         }
-        let workflow = bundle["workflow"].as_object();
-        let workflow =
-            workflow.map(|doc| (id(&bundle["workflow"]), IndexedWorkflow::from_document(doc)));
+        let stated = BundleRef::from(bundle).workflow();
+        let workflow = stated.members().map(|doc| {
+            (
+                stated.id().unwrap_or_default().to_owned(),
+                IndexedWorkflow::from_document(doc),
+            )
+        });
         Self {
             workflow,
             connectors,

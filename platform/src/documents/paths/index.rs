@@ -5,6 +5,7 @@ use std::{
     fmt,
 };
 
+use hermod_model::document::WorkflowRef;
 use hermod_sdk::PushProtocol;
 use hermod_storage::{
     ObjectKey, ObjectKind, Revision,
@@ -76,12 +77,11 @@ pub(super) struct IndexedWorkflow {
 
 impl IndexedWorkflow {
     pub(super) fn from_document(document: &Map<String, Value>) -> Self {
-        let is = |value: Option<&Value>, name| {
-            let text = value.and_then(Value::as_str);
-            text.is_some_and(|text| text.eq_ignore_ascii_case(name))
-        };
-        let buffer_type = document.get("buffer").and_then(|buffer| buffer.get("type"));
-        let level = document.get("acknowledge");
+        let workflow = WorkflowRef::from(document);
+        let is =
+            |text: Option<&str>, name| text.is_some_and(|text| text.eq_ignore_ascii_case(name));
+        let buffer_type = workflow.buffer().kind();
+        let level = workflow.acknowledge();
         let awaits_delivery = is(level, "delivered") || is(buffer_type, "ring");
         let is_elsewhere = ["ring_buffer", "nats", "kafka"]
             .into_iter()
@@ -93,7 +93,7 @@ impl IndexedWorkflow {
         };
 
         Self {
-            is_active: document.get("active") == Some(&Value::Bool(true)),
+            is_active: workflow.is_active(),
             awaits_delivery,
             is_durable,
             keys: ConnectorReferences::of(document).keys(),

@@ -6,6 +6,7 @@ use std::{
 };
 
 use hermod_engine::DeadLetterQueue;
+use hermod_model::document::WorkflowRef;
 use hermod_storage::{
     Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Revision, StoreObject,
     internal::{backlog_update, connection_of, leases_of, list_connections},
@@ -454,10 +455,10 @@ impl DesiredStateReader {
             // A corrupt object must not block the others. It reads as empty, and therefore as
             // inactive.
             let mut document = read_document(object);
-            let active = document.get("active") == Some(&Value::Bool(true));
+            let active = WorkflowRef::from(&document).is_active();
             let should_drain = document.get(registry::DRAINING) == Some(&Value::Bool(true));
             document.remove("active");
-            let version = document.get("version").and_then(Value::as_u64);
+            let version = WorkflowRef::from(&document).version();
             for name in registry::MANAGED_FIELDS {
                 document.remove(name);
             }

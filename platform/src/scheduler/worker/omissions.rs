@@ -9,6 +9,7 @@ use hermod_migration::{
     DatabaseEngine, DatabaseSchema, SchemaSession, StatementError, TextRows, copy_omissions,
     read_schema,
 };
+use hermod_model::document::{BundleRef, ConnectorRef};
 use serde_json::{Map, Value};
 
 use super::report::WorkerReporter;
@@ -136,29 +137,24 @@ struct SqlDatabase {
 
 impl SqlDatabase {
     fn find(bundle: &Value, section: &str, id: &str) -> Option<Self> {
-        let connector = bundle[section]
-            .as_array()?
-            .iter()
-            .find(|connector| connector["id"] == id)?;
-        let engine = match connector["type"].as_str()? {
+        let connector = ConnectorRef::from(ConnectorRef::find(bundle[section].as_array()?, id)?);
+        let engine = match connector.kind() {
             "postgres" | "postgres_cdc" => DatabaseEngine::Postgres,
             "mysql" | "mysql_cdc" => DatabaseEngine::Mysql,
             "sqlite" => DatabaseEngine::Sqlite,
             _ => return None,
         };
 
-        let mut resolved = connector.as_object()?.clone();
-        if let Some(connection) = bundle["connections"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .find(|connection| connection["id"] == connector["connection"])
+        let mut resolved = connector.members()?.clone();
+        if let Some(connection) = connector
+            .connection()
+            .and_then(|id| BundleRef::from(bundle).connection(id))
         {
             let roles = catalog::option_roles(&resolved);
             apply_connection(&mut resolved, &roles, connection).ok()?;
         }
 
-        let mut options = resolved.get("config")?.as_object()?.clone();
+        let mut options = ConnectorRef::from(&resolved).config().as_object()?.clone();
         let copies_definitions = options
             .get("copy")
             .and_then(Value::as_array)

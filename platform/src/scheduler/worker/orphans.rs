@@ -9,6 +9,7 @@ use std::{
 
 use futures_util::future::join_all;
 use hermod_engine::{BufferBacklog, Workflow, WorkflowOutcome, internal::request_backlog_update};
+use hermod_model::document::{BundleRef, WorkflowRef};
 use hermod_storage::{
     ObjectKind, ReadConsistency,
     internal::backlog_update,
@@ -139,8 +140,10 @@ impl OrphanDrainer {
                 .store()
                 .get(&lost_marker, ReadConsistency::Local)
                 .await;
-            if bundle.is_ok_and(|bundle| bundle["sinks"] != drain.bundle["sinks"])
-                || matches!(lost_marker, Ok(Some(_)))
+            if bundle.is_ok_and(|bundle| {
+                BundleRef::from(&bundle).sinks_section()
+                    != BundleRef::from(&drain.bundle).sinks_section()
+            }) || matches!(lost_marker, Ok(Some(_)))
             {
                 drain.workflow.abort();
             }
@@ -368,10 +371,8 @@ async fn pass_on_backlog_update(
     workflow: &RegistryEntity,
     backlog: &BufferBacklog,
 ) -> Result<(), RegistryError> {
-    let version = workflow
-        .document
-        .get("version")
-        .and_then(serde_json::Value::as_u64)
+    let version = WorkflowRef::from(&workflow.document)
+        .version()
         .unwrap_or_default();
 
     if let Some(update) = backlog_update(context.registry(), &backlog.workflow, version).await? {

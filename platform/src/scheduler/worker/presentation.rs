@@ -1,6 +1,7 @@
 //! Strips presentation-only fields from documents, so that editing them does not restart a
 //! workflow.
 
+use hermod_model::document::WorkflowRef;
 use serde_json::{Map, Value};
 
 /// Fields of workflows, sources, sinks and connections that do not affect a run.
@@ -14,8 +15,7 @@ pub(super) fn strip_presentation(mut document: Map<String, Value>) -> Map<String
     for name in DESCRIPTIVE_FIELDS {
         document.remove(name);
     }
-    let nodes = document.get_mut("nodes").and_then(Value::as_array_mut);
-    for node in nodes.into_iter().flatten() {
+    for node in WorkflowRef::steps_mut(&mut document) {
         if let Value::Object(node) = node {
             for name in LAYOUT_FIELDS {
                 node.remove(name);

@@ -6,6 +6,7 @@ use std::{sync::Arc, time::Duration};
 use hermod_engine::{Workflow, WorkflowOwnership, WorkflowPlan};
 use hermod_history::WorkflowStartRecord;
 use hermod_host::node::ServerBackend;
+use hermod_model::document::BundleRef;
 use hermod_sdk::ConfigProblem;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreError, StoreErrorKind,
@@ -199,8 +200,8 @@ impl WorkflowStarter {
         let bundle = context.registry().bundle_of(desired.document()).await;
         let encrypted = bundle.map_err(|error| error.to_string())?;
         let mut bundle = context.decrypt_bundle(encrypted.clone())?;
-        if desired.group.is_some() && bundle["workflow"]["buffer"].is_null() {
-            bundle["workflow"]["buffer"] = json!({"type": "cluster"});
+        if desired.group.is_some() {
+            BundleRef::default_to_cluster_buffer(&mut bundle);
         }
         let (validated, unknown_keys) = catalog::check_with_unknown_keys(&bundle);
         let plan = validated.map_err(|problems| format_errors(&problems))?.plan;

@@ -7,6 +7,7 @@ use hermod_api::platform::{
     DiscoveryResponse, DocumentDiagnostic, PlatformError, PlatformErrorKind, extended,
 };
 use hermod_host::admin::discovery::{self, DiscoveryTarget};
+use hermod_model::document::ConnectorRef;
 use hermod_sdk::access::ResourceUse;
 use hermod_storage::{ObjectKey, ObjectKind};
 use serde_json::Value;
@@ -35,7 +36,7 @@ impl ConnectorService for ApiBackend {
             ConnectorDirection::Source => ObjectKind::Source,
             ConnectorDirection::Sink => ObjectKind::Sink,
         };
-        let owner = ObjectKey::new(kind, document["id"].as_str().unwrap_or_default());
+        let owner = ObjectKey::new(kind, ConnectorRef::from(document).id().unwrap_or_default());
         let decrypted = self.context.decrypt_document(&owner, document.clone());
         let decrypted = decrypted.as_ref().unwrap_or(document);
         let mut problems = catalog::validate_connection(direction, decrypted);

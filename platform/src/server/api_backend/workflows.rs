@@ -11,6 +11,7 @@ use hermod_api::{
         WorkflowTraceView, extended,
     },
 };
+use hermod_model::document::BundleRef;
 use hermod_sdk::{Message, SourceCommand};
 use hermod_storage::{ReadConsistency, StoreTransaction};
 use serde_json::Value;
@@ -81,7 +82,7 @@ impl WorkflowService for ApiBackend {
         &self,
         bundle: &Value,
     ) -> Result<EndpointClaim, Vec<DocumentDiagnostic>> {
-        let id = bundle["workflow"]["id"].as_str().unwrap_or_default();
+        let id = BundleRef::from(bundle).workflow().id().unwrap_or_default();
         if let Some(conflict) = deletion::check_id_reuse(&self.context, id).await {
             return Err(vec![conflict]);
         }

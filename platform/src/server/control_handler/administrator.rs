@@ -7,6 +7,7 @@ use hermod_host::{
     admin::{audit_log::LocalAuditLog, control::PendingRecovery},
     error::CommandError,
 };
+use hermod_model::control::AdministratorSetup;
 use hermod_sdk::Secret;
 use hermod_storage::{
     ObjectKind, StoreErrorKind,
@@ -44,7 +45,12 @@ impl PlatformControlHandler {
             &password.map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
         let registry = self.context.registry();
         match self.create_first_administrator(user, password).await {
-            Ok(()) => return Ok(json!({"user": user})),
+            Ok(()) => {
+                return Ok(json!(AdministratorSetup {
+                    user: user.to_owned(),
+                    reset: false
+                }));
+            }
             Err(FirstAdministratorError::Registry(registry::RegistryError::SetUp)) if recover => {}
             Err(error @ FirstAdministratorError::Registry(registry::RegistryError::SetUp)) => {
                 let message = format!("{error}; {RECOVERY_HINT}");
@@ -66,7 +72,11 @@ impl PlatformControlHandler {
             _ => CommandError::new(ErrorCode::Store, error),
         })?;
         tracing::warn!(user, by = %audit.user, ?outcome, "administrator access recovered");
-        Ok(json!({"user": user, "reset": outcome == AdministratorRecovery::Reset}))
+        let reset = outcome == AdministratorRecovery::Reset;
+        Ok(json!(AdministratorSetup {
+            user: user.to_owned(),
+            reset
+        }))
     }
 
     /// Setup follows the start of a cluster, which may still be electing its leader.

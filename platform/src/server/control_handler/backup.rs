@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use hermod_api::ErrorCode;
+use hermod_host::admin::control::{HeldFile, HeldLog, HeldRaftLog};
 use hermod_host::{
     admin::audit_log::{AuditObject, LocalAuditLog},
     error::CommandError,
@@ -39,10 +40,14 @@ enum ReplicaHold {
     RaftLog { _files: Option<LogSnapshot> },
 }
 
-fn list_files(snapshot: &LogSnapshot) -> Vec<Value> {
+fn list_files(snapshot: &LogSnapshot) -> Vec<HeldFile> {
     let files = snapshot.files().iter();
     files
-        .map(|file| json!({"name": file.name, "bytes": file.bytes, "length": file.length}))
+        .map(|file| HeldFile {
+            name: file.name.clone(),
+            bytes: file.bytes,
+            length: file.length,
+        })
         .collect()
 }
 
@@ -131,7 +136,11 @@ impl PlatformControlHandler {
         self.context.tasks.spawn("backup", async move {
             stop.run_until_cancelled(expiry).await;
         });
-        Ok(json!({"hold": hold, "files": files, "cluster_buffer": listing}))
+        Ok(json!(HeldLog {
+            hold,
+            files,
+            cluster_buffer: listing
+        }))
     }
 
     /// Notes that a backup is still copying the replicas.
@@ -157,7 +166,7 @@ impl PlatformControlHandler {
             _files: Some(snapshot),
         };
         hold.progress.notify_one();
-        Ok(json!({"files": files}))
+        Ok(json!(HeldRaftLog { files }))
     }
 
     /// Releases the files that a backup has finished copying.

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use hermod_api::ErrorCode;
 use hermod_engine::{
     MigrationError,
-    internal::{RecordDigest, SalvageReport, SurvivingLog, salvage},
+    internal::{RecordDigest, SurvivingLog, salvage},
 };
 use hermod_host::{
     admin::audit_log::{AuditObject, LocalAuditLog},
@@ -14,11 +14,11 @@ use hermod_host::{
     data_dir::{CLUSTER_BUFFER_DIRECTORY, file_failure},
     error::CommandError,
 };
+use hermod_model::control::ConflictResolution;
 use hermod_replication::internal::ConflictingReplica;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::internal::{dismiss_kept_copy, kept_copies};
 use hermod_wal::Log;
-use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{PlatformControlHandler, store_error};
@@ -31,14 +31,6 @@ use crate::{
     cluster_buffer::conflicts::ConflictRecord,
     context::PlatformContext,
 };
-
-/// The response to `hermod cluster resolve`.
-#[derive(Default, Serialize)]
-struct ConflictResolution {
-    salvaged: Option<SalvageReport>,
-    /// The copies that remain on disk.
-    kept: Vec<String>,
-}
 
 impl PlatformControlHandler {
     /// Gives up this node's replica of a group, after rescuing its messages if `deliver` is set.

@@ -5,6 +5,7 @@ use hermod_host::{
     admin::audit_log::{AuditObject, LocalAuditLog},
     error::CommandError,
 };
+use hermod_model::control::KeyRotation;
 use hermod_storage::internal::AuditKind;
 use serde_json::{Value, json};
 
@@ -43,6 +44,6 @@ impl PlatformControlHandler {
             .record(AuditKind::StoreRekey, AuditObject::STORE, Value::Null)
             .await?;
         let secrets = metadata::rotate_key(raft, context.registry(), key).await?;
-        Ok(json!({"secrets": secrets}))
+        Ok(json!(KeyRotation { secrets }))
     }
 }

@@ -1,6 +1,7 @@
 //! The sources and sinks of a provisioned workflow: their IDs in the store, and their secrets.
 
 use hermod_api::{internal::expand_pairs, platform::ConnectorDirection, secret_pointers};
+use hermod_model::document::{BundleRef, ConnectorRef, WorkflowRef};
 use hermod_storage::{
     ObjectKey, ObjectKind, Revision,
     internal::connection_key,
@@ -74,10 +75,10 @@ pub(super) async fn read(
         }
     }
     connections.extend(
-        bundle["connections"]
-            .as_array()
-            .into_iter()
-            .flatten()
+        BundleRef::from(bundle)
+            .connections()
+            .values()
+            .iter()
             .map(named),
     );
     Ok(connections)
@@ -85,7 +86,7 @@ pub(super) async fn read(
 
 /// Reads a named connection. Its ID is never scoped, because workflows share it on purpose.
 fn named(declared: &Value) -> ProvisionedConnection {
-    let id = declared["id"].as_str().unwrap_or_default();
+    let id = ConnectorRef::from(declared).id().unwrap_or_default();
     ProvisionedConnection {
         part: format!("connections/{id}"),
         declared: declared.clone(),
@@ -99,8 +100,8 @@ fn named(declared: &Value) -> ProvisionedConnection {
 /// recognized as secrets (I10).
 fn with_pairs_expanded(direction: ConnectorDirection, declared: &Value) -> Map<String, Value> {
     let mut document = object(Some(declared));
-    let kind = text(&document, "type").to_owned();
-    if let Some(config) = document.get_mut("config") {
+    let kind = ConnectorRef::from(&document).kind().to_owned();
+    if let Some(config) = ConnectorRef::config_mut(&mut document) {
         expand_pairs(catalog::connectors(), direction, &kind, config);
     }
     document
@@ -141,16 +142,16 @@ fn rename(workflow: &mut Map<String, Value>, kind: ObjectKind, from: &str, to: &
     let lookups =
         lookup_sources(workflow).filter(|(_, id)| kind == ObjectKind::Source && *id == from);
     let lookups: Vec<usize> = lookups.map(|(index, _)| index).collect();
-    let nodes = workflow.get_mut("nodes").and_then(Value::as_array_mut);
-    for node in nodes.into_iter().flatten().filter_map(Value::as_object_mut) {
+    for node in WorkflowRef::steps_mut(workflow)
+        .iter_mut()
+        .filter_map(Value::as_object_mut)
+    {
         if text(node, "type") == kind.as_str() && text(node, "ref_id") == from {
             node.insert("ref_id".to_owned(), to.into());
         }
     }
     for index in lookups {
-        let nodes = workflow.get_mut("nodes").and_then(Value::as_array_mut);
-        if let Some(source) =
-            nodes.and_then(|nodes| nodes.get_mut(index)?.pointer_mut("/config/source"))
+        if let Some(source) = WorkflowRef::steps_mut(workflow)[index].pointer_mut("/config/source")
         {
             *source = to.into();
         }
@@ -208,8 +209,8 @@ impl ProvisionedConnection {
             // A new ciphertext for the same secret would look like a change in the version history.
             for pointer in &secrets {
                 if let Some(secret) = config.pointer_mut(pointer)
-                    && decrypted["config"].pointer(pointer) == Some(secret)
-                    && let Some(sealed) = stored["config"].pointer(pointer)
+                    && ConnectorRef::from(&decrypted).config().pointer(pointer) == Some(secret)
+                    && let Some(sealed) = ConnectorRef::from(&stored).config().pointer(pointer)
                 {
                     secret.clone_from(sealed);
                 }

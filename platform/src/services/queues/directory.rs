@@ -6,6 +6,7 @@ use std::{
 };
 
 use hermod_api::internal::QueueSecrets;
+use hermod_model::document::ConnectorRef;
 use hermod_sdk::Secret;
 use hermod_storage::{ObjectKey, ObjectKind, ReadConsistency, registry::RegistryError};
 use serde_json::Value;
@@ -82,7 +83,12 @@ fn secret_of(context: &PlatformContext, key: &ObjectKey, sink: Value) -> anyhow:
     let sink = context
         .decrypt_document(key, sink)
         .map_err(anyhow::Error::msg)?;
-    Ok(Secret::new(sink["config"]["secret"].as_str().unwrap_or_default()).resolve()?)
+    Ok(Secret::new(
+        ConnectorRef::from(&sink).config()["secret"]
+            .as_str()
+            .unwrap_or_default(),
+    )
+    .resolve()?)
 }
 
 pub(super) async fn orphans(

@@ -77,7 +77,7 @@ pub(super) async fn notification_settings(
         .registry()
         .find(ObjectKind::Setting, NOTIFICATION_SETTING)
         .await?;
-    let value = setting.and_then(|setting| setting.document.get("value").cloned());
+    let value = setting.and_then(|setting| setting.setting().cloned());
     let key = ObjectKey::new(ObjectKind::Setting, NOTIFICATION_SETTING);
     let decrypted = context.decrypt_document(&key, value.unwrap_or(Value::Null));
     Ok(NotificationSettings::new(decrypted.unwrap_or_else(

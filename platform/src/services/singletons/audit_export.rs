@@ -52,7 +52,7 @@ async fn configured_sink(singleton: &SingletonLease) -> Result<Option<String>, S
         .find(ObjectKind::Setting, AUDIT_SINK)
         .await;
     let setting = setting.map_err(|error| error.to_string())?;
-    let value = setting.and_then(|setting| setting.document.get("value").cloned());
+    let value = setting.and_then(|setting| setting.setting().cloned());
     Ok(value.and_then(|value| value.as_str().map(str::to_owned)))
 }
 

@@ -1,5 +1,6 @@
 //! Refuses a rollback that would keep the workflow from starting.
 
+use hermod_model::document::WorkflowRef;
 use hermod_storage::{ObjectKind, registry::WorkflowVersionRecord};
 use serde_json::{Map, Value};
 
@@ -38,11 +39,9 @@ pub(super) async fn ensure_none_is_left(
 }
 
 fn uses(document: &Map<String, Value>, sink: &str) -> bool {
-    let nodes = document.get("nodes").and_then(Value::as_array);
-    nodes
-        .into_iter()
-        .flatten()
-        .any(|node| node["id"] == sink || node["ref_id"] == sink)
+    WorkflowRef::from(document)
+        .steps()
+        .any(|step| step.id() == Some(sink) || step.ref_id() == Some(sink))
 }
 
 /// Returns how many messages a sink or step would still have after the workflow has stopped. One

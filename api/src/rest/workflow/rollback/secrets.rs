@@ -1,5 +1,6 @@
 //! Decides which stored secrets a restored source, sink or connection may keep (I10).
 
+use hermod_model::document::ConnectorRef;
 use hermod_storage::internal::ConnectorSnapshot;
 use serde_json::{Map, Value};
 
@@ -105,7 +106,8 @@ pub(super) fn compare(
     connection_moves: bool,
 ) -> Result<SecretComparison, HttpProblem> {
     // Secrets are never carried over to another type of connector.
-    let stored = stored.filter(|stored| stored.get("type") == target.document.get("type"));
+    let wanted = ConnectorRef::from(&target.document);
+    let stored = stored.filter(|stored| ConnectorRef::from(*stored).kind() == wanted.kind());
     let mut secrets = compare_marks(context, target, stored);
     let Some(stored) = stored else {
         return Ok(SecretComparison {
@@ -114,8 +116,8 @@ pub(super) fn compare(
         });
     };
 
-    let uses_other_connection =
-        connection_moves || stored.get("connection") != target.document.get("connection");
+    let uses_other_connection = connection_moves
+        || ConnectorRef::from(stored).connection_value() != wanted.connection_value();
     let stored = Value::Object(stored.clone());
     let restored = with_unchanged_secrets(target, &stored, &secrets);
     let before = destination(context, target, &stored)?;
@@ -210,7 +212,7 @@ fn destination(
     let config = secret::decrypt_all(
         &*context.platform.secrets,
         &target.key(),
-        &document["config"],
+        ConnectorRef::from(document).config(),
     )?;
     Ok(SecretDestination::from_config(&config, schema))
 }

@@ -9,100 +9,106 @@ use serde_json::{Map, Value};
 use super::WorkflowView;
 
 /// A version of a workflow.
-#[derive(Serialize, JsonSchema)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "VersionView")]
-pub(crate) struct WorkflowVersionView {
+pub struct WorkflowVersionView {
     /// Version number.
-    pub(crate) version: u64,
+    pub version: u64,
     /// The user who saved the version.
-    pub(crate) author: String,
+    pub author: String,
     /// Description of the change.
-    pub(crate) message: String,
+    pub message: String,
     /// When the version was saved.
-    pub(crate) saved_at: String,
+    pub saved_at: String,
     /// The workflow document. Omitted in lists.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) document: Option<Map<String, Value>>,
+    pub document: Option<Map<String, Value>>,
     /// Its sources, without secrets. Omitted in lists, if the version does not hold them, and for a
     /// token without their scope.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) sources: Option<Vec<Map<String, Value>>>,
+    pub sources: Option<Vec<Map<String, Value>>>,
     /// Its sinks, under the same conditions.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) sinks: Option<Vec<Map<String, Value>>>,
+    pub sinks: Option<Vec<Map<String, Value>>>,
     /// The named connections of its sources and sinks, under the same conditions.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) connections: Option<Vec<Map<String, Value>>>,
+    pub connections: Option<Vec<Map<String, Value>>>,
     /// A mark for each secret, by a name such as `sink/orders/password`. It reveals nothing about
     /// the secret, but changes when the secret is replaced.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) marks: BTreeMap<String, SecretMarkView>,
+    pub marks: BTreeMap<String, SecretMarkView>,
 }
 
 /// Identifies a stored secret.
-#[derive(Serialize, JsonSchema)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "SecretMark")]
-pub(crate) struct SecretMarkView {
+pub struct SecretMarkView {
     /// Identifies the encryption key. Two marks can be compared only if this is equal.
-    pub(crate) key: String,
+    pub key: String,
     /// Differs if the secret was replaced.
-    pub(crate) digest: String,
+    pub digest: String,
 }
 
 /// The options of a rollback.
-#[derive(Default, Deserialize, JsonSchema)]
+#[derive(Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct RollbackRequest {
+pub struct RollbackRequest {
     /// Whether to also restore the sources, sinks and connections that other workflows use.
-    pub(crate) shared: bool,
+    pub shared: bool,
     /// Whether the version's steps also apply to the undelivered messages.
-    pub(crate) apply_to_backlog: bool,
+    // Earlier releases refuse the field.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(!skip_serializing_if)]
+    pub apply_to_backlog: bool,
     /// The sources, sinks and connections to leave as they are, by a name such as `sink/orders`.
-    pub(crate) keep: Vec<String>,
+    pub keep: Vec<String>,
     /// The secrets to enter again, by a name such as `sink/orders/password`.
-    pub(crate) secrets: BTreeMap<String, String>,
+    pub secrets: BTreeMap<String, String>,
 }
 
 /// The workflow after a rollback.
-#[derive(JsonSchema)]
-#[expect(dead_code, reason = "only its schema is used")]
-pub(crate) struct RolledBackWorkflow {
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct RolledBackWorkflow {
+    /// The workflow.
     #[serde(flatten)]
-    workflow: WorkflowView,
+    pub workflow: WorkflowView,
     /// What the rollback did.
-    rollback: RollbackReport,
+    // Absent only from the response of an earlier release.
+    #[schemars(with = "RollbackReport")]
+    pub rollback: Option<RollbackReport>,
 }
 
 /// What a rollback did, besides restoring the workflow's own document.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct RollbackReport {
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct RollbackReport {
     /// The version that was restored.
-    pub(crate) to: u64,
+    pub to: u64,
     /// What becomes of the undelivered messages that have other steps. Absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) backlog: Option<BacklogEffect>,
+    pub backlog: Option<BacklogEffect>,
     /// The sources, sinks and connections that were restored, by a name such as `sink/orders`.
-    pub(crate) restored: Vec<String>,
+    pub restored: Vec<String>,
     /// Everything that differs, or may differ, from that version.
-    pub(crate) not_restored: Vec<NotRestored>,
+    pub not_restored: Vec<NotRestored>,
 }
 
 /// Something that a rollback leaves as it is.
-#[derive(Clone, Serialize, JsonSchema)]
-pub(crate) struct NotRestored {
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+pub struct NotRestored {
     /// A source, sink or connection, such as `sink/orders`, or one of its secrets, such as
     /// `sink/orders/password`.
-    pub(crate) name: String,
+    pub name: String,
     /// Why it is not restored.
-    pub(crate) reason: NotRestoredReason,
+    pub reason: NotRestoredReason,
     /// The same as a sentence.
-    pub(crate) message: String,
+    pub message: String,
 }
 
 /// Why a rollback leaves something as it is.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum NotRestoredReason {
+#[schemars(extend("x-fallback" = "not_recorded"))]
+pub enum NotRestoredReason {
     /// The version does not hold it.
     NotRecorded,
     /// Another workflow or the audit log export uses it, and `shared` was not set.
@@ -116,70 +122,70 @@ pub(crate) enum NotRestoredReason {
 }
 
 /// What a rollback would do.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct RollbackPreview {
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct RollbackPreview {
     /// The sources, sinks and connections that differ from the version, and that the caller may
     /// restore.
-    pub(crate) changes: Vec<RollbackChange>,
+    pub changes: Vec<RollbackChange>,
     /// What becomes of the undelivered messages that have other steps. Absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) backlog: Option<BacklogEffect>,
+    pub backlog: Option<BacklogEffect>,
     /// What cannot be restored, whatever the options.
-    pub(crate) not_restored: Vec<NotRestored>,
+    pub not_restored: Vec<NotRestored>,
 }
 
 /// A source, sink or connection that a rollback can restore.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct RollbackChange {
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct RollbackChange {
     /// Its name in `keep`, such as `sink/orders`.
-    pub(crate) name: String,
+    pub name: String,
     /// `source`, `sink` or `connection`.
-    pub(crate) kind: String,
+    pub kind: String,
     /// Its ID.
-    pub(crate) id: String,
+    pub id: String,
     /// Its current document. Omitted if it has been deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) before: Option<Map<String, Value>>,
+    pub before: Option<Map<String, Value>>,
     /// Its document in the version.
-    pub(crate) after: Map<String, Value>,
+    pub after: Map<String, Value>,
     /// Whether it is restored only with `shared`.
-    pub(crate) shared: bool,
+    pub shared: bool,
     /// The other workflows that use it.
-    pub(crate) workflows: Vec<String>,
+    pub workflows: Vec<String>,
     /// Its secrets that must or can be entered again.
-    pub(crate) secrets: Vec<RollbackSecret>,
+    pub secrets: Vec<RollbackSecret>,
 }
 
 /// A secret that a version ran with, and that is no longer stored for the same address.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct RollbackSecret {
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct RollbackSecret {
     /// Its name in `secrets`, such as `sink/orders/password`.
-    pub(crate) name: String,
+    pub name: String,
     /// The option that holds it, such as `password` or `auth.token`.
-    pub(crate) option: String,
+    pub option: String,
     /// Whether the rollback fails without it. Otherwise, the current secret is kept.
-    pub(crate) required: bool,
+    pub required: bool,
     /// Why it is asked for.
-    pub(crate) reason: String,
+    pub reason: String,
 }
 
 /// What a new version does to the undelivered messages that have other steps.
-#[derive(Clone, Serialize, JsonSchema)]
-pub(crate) struct BacklogEffect {
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+pub struct BacklogEffect {
     /// How many there are for the slowest sink.
-    pub(crate) messages: u64,
+    pub messages: u64,
     /// Whether they get the new steps.
-    pub(crate) applied: bool,
+    pub applied: bool,
     /// Whether `apply_to_backlog` can give them the new steps.
-    pub(crate) can_apply: bool,
+    pub can_apply: bool,
     /// The same in words.
-    pub(crate) message: String,
+    pub message: String,
 }
 
 /// What publishing a draft would do.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct PublishPreview {
+#[derive(Serialize, Deserialize, JsonSchema)]
+pub struct PublishPreview {
     /// Absent if no undelivered message has other steps.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) backlog: Option<BacklogEffect>,
+    pub backlog: Option<BacklogEffect>,
 }

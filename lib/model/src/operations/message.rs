@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use hermod_engine::MessagePreview;
 use hermod_sdk::{Message, Operation};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{EncodedPayload, PayloadTextEncoding};
+use super::{EncodedPayload, MessagePreview, PayloadTextEncoding};
 use crate::{diagnostic::DocumentDiagnostic, mask};
 
 /// A message rendered for display. Long messages are truncated.

@@ -25,6 +25,7 @@ pub enum JobAction {
 /// The state of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
+#[schemars(extend("x-fallback" = "interrupted"))]
 pub enum JobState {
     /// The job is running.
     Running,
@@ -39,7 +40,7 @@ pub enum JobState {
 }
 
 /// A request to start a job.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "JobDraft")]
 pub struct DeadLetterJobRequest {

@@ -1,6 +1,6 @@
 //! Platform responses with fields that were added after their base types were released.
 //!
-//! Implementors of [`Platform`](super::Platform) construct the base types directly, so adding a
+//! Implementors of the API's `Platform` trait construct the base types directly, so adding a
 //! field would be a breaking change. New fields go in `more` instead. Both parts serialize as one
 //! JSON object.
 
@@ -9,13 +9,12 @@ use std::{
     ops::{Deref, DerefMut},
 };
 
-use hermod_engine::{OperatorStatus, QueueDepth, TableSummary, WorkflowLag};
 use hermod_sdk::ErrorCause;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::ConnectorFindingView;
+use super::{ConnectorFindingView, OperatorStatus, QueueDepth, TableSummary, WorkflowLag};
 
 // Former names, for programs written against released versions.
 #[doc(hidden)]
@@ -118,6 +117,11 @@ impl ExtendedWorkflowStatus {
     /// Returns the lag, if the workflow does not keep up.
     pub fn lag(&self) -> Option<&WorkflowLag> {
         self.source.as_ref()?.more.lag.as_ref()
+    }
+
+    /// Returns the source's warning, such as that messages are stranded on another node.
+    pub fn warning(&self) -> Option<&str> {
+        self.source.as_ref()?.more.report.as_ref()?["warning"].as_str()
     }
 
     /// Returns whether the lag exceeds its limit.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 /// The state of a workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(extend("x-fallback" = "unknown"))]
 pub enum WorkflowState {
     /// The workflow is enabled but not yet assigned to a node.
     Waiting,
@@ -23,6 +24,14 @@ pub enum WorkflowState {
     Failed,
     /// The state is unknown because the workflow's node is not responding.
     Unknown,
+}
+
+/// The state in a [`WorkflowStatus`] as the server spells it, so that a client can show one that it
+/// does not know.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+pub struct StateName {
+    /// Absent if the workflow never ran.
+    pub state: Option<String>,
 }
 
 /// A workflow's status, as reported by its owner.

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{
     BufferGroupState, BufferGroupStatus, ClusterOverview, ReplicaConflict, SecretMismatch,
 };
 
 /// The cluster as seen by one node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Cluster")]
 #[non_exhaustive]
 pub struct ClusterStatus {

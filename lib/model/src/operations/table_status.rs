@@ -64,6 +64,17 @@ pub struct TableSchemaChange {
     pub columns: Vec<String>,
 }
 
+impl TableSchemaChange {
+    #[doc(hidden)]
+    pub fn new(at_ms: u64, detail: &str, columns: Vec<String>) -> Self {
+        Self {
+            at_ms,
+            detail: detail.to_owned(),
+            columns,
+        }
+    }
+}
+
 /// The result of comparing a table with its copy in one sink.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
@@ -105,6 +116,7 @@ impl TableVerification {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
+#[schemars(extend("x-fallback" = "inconclusive"))]
 pub enum VerificationVerdict {
     /// Every row and column is equal.
     Equal,
@@ -137,6 +149,21 @@ pub struct TableDivergence {
     pub remedy: Option<DivergenceRemedy>,
 }
 
+impl TableDivergence {
+    #[doc(hidden)]
+    pub fn new(cause: DivergenceCause, sink: Option<&str>, reason: &str, at_ms: u64) -> Self {
+        Self {
+            cause,
+            sink: sink.map(str::to_owned),
+            reason: reason.to_owned(),
+            since_ms: at_ms,
+            latest_ms: at_ms,
+            repairing: false,
+            remedy: None,
+        }
+    }
+}
+
 /// What removes a divergence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
@@ -154,6 +181,7 @@ pub enum DivergenceRemedy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
+#[schemars(extend("x-fallback" = "source"))]
 pub enum DivergenceCause {
     /// The source cannot follow a change.
     Source,
@@ -176,7 +204,8 @@ pub enum DivergenceCause {
 impl DivergenceCause {
     /// Returns the remedy of a divergence that names none. A repair leaves the copy readable, so it
     /// is preferred wherever it suffices.
-    pub(super) fn usual_remedy(self) -> DivergenceRemedy {
+    #[doc(hidden)]
+    pub fn usual_remedy(self) -> DivergenceRemedy {
         match self {
             Self::Source | Self::Sink | Self::Step => DivergenceRemedy::Snapshot,
             Self::DeadLetters => DivergenceRemedy::Replay,
@@ -214,31 +243,4 @@ impl TableSummary {
             _ => Some(format!("tables `{names}` and {unnamed} more have diverged")),
         }
     }
-}
-
-/// An entry about a table for the timeline.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct TableTimelineEntry {
-    /// When it happened, in milliseconds since the Unix epoch. No two entries of a table share it.
-    pub at_ms: u64,
-    /// The table's qualified name at the source.
-    pub table: String,
-    /// What happened.
-    pub kind: TableTimelineKind,
-    /// The details.
-    pub detail: String,
-    /// The columns that a schema change concerns, as far as they are known.
-    pub columns: Vec<String>,
-}
-
-/// The kind of a [`TableTimelineEntry`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TableTimelineKind {
-    /// The table's schema changed, or a sink altered its target.
-    SchemaChanged,
-    /// The table diverged, or did so for another reason.
-    Diverged,
-    /// The table is no longer diverged.
-    Repaired,
 }

@@ -6,7 +6,7 @@
 use hermod_sdk::internal::json_string_end;
 
 /// The replacement for a credential.
-pub(crate) const MASK: &str = "***";
+pub const MASK: &str = "***";
 
 /// Substrings that mark a field name as a credential, without word separators.
 const CREDENTIAL_MARKERS: [&str; 11] = [
@@ -24,7 +24,7 @@ const CREDENTIAL_MARKERS: [&str; 11] = [
 ];
 
 /// Returns whether a field name looks like a credential, ignoring case and word separators.
-pub(crate) fn is_credential(name: &str) -> bool {
+pub fn is_credential(name: &str) -> bool {
     let normalized = name.chars().filter(char::is_ascii_alphanumeric);
     let normalized: String = normalized.map(|c| c.to_ascii_lowercase()).collect();
     CREDENTIAL_MARKERS
@@ -33,7 +33,7 @@ pub(crate) fn is_credential(name: &str) -> bool {
 }
 
 /// Returns `text` with credential values masked.
-pub(crate) fn mask_credentials(text: &str) -> String {
+pub fn mask_credentials(text: &str) -> String {
     match text.trim_start().as_bytes().first() {
         Some(b'{' | b'[' | b'"') => mask_json(text),
         _ => mask_form(text),

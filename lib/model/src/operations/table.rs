@@ -1,9 +1,10 @@
 //! The tables of a workflow.
 
-use hermod_engine::{TableStatus, VerificationVerdict};
 use hermod_sdk::TablePhase;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use super::{TableStatus, VerificationVerdict};
 
 /// Selects a page of a workflow's tables.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -124,6 +125,7 @@ impl WaitProgress {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
+#[schemars(extend("x-fallback" = "blocked"))]
 pub enum WaitState {
     /// The sinks have yet to catch up. Repeat the request.
     Waiting,
@@ -169,7 +171,7 @@ mod tests {
     fn i12_progress_counts_tables_beyond_the_page_and_never_a_paused_one_as_verified() {
         let mut tables = vec![TableStatus::default(); 3];
         for table in &mut tables {
-            table.last_verification = Some(hermod_engine::TableVerification::new(
+            table.last_verification = Some(crate::operations::TableVerification::new(
                 "copy",
                 VerificationVerdict::Equal,
                 1,

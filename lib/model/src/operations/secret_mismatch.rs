@@ -1,10 +1,10 @@
 //! Nodes that cannot connect because their cluster secrets differ.
 
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A node whose cluster secret differs from that of the reporting node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct SecretMismatch {
     /// The node's name. Absent if the reporting node has not joined the cluster yet.

@@ -1,0 +1,73 @@
+//! The requests and responses that observe and control workflows and the cluster.
+
+mod buffer_group;
+mod buffered;
+mod cluster;
+mod cluster_status;
+mod connector;
+mod database;
+mod dead_letter;
+mod discovery;
+pub mod extended;
+pub mod file_preview;
+mod flow;
+mod job;
+mod log;
+mod message;
+pub mod outcome;
+mod payload;
+mod preview;
+mod replica_conflict;
+mod resend_job;
+mod secret_mismatch;
+mod sink_control;
+mod status;
+mod table;
+mod table_status;
+mod tap;
+mod trace;
+
+pub use buffer_group::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus};
+pub use buffered::{
+    BufferScanPosition, BufferedMessagePage, BufferedMessageView, MessageQuery,
+    ResendMessagesRequest, ResendMessagesResponse,
+};
+pub use cluster::{ClusterMemberInfo, ClusterOverview, DiskSpace, NodeInfo, StreamBacklog};
+pub use cluster_status::ClusterStatus;
+pub use connector::{ConnectionTestResult, ConnectorDescriptor, ConnectorDirection};
+pub use database::{DatabaseChange, DatabaseEffect, StoreConnectionSettings};
+pub use dead_letter::{
+    DeadLetterActionResult, DeadLetterGroup, DeadLetterGroups, DeadLetterOriginView,
+    DeadLetterPage, DeadLetterQuery, DeadLetterReplayRequest, DeadLetterSelection, DeadLetterView,
+    NodeResponseStatus, ReplayedDeadLetter,
+};
+pub use discovery::{
+    ConnectorFindingView, DatasetSampleRequest, DiscoveredDataset, DiscoveryResponse,
+};
+pub use flow::{Bottleneck, BottleneckKind, OperatorStatus, QueueDepth, WorkflowLag};
+pub use job::{
+    DeadLetterJob, DeadLetterJobOptions, DeadLetterJobRequest, JobAction, JobNodeProgress,
+    JobSinkCount, JobState,
+};
+pub use log::{LogLevel, LogLine};
+pub use message::{MessageView, SampleMessageInput};
+pub use payload::{EncodedPayload, PayloadTextEncoding};
+pub use preview::MessagePreview;
+pub use replica_conflict::ReplicaConflict;
+pub use resend_job::{ResendJob, ResendJobRequest, ResendJobState};
+pub use secret_mismatch::SecretMismatch;
+pub use sink_control::{
+    DeadLetterBlockingRequest, PAUSED_SINKS_KEY_PREFIX, SinkControlCommand, SkipBacklogRequest,
+};
+pub use status::StateName;
+pub use status::{
+    ConnectorOutageStatus, EdgeMessageCount, SinkState, SourceState, StepLastError,
+    StepMessageCounts, WorkflowState, WorkflowStatus,
+};
+pub use table::{CopyProgress, TablePage, TableQuery, WaitProgress, WaitState};
+pub use table_status::{
+    DivergenceCause, DivergenceRemedy, TableDivergence, TableSchemaChange, TableStatus,
+    TableSummary, TableVerification, VerificationVerdict,
+};
+pub use tap::{TapCount, TapEnd, TapPollResponse, TapQuery, TappedMessage};
+pub use trace::{TraceError, TraceOutcome, TraceOutput, TraceStep, WorkflowTraceView};
