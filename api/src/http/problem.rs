@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use axum::body::Body;
+use hermod_model::resources::DeletionObstacles;
 use hermod_model::resources::ProblemDetails;
 use hyper::{
     Response, StatusCode,
@@ -70,10 +71,11 @@ impl HttpProblem {
         self
     }
 
-    /// Adds a fact that clients need, so that they do not have to find it in the detail.
-    pub(crate) fn with_field(mut self, name: &'static str, value: impl Into<Value>) -> Self {
-        let fields = self.fields.get_or_insert_default();
-        fields.insert(name.to_owned(), value.into());
+    /// Attaches the facts that clients need, so that they do not have to find them in the detail.
+    pub(crate) fn obstacles(mut self, obstacles: &DeletionObstacles) -> Self {
+        if let Value::Object(fields) = json!(obstacles) {
+            self.fields = Some(fields.into());
+        }
         self
     }
 

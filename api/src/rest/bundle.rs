@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hermod_engine::internal::Edition;
 use hermod_model::{
     document::{BundleRef, ConnectorRef},
-    resources::BundleView,
+    resources::{BundleView, DocumentText},
 };
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
@@ -14,8 +14,6 @@ use hermod_storage::{
     internal::{attach_connections, connection_key, object_name, rebase_precondition},
     registry::{ConnectorWrite, WorkflowWrite},
 };
-use schemars::JsonSchema;
-use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -249,14 +247,6 @@ pub(super) async fn save(
         return Ok(response);
     }
     Ok(response.mark_created())
-}
-
-/// The text of a workflow file.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct DocumentText {
-    /// YAML or JSON.
-    text: String,
 }
 
 pub(crate) async fn parse(

@@ -2,9 +2,8 @@
 
 use std::{borrow::Cow, sync::Arc};
 
+use hermod_model::operations::VersionResponse;
 use hermod_sdk::internal::OptionSchema;
-use schemars::JsonSchema;
-use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -18,18 +17,8 @@ use crate::{
     LogLevel,
     http::problem::HttpProblem,
     log_ring::{LogPage, LogView},
-    platform::{ConnectorDescriptor, ConnectorDirection, NodeInfo},
+    platform::{ConnectorDescriptor, ConnectorDirection},
 };
-
-/// Information about this node, and the edition for new workflows.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "NodeInfo")]
-pub(crate) struct VersionResponse {
-    #[serde(flatten)]
-    node: NodeInfo,
-    /// The latest edition that all members of the cluster know.
-    edition: u8,
-}
 
 pub(crate) async fn list(
     context: Arc<ApiContext>,

@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
+use hermod_model::resources::{DraftBody, DraftSummary, DraftView};
 use hermod_storage::{
     ObjectKey, ReadConsistency,
     registry::{RegistryEntity, draft_key},
 };
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -19,46 +18,6 @@ use super::{
     secret::{DraftSecrets, mask_sealed},
 };
 use crate::{http::problem::HttpProblem, platform::ConnectorDirection};
-
-/// A user's draft of a workflow.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct DraftView {
-    /// The workflow version that the draft is based on. Absent for a new workflow.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    base_version: Option<u64>,
-    /// The draft's content. Secrets appear as `{"$secret": "set"}`.
-    document: Map<String, Value>,
-    /// When the draft was last saved, in milliseconds since the Unix epoch.
-    changed_ms: u64,
-}
-
-/// A request to save a draft.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct DraftBody {
-    /// The workflow version that the draft is based on.
-    #[serde(default)]
-    pub(super) base_version: Option<u64>,
-    /// The draft's content, which may be incomplete or invalid. Secrets in its `sources` and
-    /// `sinks` are stored encrypted. `{"$secret": "set"}` keeps the draft's secret, and
-    /// `{"$secret": "saved"}` stands for that of the saved source or sink.
-    pub(super) document: Map<String, Value>,
-}
-
-/// A summary of a draft.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "DraftNote")]
-pub(crate) struct DraftSummary {
-    /// Workflow ID.
-    workflow: String,
-    /// The draft's author.
-    user: String,
-    /// The workflow version that the draft is based on. Absent for a new workflow.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    base_version: Option<u64>,
-    /// When the draft was last saved, in milliseconds since the Unix epoch.
-    changed_ms: u64,
-}
 
 fn base_version(entity: &RegistryEntity) -> Option<u64> {
     entity.document.get("base_version").and_then(Value::as_u64)

@@ -5,7 +5,7 @@ use std::time::Duration;
 use hermod_storage::{StoreError, StoreErrorKind, registry};
 use hyper::StatusCode;
 
-use super::{etag::etag, secret::PrepareSecretsError};
+use super::{dto::DeletionObstacles, etag::etag, secret::PrepareSecretsError};
 use crate::{
     ErrorCode,
     access::PasswordError,
@@ -96,7 +96,10 @@ impl From<registry::RegistryError> for HttpProblem {
                 Some(_) => format!("`{key}` already exists"),
                 None => format!("`{key}` no longer exists"),
             }),
-            RegistryError::Active { .. } => conflict(detail).with_field("active", true),
+            RegistryError::Active { .. } => conflict(detail).obstacles(&DeletionObstacles {
+                active: true,
+                ..DeletionObstacles::default()
+            }),
             RegistryError::InUse { .. }
             | RegistryError::LastAdministrator { .. }
             | RegistryError::Limit { .. }

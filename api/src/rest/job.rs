@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
+use hermod_model::operations::JobRequest;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKey, ObjectKind, ReadConsistency, StoreObject};
-use schemars::JsonSchema;
-use serde::Deserialize;
 use uuid::Uuid;
 
 use super::{
@@ -19,7 +18,7 @@ use super::{
 use crate::{
     http::problem::HttpProblem,
     platform::{
-        self, DeadLetterJobOptions, DeadLetterJobRequest, DeadLetterSelection, JobAction, JobState,
+        self, DeadLetterJobOptions, DeadLetterJobRequest, JobAction, JobState,
         extended::ExtendedDeadLetterJob,
     },
 };
@@ -43,37 +42,6 @@ async fn load(
     };
     let job = object.and_then(|object| decode(context, &object));
     job.ok_or_else(|| not_found(format!("job `{id}` does not exist or has been removed")))
-}
-
-/// A request to start a job.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "JobDraft")]
-pub(crate) struct JobRequest {
-    /// The action to apply.
-    action: JobAction,
-    /// The dead letters to replay or discard.
-    which: DeadLetterSelection,
-    /// Restricts the selection to dead letters whose ID, key or payload contains this string.
-    #[serde(default)]
-    #[schemars(length(min = 1, max = 200))]
-    contains: Option<String>,
-    /// A VRL program that corrects each payload before it is replayed. If the program fails, the
-    /// dead letter is left unchanged.
-    #[serde(default)]
-    #[schemars(length(min = 1, max = 65_536))]
-    correct: Option<String>,
-    /// Whether a replay overwrites a row that a newer message with the same key has written. Otherwise
-    /// the message becomes a dead letter of the kind `overtaken`.
-    #[serde(default)]
-    overwrite: Option<bool>,
-    /// Maximum number of dead letters per second. Unlimited if omitted.
-    #[serde(default)]
-    #[schemars(range(min = 1, max = 100_000))]
-    rate_per_second: Option<u32>,
-    /// Whether to only count the matching dead letters.
-    #[serde(default)]
-    dry_run: bool,
 }
 
 pub(crate) async fn start(

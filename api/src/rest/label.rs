@@ -5,9 +5,9 @@ use std::{
     sync::Arc,
 };
 
+use hermod_model::resources::{FavoritesView, TagCounts};
 use hermod_storage::{ObjectKey, ObjectKind};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
@@ -17,24 +17,6 @@ use super::{
     request::{ApiRequest, ApiResponse},
 };
 use crate::http::problem::HttpProblem;
-
-/// The tags in use, with the number of objects that have each one.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "Tags")]
-pub(crate) struct TagCounts {
-    workflows: BTreeMap<String, usize>,
-    sources: BTreeMap<String, usize>,
-    sinks: BTreeMap<String, usize>,
-}
-
-/// IDs of the caller's favorites.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "Favourites")]
-pub(crate) struct FavoritesView {
-    workflows: BTreeSet<String>,
-    sources: BTreeSet<String>,
-    sinks: BTreeSet<String>,
-}
 
 async fn count_tags(
     context: &ApiContext,

@@ -3,7 +3,10 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use bytes::Bytes;
-use hermod_model::document::ConnectorRef;
+use hermod_model::{
+    document::ConnectorRef,
+    operations::{PublishedMessage, SourceAddress, TestMessage},
+};
 use hermod_proto::source::grpc::v1::PublishRequest;
 use hermod_sdk::PushProtocol;
 use hermod_storage::ObjectKind;
@@ -11,8 +14,6 @@ use hermod_storage::internal::AuditKind;
 use hmac::{Hmac, KeyInit, Mac};
 use hyper::{Method, header::HeaderValue};
 use prost::Message as _;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
 use super::{
@@ -26,38 +27,6 @@ use crate::{
     http::problem::HttpProblem,
     ingress::push::{forward, path},
 };
-
-/// The address at which this node accepts messages for a push source.
-#[derive(Serialize, JsonSchema)]
-pub(crate) struct SourceAddress {
-    /// The port. Absent if the source shares the API's address, or if it uses gRPC and this node
-    /// has no gRPC port.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    port: Option<u16>,
-    /// The IP address, formatted for use in a URL. Absent if the node listens on all interfaces.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    host: Option<String>,
-}
-
-/// A test message to publish as if it came from a client.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct TestMessage {
-    /// The payload, usually JSON. For GraphQL, the whole request.
-    payload: String,
-    /// The API key of a gRPC or GraphQL source, if it requires one.
-    api_key: Option<String>,
-    /// The signing secret of a webhook, if it requires one.
-    secret: Option<String>,
-}
-
-/// A message that the workflow has acknowledged.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "Published")]
-pub(crate) struct PublishedMessage {
-    /// The assigned message ID. If the source produced several messages, the ID of the first.
-    id: String,
-}
 
 /// Returns a push source's protocol and path.
 async fn push_endpoint(

@@ -6,55 +6,47 @@ use std::{future::Future, sync::Arc};
 
 use hermod_alerts::{Alert, AlertNotification, AlertRules};
 use hermod_engine::internal::ResendJobRequest;
+use hermod_model::operations::{
+    DatabaseDraft, JobRequest, MarkRepairedRequest, MigrateRequest, PendingDatabase,
+    PublishedMessage, SnapshotRequest, SourceAddress, TestMessage, TraceRequest, VersionResponse,
+    WaitRequest,
+};
 use hermod_verify::{Verification, VerificationOptions};
 use hyper::Method;
 
 use super::{
     alert, audit, bundle, connection, connectors,
     context::ApiContext,
-    dead_letter,
-    draft::{self, DraftBody, DraftSummary, DraftView},
+    dead_letter, draft,
     dto::{
         ActionPreview, AnyObject, AuditPage, BacklogListResponse, BundleDraft, BundleView,
         ConnectionDraft, ConnectionUsage, ConnectionView, ConnectorListResponse,
         CreatedTokenResponse, CurrentUserView, DeclareLostRequest, DependentWorkflows,
-        InitialSetupRequest, LogLinesResponse, LoginRequest, NamedConnectionDraft,
-        NamedConnectionView, NewToken, NewUser, NotificationTestResponse, OverviewResponse,
-        PagedList, PasswordChange, PasswordReset, PublishPreview, RegisterWorkerRequest,
-        RollbackPreview, RollbackRequest, RolledBackWorkflow, SaveSettingRequest, SchemaDraft,
-        SchemaVersionView, SchemaView, SessionView, SettingView, SetupState, SilenceAlertRequest,
-        TokenView, TrimAuditRequest, TrimAuditResponse, UnpagedList, UserChange, UserView,
-        ValidationResponse, WorkerView, WorkflowDraft, WorkflowStatusView, WorkflowVersionView,
-        WorkflowView,
+        DocumentText, DraftBody, DraftSummary, DraftView, FavoritesView, InitialSetupRequest,
+        LogLinesResponse, LoginRequest, NamedConnectionDraft, NamedConnectionView, NewToken,
+        NewUser, NotificationTestResponse, OverviewResponse, PagedList, PasswordChange,
+        PasswordConfirmation, PasswordReset, PublishPreview, RecoveryCodesResponse,
+        RegisterWorkerRequest, RollbackPreview, RollbackRequest, RolledBackWorkflow,
+        SaveSettingRequest, SchemaDraft, SchemaSettings, SchemaVersionView, SchemaView,
+        SessionView, SettingView, SetupState, SilenceAlertRequest, TagCounts, TokenView,
+        TrimAuditRequest, TrimAuditResponse, TwoFactorCodeRequest, TwoFactorEnrollment,
+        TwoFactorStatus, UnpagedList, UploadList, UploadedFile, UserChange, UserView,
+        ValidationResponse, WorkerView, WorkflowDraft, WorkflowPage, WorkflowStatusView,
+        WorkflowVersionView, WorkflowView,
     },
     events,
     filter::{CONNECTION_FILTERS, WORKFLOW_FILTERS},
-    fleet, history,
-    job::{self, JobRequest},
-    label::{self, FavoritesView, TagCounts},
-    messages, named_connection, oidc, overview,
+    fleet, history, job, label, messages, named_connection, oidc, overview,
     page::PAGE_PARAMETERS,
     permission::{ADMINISTRATOR, EDITOR, RouteAccess, VIEWER},
-    publication,
-    pushed::{self, PublishedMessage, SourceAddress, TestMessage},
+    publication, pushed,
     request::{ApiRequest, ApiResponse},
     route::{
         ApiRoute, HandlerFuture, MakeSchema, ParameterKind, QueryParameter, SuccessResponse,
         accepted, created, json, route, schema,
     },
-    schema::{self as schemas, SchemaSettings},
-    session, sessions, setting, short_form, sink_control,
-    tables::{self, MarkRepairedRequest, WaitRequest},
-    tap, token,
-    trace::{self, TraceRequest},
-    two_factor::{
-        self, PasswordConfirmation, RecoveryCodesResponse, TwoFactorCodeRequest,
-        TwoFactorEnrollment, TwoFactorStatus,
-    },
-    upload::{self, UploadList},
-    upload_store::UploadedFile,
-    user, verification,
-    workflow::{self, SnapshotRequest, buffer::MigrateRequest},
+    schema as schemas, session, sessions, setting, short_form, sink_control, tables, tap, token,
+    trace, two_factor, upload, user, verification, workflow,
 };
 use crate::{
     LogLine,
@@ -74,7 +66,6 @@ use crate::{
         outcome::{OutcomePage, OutcomeQuery, ResendStatus},
     },
 };
-use database::{DatabaseDraft, PendingDatabase};
 
 const NO_CONTENT: SuccessResponse = SuccessResponse::Empty(204);
 
@@ -320,13 +311,13 @@ fn workflows() -> Vec<ApiRoute> {
         route(get("/api/tags"), "readTags", VIEWER, "Lists the tags of workflows, sources and sinks, with usage counts", json::<TagCounts>(), by!(label::read_tags)),
         route(get("/api/overview"), "getOverview", VIEWER, "Returns a status summary of all workflows", json::<OverviewResponse>(), by!(overview::overview))
             .query(&[flag("names", "Whether to return only names, without statuses")]),
-        route(get("/api/workflows"), "listWorkflows", VIEWER, "Lists workflows", json::<workflow::list::WorkflowPage<WorkflowView>>(), by!(workflow::list::list)).query(PAGE_PARAMETERS).query(WORKFLOW_FILTERS).query(workflow::list::RANKING_PARAMETERS),
+        route(get("/api/workflows"), "listWorkflows", VIEWER, "Lists workflows", json::<WorkflowPage<WorkflowView>>(), by!(workflow::list::list)).query(PAGE_PARAMETERS).query(WORKFLOW_FILTERS).query(workflow::list::RANKING_PARAMETERS),
         route(post("/api/workflows"), "createWorkflow", EDITOR, "Creates a workflow", created::<WorkflowView>(), by!(workflow::create))
             .body::<WorkflowDraft>().or_short_form(by!(short_form::create)).query(&[MESSAGE]).etag().errors(&[404, 409]),
         route(post("/api/workflows/validate"), "validateBundle", EDITOR, "Validates an unsaved bundle", json::<ValidationResponse>(), by!(workflow::validate))
             .body::<AnyObject>().or_short_form(by!(short_form::validate)),
         route(post("/api/workflows/parse"), "parseDocument", EDITOR, "Converts a workflow file from YAML to JSON", json::<AnyObject>(), by!(bundle::parse))
-            .body::<bundle::DocumentText>(),
+            .body::<DocumentText>(),
         route(post("/api/workflows/trace"), "traceMessage", EDITOR, "Traces a message through a saved or unsaved workflow, without writing anything", json::<WorkflowTraceView>(), by!(trace::trace))
             .body::<TraceRequest>(),
         route(post("/api/workflows/import"), "importBundle", EDITOR, "Imports a bundle atomically, leaving the workflow stopped", created::<WorkflowView>(), by!(bundle::import))
@@ -650,7 +641,7 @@ fn platform() -> Vec<ApiRoute> {
             .query(&[WORKFLOW, text("source", "Only metrics for this source"), text("sink", "Only metrics for this sink"), text("node", "Only metrics for this node"), FROM_MS, UNTIL_MS]).errors(&[404, 409, 422]),
         route(get("/api/timeline"), "getTimeline", VIEWER, "Returns the event history, newest first: outages, restarts, takeovers, alerts and user changes", json::<EventHistoryResponse>(), by!(history::timeline))
             .query(&[WORKFLOW, FROM_MS, UNTIL_MS, number("limit", 1, 1000, "Maximum number of events; the newest are returned. Defaults to 200")]).errors(&[404, 409, 422]),
-        route(get("/api/version"), "getVersionOfNode", RouteAccess::Public, "Returns this node's name, version and mode", json::<connectors::VersionResponse>(), by!(connectors::version)),
+        route(get("/api/version"), "getVersionOfNode", RouteAccess::Public, "Returns this node's name, version and mode", json::<VersionResponse>(), by!(connectors::version)),
         route(get("/api/openapi.json"), "getOpenApi", RouteAccess::Public, "Returns this OpenAPI document", json::<AnyObject>(), by!(connectors::openapi)),
     ]
 }

@@ -1,13 +1,12 @@
 //! Handlers for the schemas that workflows reference.
 
+use serde::Deserialize as _;
 use std::sync::Arc;
 
 use hermod_model::document::SchemaRef;
 use hermod_schemas::CompatibilityLevel;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, ReadConsistency, registry::RegistryEntity};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::{
     connection::{ensure_same_id, metadata},
@@ -26,23 +25,6 @@ use crate::{
     http::problem::HttpProblem,
     schemas::{NewSchema, SchemaError, check_schema, register_schema},
 };
-
-/// The properties of a schema that are independent of its versions.
-#[derive(Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct SchemaSettings {
-    /// The person or team that maintains the schema.
-    #[serde(default)]
-    #[schemars(length(max = 200))]
-    owner: Option<String>,
-    /// Human-readable description.
-    #[serde(default)]
-    #[schemars(length(max = 2000))]
-    description: Option<String>,
-    /// The compatibility mode that new versions must satisfy.
-    #[serde(default)]
-    compatibility: Option<String>,
-}
 
 impl From<SchemaError> for HttpProblem {
     fn from(error: SchemaError) -> Self {

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
+use hermod_model::operations::{MarkRepairedRequest, WaitRequest};
 use hermod_storage::ObjectKind;
 use hermod_storage::internal::AuditKind;
-use schemars::JsonSchema;
-use serde::Deserialize;
 
 use super::{
     context::ApiContext,
@@ -40,15 +39,6 @@ pub(crate) async fn list(
     Ok(ApiResponse::compressed_json(&request, &page))
 }
 
-/// A request to clear the divergence of tables that were repaired by other means.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct MarkRepairedRequest {
-    /// The tables, as `schema.table`.
-    #[schemars(length(min = 1, max = 1000))]
-    tables: Vec<String>,
-}
-
 pub(crate) async fn mark_repaired(
     context: Arc<ApiContext>,
     request: ApiRequest,
@@ -63,16 +53,6 @@ pub(crate) async fn mark_repaired(
     let workflows = &context.platform.workflows;
     workflows.mark_tables_repaired(id, tables).await?;
     Ok(ApiResponse::no_content())
-}
-
-/// A request to wait until the sinks have caught up with the source.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct WaitRequest {
-    /// The `wait_id` of the previous response. Without it, a new wait begins.
-    #[serde(default)]
-    #[schemars(length(max = 100))]
-    wait_id: Option<String>,
 }
 
 pub(crate) async fn wait(

@@ -2,30 +2,18 @@
 
 use std::sync::Arc;
 
+use hermod_model::operations::TraceRequest;
 use hyper::StatusCode;
-use schemars::JsonSchema;
-use serde::Deserialize;
-use serde_json::{Map, Value};
 
 use super::{
     context::ApiContext,
     error::invalid,
     request::{ApiRequest, ApiResponse},
 };
-use crate::{ErrorCode, http::problem::HttpProblem, platform::SampleMessageInput};
+use crate::{ErrorCode, http::problem::HttpProblem};
 
 /// Maximum number of concurrent traces (I9).
 pub(crate) const MAX_CONCURRENT_TRACES: usize = 2;
-
-/// A request to trace a message through a workflow.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct TraceRequest {
-    /// The workflow, which does not have to be saved. Only its `nodes`, `edges` and `edition` are used.
-    workflow: Map<String, Value>,
-    /// The message to trace.
-    message: SampleMessageInput,
-}
 
 pub(crate) async fn trace(
     context: Arc<ApiContext>,

@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use hermod_model::resources::{
+    PasswordConfirmation, RecoveryCodesResponse, TwoFactorCodeRequest, TwoFactorEnrollment,
+    TwoFactorStatus,
+};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectPrecondition,
@@ -9,8 +13,6 @@ use hermod_storage::{
 };
 use hyper::StatusCode;
 use rand::{TryRng as _, rngs::SysRng};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use totp_rs::{Builder, Secret, Totp};
 
 use super::{
@@ -31,54 +33,6 @@ const RECOVERY_CODE_COUNT: usize = 8;
 /// Number of random bytes in a TOTP secret and in a recovery code.
 const SECRET_BYTES: usize = 20;
 const RECOVERY_CODE_BYTES: usize = 10;
-
-/// The two-factor authentication status of an account.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "FactorState")]
-pub(crate) struct TwoFactorStatus {
-    /// Whether two-factor authentication is enabled.
-    active: bool,
-    /// Number of unused recovery codes.
-    spare_codes: usize,
-}
-
-/// Confirms a sensitive change with the caller's password.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "PasswordProof")]
-pub(crate) struct PasswordConfirmation {
-    /// The caller's current password.
-    #[schemars(length(max = 1024), extend("writeOnly" = true))]
-    password: String,
-}
-
-/// The TOTP secret for an authenticator app. It is shown only once.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "FactorOffer")]
-pub(crate) struct TwoFactorEnrollment {
-    /// The secret, for manual entry.
-    secret: String,
-    /// The provisioning URI, for a QR code.
-    uri: String,
-}
-
-/// A code from the authenticator app.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "FactorCode")]
-pub(crate) struct TwoFactorCodeRequest {
-    /// The six-digit code.
-    #[schemars(length(max = 40), extend("writeOnly" = true))]
-    code: String,
-}
-
-/// Single-use recovery codes for a lost device. They are shown only once.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "SpareCodes")]
-pub(crate) struct RecoveryCodesResponse {
-    /// The recovery codes.
-    spare_codes: Vec<String>,
-}
 
 /// Returns the caller's username. Requires a session, so that a stolen token cannot change how the
 /// account signs in.

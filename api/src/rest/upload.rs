@@ -5,7 +5,10 @@
 use std::{io, sync::Arc, time::Duration};
 
 use axum::body::Body;
-use hermod_model::document::ConnectorRef;
+use hermod_model::{
+    document::ConnectorRef,
+    resources::{UploadList, UploadedFile},
+};
 use hermod_sdk::access::{ExternalResource, FileAccess};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, registry::AccessRole};
@@ -14,8 +17,6 @@ use hyper::{
     HeaderMap, StatusCode,
     header::{CONTENT_ENCODING, CONTENT_TYPE},
 };
-use schemars::JsonSchema;
-use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -24,7 +25,7 @@ use super::{
     context::ApiContext,
     error::{conflict, forbidden, invalid_at, malformed, not_found},
     request::{ApiRequest, ApiResponse},
-    upload_store::{PartialUpload, UPLOAD_TIMEOUT, UploadStore, UploadedFile},
+    upload_store::{PartialUpload, UPLOAD_TIMEOUT, UploadStore},
 };
 use crate::{AccessPolicy, ErrorCode, http::problem::HttpProblem, platform::ConnectorDirection};
 
@@ -44,20 +45,6 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time limit for a preview, which reads the whole file twice.
 const PREVIEW_TIMEOUT: Duration = Duration::from_mins(2);
-
-/// The files that were uploaded to a node.
-#[derive(Serialize, JsonSchema)]
-pub(super) struct UploadList {
-    /// The files, newest first.
-    data: Vec<UploadedFile>,
-    /// The `worker_id` that a source needs in order to read this node's files. Absent if the node
-    /// has no worker.
-    worker_id: Option<String>,
-    /// Maximum size of a file.
-    file_bytes_max: u64,
-    /// Why an upload would be refused.
-    refusal: Option<String>,
-}
 
 pub(crate) async fn list(
     context: Arc<ApiContext>,

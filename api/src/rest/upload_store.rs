@@ -6,8 +6,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use schemars::JsonSchema;
-use serde::Serialize;
+use hermod_model::resources::UploadedFile;
 use tokio::{
     fs::{self, DirBuilder, File},
     io::AsyncWriteExt,
@@ -25,21 +24,6 @@ const PARTIAL_EXTENSION: &str = "partial";
 
 /// Most file systems allow 255 bytes.
 const NAME_BYTES_MAX: usize = 200;
-
-/// A file that was uploaded to a node.
-#[derive(Serialize, JsonSchema)]
-pub(super) struct UploadedFile {
-    /// The upload's ID.
-    pub(super) id: String,
-    /// The file's name, with `_` for each character that is unsafe in a path.
-    pub(super) name: String,
-    /// The `local_path` with which a `file` source reads it.
-    pub(super) path: String,
-    /// Its size.
-    pub(super) bytes: u64,
-    /// When it was uploaded, in milliseconds since the Unix epoch.
-    uploaded_ms: u64,
-}
 
 /// The uploaded files of this node.
 pub(super) struct UploadStore {

@@ -17,7 +17,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_model::document::{BundleRef, WorkflowRef};
+use hermod_model::{
+    document::{BundleRef, WorkflowRef},
+    operations::SnapshotRequest,
+};
 use hermod_sdk::SourceCommand;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
@@ -28,15 +31,13 @@ use hermod_storage::{
         workflow_id_from_lease, workflow_lease_name,
     },
 };
-use schemars::JsonSchema;
-use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use self::redact::redact_for_caller;
 use super::{
     connection::{ensure_same_id, metadata, new_id},
     context::ApiContext,
-    dto::{ValidationResponse, WithDocument, WorkflowStatusView, WorkflowView},
+    dto::{DeletionObstacles, ValidationResponse, WithDocument, WorkflowStatusView, WorkflowView},
     endpoints,
     error::{conflict, not_found, precondition_failed},
     named_connection::definition,
@@ -370,8 +371,11 @@ async fn ensure_no_backlog(context: &ApiContext, id: &str) -> Result<(), HttpPro
         "workflow `{id}` still has {buffered} buffered messages and {dead_letters} dead \
          letters; use `discard=true` to delete it anyway"
     ))
-    .with_field("buffered", buffered)
-    .with_field("dead_letters", dead_letters))
+    .obstacles(&DeletionObstacles {
+        active: false,
+        buffered: Some(buffered),
+        dead_letters: Some(dead_letters),
+    }))
 }
 
 /// Fails if no node is available to run workflows.
@@ -538,15 +542,6 @@ fn status_view(
         behind: Some(status.is_behind()),
         status,
     }
-}
-
-/// A request to re-snapshot tables.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct SnapshotRequest {
-    /// The tables, as `schema.table`. If empty, all of the source's tables are included.
-    #[serde(default)]
-    tables: Vec<String>,
 }
 
 pub(crate) async fn snapshot(

@@ -28,6 +28,7 @@ view! {
         version: Option<u64>,
         is_active: bool = "active",
         changed_by: Option<&'a str>,
+        etag: Option<&'a str>,
         steps: ViewList<'a, StepRef<'a>> = "nodes",
         steps_section: Option<&'a Value> = "nodes",
         edges: ViewList<'a, EdgeRef<'a>>,

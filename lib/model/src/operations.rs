@@ -17,6 +17,7 @@ mod message;
 pub mod outcome;
 mod payload;
 mod preview;
+mod push;
 mod replica_conflict;
 mod resend_job;
 mod secret_mismatch;
@@ -27,15 +28,21 @@ mod table_status;
 mod tap;
 mod trace;
 
-pub use buffer_group::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus};
+pub use buffer_group::{
+    BufferGroupState, BufferGroupStatus, BufferReplicaStatus, MigrateRequest, MigrationTarget,
+};
 pub use buffered::{
     BufferScanPosition, BufferedMessagePage, BufferedMessageView, MessageQuery,
     ResendMessagesRequest, ResendMessagesResponse,
 };
-pub use cluster::{ClusterMemberInfo, ClusterOverview, DiskSpace, NodeInfo, StreamBacklog};
+pub use cluster::{
+    ClusterMemberInfo, ClusterOverview, DiskSpace, NodeInfo, StreamBacklog, VersionResponse,
+};
 pub use cluster_status::ClusterStatus;
 pub use connector::{ConnectionTestResult, ConnectorDescriptor, ConnectorDirection};
-pub use database::{DatabaseChange, DatabaseEffect, StoreConnectionSettings};
+pub use database::{
+    DatabaseChange, DatabaseDraft, DatabaseEffect, PendingDatabase, StoreConnectionSettings,
+};
 pub use dead_letter::{
     DeadLetterActionResult, DeadLetterGroup, DeadLetterGroups, DeadLetterOriginView,
     DeadLetterPage, DeadLetterQuery, DeadLetterReplayRequest, DeadLetterSelection, DeadLetterView,
@@ -47,12 +54,13 @@ pub use discovery::{
 pub use flow::{Bottleneck, BottleneckKind, OperatorStatus, QueueDepth, WorkflowLag};
 pub use job::{
     DeadLetterJob, DeadLetterJobOptions, DeadLetterJobRequest, JobAction, JobNodeProgress,
-    JobSinkCount, JobState,
+    JobRequest, JobSinkCount, JobState,
 };
 pub use log::{LogLevel, LogLine};
 pub use message::{MessageView, SampleMessageInput};
 pub use payload::{EncodedPayload, PayloadTextEncoding};
 pub use preview::MessagePreview;
+pub use push::{PublishedMessage, SourceAddress, TestMessage};
 pub use replica_conflict::ReplicaConflict;
 pub use resend_job::{ResendJob, ResendJobRequest, ResendJobState};
 pub use secret_mismatch::SecretMismatch;
@@ -64,10 +72,15 @@ pub use status::{
     ConnectorOutageStatus, EdgeMessageCount, SinkState, SourceState, StepLastError,
     StepMessageCounts, WorkflowState, WorkflowStatus,
 };
-pub use table::{CopyProgress, TablePage, TableQuery, WaitProgress, WaitState};
+pub use table::{
+    CopyProgress, MarkRepairedRequest, SnapshotRequest, TablePage, TableQuery, WaitProgress,
+    WaitRequest, WaitState,
+};
 pub use table_status::{
     DivergenceCause, DivergenceRemedy, TableDivergence, TableSchemaChange, TableStatus,
     TableSummary, TableVerification, VerificationVerdict,
 };
 pub use tap::{TapCount, TapEnd, TapPollResponse, TapQuery, TappedMessage};
-pub use trace::{TraceError, TraceOutcome, TraceOutput, TraceStep, WorkflowTraceView};
+pub use trace::{
+    TraceError, TraceOutcome, TraceOutput, TraceRequest, TraceStep, WorkflowTraceView,
+};

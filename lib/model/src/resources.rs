@@ -2,9 +2,13 @@
 
 mod connection;
 mod document;
+mod draft;
 mod effect;
+mod label;
 mod schema;
 mod stored;
+mod two_factor;
+mod upload;
 mod user;
 mod version;
 
@@ -21,13 +25,20 @@ use crate::{
 
 pub use connection::{ConnectionUsage, NamedConnectionDraft, NamedConnectionView};
 pub use document::{
-    BundleDraft, BundleView, ConnectionDraft, ConnectionView, DependentWorkflows, OverviewResponse,
-    ValidationResponse, WorkflowBufferView, WorkflowDraft, WorkflowOverviewEntry,
-    WorkflowStatusView, WorkflowView,
+    BundleDraft, BundleView, ConnectionDraft, ConnectionView, DependentWorkflows, DocumentText,
+    OverviewResponse, ValidationResponse, WorkflowBufferView, WorkflowDraft, WorkflowOverviewEntry,
+    WorkflowPage, WorkflowStatusView, WorkflowView,
 };
+pub use draft::{DraftBody, DraftSummary, DraftView};
 pub use effect::{ActionEffect, ActionPreview};
-pub use schema::{SchemaDraft, SchemaReference, SchemaVersionView, SchemaView};
+pub use label::{FavoritesView, TagCounts};
+pub use schema::{SchemaDraft, SchemaReference, SchemaSettings, SchemaVersionView, SchemaView};
 pub use stored::{StoredMetadata, WithDocument};
+pub use two_factor::{
+    PasswordConfirmation, RecoveryCodesResponse, TwoFactorCodeRequest, TwoFactorEnrollment,
+    TwoFactorStatus,
+};
+pub use upload::{UploadList, UploadedFile};
 pub use user::{
     CreatedTokenResponse, CurrentUserView, InitialSetupRequest, LoginRequest, NewToken, NewUser,
     PasswordChange, PasswordReset, RoleName, SessionView, SetupState, TOKEN_SCOPES, TokenView,
@@ -101,6 +112,20 @@ pub struct ProblemDetails {
     /// deleted. Programs read these instead of `detail`, whose wording may change.
     #[serde(default, skip_serializing_if = "serde_json::Map::is_empty")]
     pub fields: serde_json::Map<String, serde_json::Value>,
+}
+
+/// Why a workflow cannot be deleted. These are the `fields` of the problem.
+#[derive(Default, Serialize, Deserialize)]
+pub struct DeletionObstacles {
+    /// Whether the workflow is active.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub active: bool,
+    /// Number of undelivered messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub buffered: Option<u64>,
+    /// Number of open dead letters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dead_letters: Option<u64>,
 }
 
 /// The list of connectors.

@@ -25,9 +25,10 @@ use hermod_host::{
 };
 use hermod_model::{
     operations::StateName,
-    resources::{UnpagedList, WorkflowVersionView, WorkflowView},
+    resources::{DeletionObstacles, UnpagedList, WorkflowVersionView, WorkflowView},
 };
 use reqwest::Method;
+use serde::Deserialize;
 use serde_json::json;
 
 use super::ClientArgs;
@@ -339,7 +340,8 @@ fn print_versions(versions: &UnpagedList<WorkflowVersionView>) {
 
 /// Adds the command that stops a workflow, if it could not be deleted because it is active.
 fn with_stop_hint(failure: CommandError, id: &str) -> CommandError {
-    if failure.fields["active"] == true {
+    let obstacles = DeletionObstacles::deserialize(&*failure.fields).unwrap_or_default();
+    if obstacles.active {
         return failure.with_hint(format!("run `hermod workflow stop {id}`"));
     }
     failure

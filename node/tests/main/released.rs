@@ -152,9 +152,9 @@ fn public_interface_of_every_release_is_preserved() {
     let node = start_node(directory.path(), "raft");
     wait_for("the metrics of a workflow that ran", || {
         let metrics = text(&get(node.address, "/metrics").body);
-        metrics
-            .contains("hermod_engine_sink_writes_total{")
-            .then_some(())
+        // The second appears once the worker has first looked for orphaned backlogs.
+        metrics.contains("hermod_engine_sink_writes_total{")
+            && metrics.contains("hermod_stranded_messages{")
     });
     let current = PublicInterface::collect(directory.path(), &node);
     node.stop();

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
+use hermod_model::operations::{DatabaseDraft, PendingDatabase};
 use hermod_storage::internal::AuditKind;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::{
@@ -15,29 +14,6 @@ use crate::{
         request::{ApiRequest, ApiResponse},
     },
 };
-
-/// A database configuration to test or save.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct DatabaseDraft {
-    /// `raft`, `sqlite`, `postgres`, `mysql` or `mongodb`.
-    #[serde(rename = "type")]
-    #[schemars(length(max = 32))]
-    kind: String,
-    /// The connection string, as for `--db-conn`. A masked password is replaced with the stored one
-    /// only if the rest of the string is unchanged.
-    #[serde(default)]
-    #[schemars(length(max = 4096))]
-    conn: String,
-}
-
-/// The saved database configuration that is waiting for a restart.
-#[derive(Serialize, JsonSchema)]
-pub(super) struct PendingDatabase {
-    /// Absent if the saved configuration is the one in use.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pending: Option<DatabaseChange>,
-}
 
 pub(super) async fn pending(
     context: Arc<ApiContext>,

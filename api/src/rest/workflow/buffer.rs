@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use hermod_model::document::WorkflowRef;
+use hermod_model::{
+    document::WorkflowRef,
+    operations::{MigrateRequest, MigrationTarget},
+};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, ObjectPrecondition, registry::WorkflowWrite};
-use schemars::JsonSchema;
-use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::{checks::validate_and_claim, load_view, strip_read_only};
@@ -21,27 +22,8 @@ use crate::{
     },
 };
 
-const FILE: &str = "file";
-const CLUSTER: &str = "cluster";
-
-/// A request to migrate a workflow to another buffer.
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct MigrateRequest {
-    /// The type of the new buffer.
-    buffer: MigrationTarget,
-}
-
-/// A buffer that a workflow can migrate to.
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-enum MigrationTarget {
-    /// The cluster buffer. The backlog, dead letters and operator state move with the workflow.
-    Cluster,
-    /// The log of one node. A workflow can leave the cluster buffer only without a backlog or open
-    /// dead letters.
-    File,
-}
+const FILE: &str = MigrationTarget::File.as_str();
+const CLUSTER: &str = MigrationTarget::Cluster.as_str();
 
 /// Returns the buffer type that a document asks for, if it names one.
 fn requested_type(document: &Map<String, Value>) -> Option<String> {
@@ -96,10 +78,7 @@ pub(crate) async fn migrate(
     let entity = context.registry.get(ObjectKind::Workflow, id).await?;
     let is_replicated = context.platform.workflows.buffer_group(id).await.is_some();
     let requested = requested_type(&entity.document);
-    let kind = match target {
-        MigrationTarget::Cluster => CLUSTER,
-        MigrationTarget::File => FILE,
-    };
+    let kind = target.as_str();
     if requested.as_deref().or(is_replicated.then_some(CLUSTER)) != Some(kind) {
         if let Some(remote @ ("nats" | "kafka")) = requested.as_deref() {
             return Err(conflict(format!(

@@ -6,12 +6,14 @@ use std::{
     sync::Arc,
 };
 
-use hermod_model::document::{ConnectorRef, StepRef, WorkflowRef};
+use hermod_model::{
+    document::{ConnectorRef, StepRef, WorkflowRef},
+    resources::WorkflowPage,
+};
 use hermod_storage::{
     ObjectKey, ObjectKind, ReadConsistency, StoreObject, registry::RegistryEntity,
 };
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::{WorkflowViewContext, health::WorkflowHealth};
@@ -63,24 +65,6 @@ pub(crate) const RANKING_PARAMETERS: &[QueryParameter] = &[
     ),
     parameter("reverse", ParameterKind::Flag, "Reverses the order"),
 ];
-
-/// One page of the workflow list.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "WorkflowPage")]
-pub(crate) struct WorkflowPage<View> {
-    /// The workflows on this page.
-    data: Vec<View>,
-    /// Total number of matching workflows across all pages.
-    total: usize,
-    /// The connector types of the sources that this page's workflows use, by source ID.
-    source_types: BTreeMap<String, String>,
-    /// The connector types of the sinks that this page's workflows use, by sink ID.
-    sink_types: BTreeMap<String, String>,
-    /// How many workflows each value of `health` would select, given the other filters. Present if
-    /// `health`, `backlog_min`, `sort` or `reverse` is set.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    health_counts: Option<HealthCounts>,
-}
 
 type HealthCounts = BTreeMap<&'static str, usize>;
 

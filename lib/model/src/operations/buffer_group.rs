@@ -103,3 +103,32 @@ impl fmt::Display for BufferGroupStatus {
         }
     }
 }
+
+/// A request to migrate a workflow to another buffer.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MigrateRequest {
+    /// The type of the new buffer.
+    pub buffer: MigrationTarget,
+}
+
+/// A buffer that a workflow can migrate to.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum MigrationTarget {
+    /// The cluster buffer. The backlog, dead letters and operator state move with the workflow.
+    Cluster,
+    /// The log of one node. A workflow can leave the cluster buffer only without a backlog or open
+    /// dead letters.
+    File,
+}
+
+impl MigrationTarget {
+    /// Returns the buffer's `type` in a workflow.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Cluster => "cluster",
+            Self::File => "file",
+        }
+    }
+}

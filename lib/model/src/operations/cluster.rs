@@ -184,6 +184,17 @@ pub struct NodeInfo {
     pub runs_workflows: bool,
 }
 
+/// Information about this node, and the edition for new workflows.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "NodeInfo")]
+pub struct VersionResponse {
+    /// This node.
+    #[serde(flatten)]
+    pub node: NodeInfo,
+    /// The latest edition that all members of the cluster know.
+    pub edition: u8,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -64,3 +64,26 @@ pub struct StoreConnectionSettings {
     /// The connection string, with the password masked (I10).
     pub conn: String,
 }
+
+/// A database configuration to test or save.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DatabaseDraft {
+    /// `raft`, `sqlite`, `postgres`, `mysql` or `mongodb`.
+    #[serde(rename = "type")]
+    #[schemars(length(max = 32))]
+    pub kind: String,
+    /// The connection string, as for `--db-conn`. A masked password is replaced with the stored one
+    /// only if the rest of the string is unchanged.
+    #[serde(default)]
+    #[schemars(length(max = 4096))]
+    pub conn: String,
+}
+
+/// The saved database configuration that is waiting for a restart.
+#[derive(Serialize, JsonSchema)]
+pub struct PendingDatabase {
+    /// Absent if the saved configuration is the one in use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pending: Option<DatabaseChange>,
+}

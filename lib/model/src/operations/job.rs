@@ -246,6 +246,37 @@ impl<Part> DeadLetterJob<Part> {
     }
 }
 
+/// A request to start a job.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "JobDraft")]
+pub struct JobRequest {
+    /// The action to apply.
+    pub action: JobAction,
+    /// The dead letters to replay or discard.
+    pub which: DeadLetterSelection,
+    /// Restricts the selection to dead letters whose ID, key or payload contains this string.
+    #[serde(default)]
+    #[schemars(length(min = 1, max = 200))]
+    pub contains: Option<String>,
+    /// A VRL program that corrects each payload before it is replayed. If the program fails, the
+    /// dead letter is left unchanged.
+    #[serde(default)]
+    #[schemars(length(min = 1, max = 65_536))]
+    pub correct: Option<String>,
+    /// Whether a replay overwrites a row that a newer message with the same key has written. Otherwise
+    /// the message becomes a dead letter of the kind `overtaken`.
+    #[serde(default)]
+    pub overwrite: Option<bool>,
+    /// Maximum number of dead letters per second. Unlimited if omitted.
+    #[serde(default)]
+    #[schemars(range(min = 1, max = 100_000))]
+    pub rate_per_second: Option<u32>,
+    /// Whether to only count the matching dead letters.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

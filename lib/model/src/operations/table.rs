@@ -161,6 +161,34 @@ impl TablePage {
     }
 }
 
+/// A request to re-snapshot tables.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SnapshotRequest {
+    /// The tables, as `schema.table`. If empty, all of the source's tables are included.
+    #[serde(default)]
+    pub tables: Vec<String>,
+}
+
+/// A request to clear the divergence of tables that were repaired by other means.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MarkRepairedRequest {
+    /// The tables, as `schema.table`.
+    #[schemars(length(min = 1, max = 1000))]
+    pub tables: Vec<String>,
+}
+
+/// A request to wait until the sinks have caught up with the source.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct WaitRequest {
+    /// The `wait_id` of the previous response. Without it, a new wait begins.
+    #[serde(default)]
+    #[schemars(length(max = 100))]
+    pub wait_id: Option<String>,
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -2,8 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
-use super::MessageView;
+use super::{MessageView, SampleMessageInput};
 
 /// The path of a message through a workflow graph.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -71,4 +72,14 @@ pub struct TraceError {
     /// JSON pointer to the step in the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pointer: Option<String>,
+}
+
+/// A request to trace a message through a workflow.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TraceRequest {
+    /// The workflow, which does not have to be saved. Only its `nodes`, `edges` and `edition` are used.
+    pub workflow: Map<String, Value>,
+    /// The message to trace.
+    pub message: SampleMessageInput,
 }

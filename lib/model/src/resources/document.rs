@@ -294,3 +294,29 @@ impl ValidationResponse {
         }
     }
 }
+
+/// One page of the workflow list.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "WorkflowPage")]
+pub struct WorkflowPage<View> {
+    /// The workflows on this page.
+    pub data: Vec<View>,
+    /// Total number of matching workflows across all pages.
+    pub total: usize,
+    /// The connector types of the sources that this page's workflows use, by source ID.
+    pub source_types: BTreeMap<String, String>,
+    /// The connector types of the sinks that this page's workflows use, by sink ID.
+    pub sink_types: BTreeMap<String, String>,
+    /// How many workflows each value of `health` would select, given the other filters. Present if
+    /// `health`, `backlog_min`, `sort` or `reverse` is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub health_counts: Option<BTreeMap<&'static str, usize>>,
+}
+
+/// The text of a workflow file.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DocumentText {
+    /// YAML or JSON.
+    pub text: String,
+}

@@ -103,3 +103,20 @@ pub struct SchemaDraft {
     #[schemars(length(max = 2000))]
     pub description: Option<String>,
 }
+
+/// The properties of a schema that are independent of its versions.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SchemaSettings {
+    /// The person or team that maintains the schema.
+    #[serde(default)]
+    #[schemars(length(max = 200))]
+    pub owner: Option<String>,
+    /// Human-readable description.
+    #[serde(default)]
+    #[schemars(length(max = 2000))]
+    pub description: Option<String>,
+    /// The compatibility mode that new versions must satisfy.
+    #[serde(default)]
+    pub compatibility: Option<String>,
+}

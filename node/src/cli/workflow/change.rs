@@ -165,7 +165,7 @@ pub(in crate::cli) fn base_etag(
     explicit: Option<&str>,
     document: &serde_json::Map<String, Value>,
 ) -> Result<Option<String>, CommandError> {
-    let in_document = document.get("etag").and_then(Value::as_str);
+    let in_document = WorkflowRef::from(document).etag();
     match explicit.or(in_document) {
         // Shells strip the quotes.
         Some(tag) => Ok(Some(format!("\"{}\"", tag.trim().trim_matches('"')))),

@@ -5,16 +5,23 @@ use std::{
     time::{Duration, Instant},
 };
 
-use clap::Args;
+use clap::{
+    Args,
+    builder::{PossibleValuesParser, TypedValueParser},
+};
 use hermod_api::ErrorCode;
 use hermod_host::{
     client::{ApiClient, parse},
     console::output::{self, cell},
     error::CommandError,
 };
-use hermod_model::{document::WorkflowRef, operations::WorkflowState, resources::WorkflowView};
+use hermod_model::{
+    document::WorkflowRef,
+    operations::{MigrateRequest, MigrationTarget, WorkflowState},
+    resources::WorkflowView,
+};
 use reqwest::Method;
-use serde_json::{Value, json};
+use serde_json::{Value, from_value};
 
 use super::{ClientArgs, WorkflowIdArg};
 
@@ -25,12 +32,16 @@ pub(super) struct WorkflowMigrateArgs {
     #[command(flatten)]
     named: WorkflowIdArg,
     /// The new buffer. A workflow can leave `cluster` only without a backlog or open dead letters
-    #[arg(long, value_name = "TYPE", value_parser = ["cluster", "file"])]
-    buffer: String,
+    #[arg(long, value_name = "TYPE", value_parser = buffer_parser())]
+    buffer: MigrationTarget,
     /// How long to wait for the workflow to run on the new buffer; the migration continues either
     /// way
     #[arg(long, value_name = "DURATION", default_value = "30m", value_parser = parse_timeout)]
     timeout: Duration,
+}
+
+fn buffer_parser() -> impl TypedValueParser<Value = MigrationTarget> {
+    PossibleValuesParser::new(["cluster", "file"]).try_map(|name| from_value(Value::String(name)))
 }
 
 pub(super) fn parse_timeout(text: &str) -> Result<Duration, String> {
@@ -43,9 +54,15 @@ impl WorkflowMigrateArgs {
         client_args: &ClientArgs,
         client: &ApiClient,
     ) -> Result<(), CommandError> {
-        let (id, buffer) = (&self.named.id, &self.buffer);
+        let id = &self.named.id;
+        let buffer = self.buffer.as_str();
         let request = client.request(Method::POST, &["workflows", id, "migrate"]);
-        let saved = request.body(&json!({"buffer": buffer})).send()?.body;
+        let saved = request
+            .body(&MigrateRequest {
+                buffer: self.buffer,
+            })
+            .send()?
+            .body;
         let workflow = self.wait(client, saved)?;
         client_args.print_as(&workflow, |workflow: &WorkflowView| {
             let status = workflow.status.as_ref().map(|view| &view.status);
@@ -83,7 +100,7 @@ impl WorkflowMigrateArgs {
             );
             let has_moved = is_current
                 && has_started
-                && buffer.is_some_and(|buffer| buffer.kind == self.buffer);
+                && buffer.is_some_and(|buffer| buffer.kind == self.buffer.as_str());
             if has_moved || !workflow.active {
                 return Ok(response);
             }

@@ -10,7 +10,10 @@ use hermod_host::{
     error::CommandError,
 };
 use hermod_model::{
-    operations::{DivergenceCause, TablePage, TableStatus, extended::ExtendedWorkflowStatus},
+    operations::{
+        DivergenceCause, MarkRepairedRequest, SnapshotRequest, TablePage, TableStatus,
+        extended::ExtendedWorkflowStatus,
+    },
     resources::{UnpagedList, WithDocument},
 };
 use hermod_sdk::TablePhase;
@@ -64,7 +67,9 @@ impl WorkflowTablesArgs {
         if !self.mark_repaired.is_empty() {
             client
                 .request(Method::POST, &["workflows", id, "tables", "mark-repaired"])
-                .body(&json!({"tables": self.mark_repaired}))
+                .body(&MarkRepairedRequest {
+                    tables: self.mark_repaired.clone(),
+                })
                 .send()?;
         }
         let (mut response, mut tables) = (Value::Null, Vec::new());
@@ -121,7 +126,9 @@ impl WorkflowSnapshotArgs {
 
         client
             .request(Method::POST, &["workflows", id, "snapshot"])
-            .body(&json!({"tables": self.tables}))
+            .body(&SnapshotRequest {
+                tables: self.tables.clone(),
+            })
             .send()?;
         client_args.print(&json!({"id": id, "tables": self.tables}), |_| {
             let tables = if self.tables.is_empty() {

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use hermod_host::{client::ApiClient, console::output, error::CommandError};
+use hermod_model::operations::DeadLetterBlockingRequest;
 use reqwest::Method;
 use serde_json::json;
 
@@ -27,12 +28,14 @@ impl WorkflowUnblockArgs {
     ) -> Result<(), CommandError> {
         let id = self.named.id.as_str();
         let sink = self.sink.as_str();
+        let mut request = DeadLetterBlockingRequest::default();
+        request.seq = self.seq;
         client
             .request(
                 Method::POST,
                 &["workflows", id, "sinks", sink, "dead-letter"],
             )
-            .body(&json!({"seq": self.seq}))
+            .body(&request)
             .send()?;
 
         client_args.print(&json!({"id": id, "sink": sink, "requested": true}), |_| {

@@ -13,7 +13,7 @@ use hermod_host::{
     console::output::{self, truncate},
     error::{CommandError, ErrorDetail},
 };
-use hermod_model::operations::{WaitProgress, WaitState};
+use hermod_model::operations::{WaitProgress, WaitRequest, WaitState};
 use reqwest::Method;
 use serde_json::json;
 
@@ -43,7 +43,9 @@ impl WorkflowWaitArgs {
         loop {
             let response = client
                 .request(Method::POST, &["workflows", id, "wait"])
-                .body(&json!({"wait_id": previous.wait_id}))
+                .body(&WaitRequest {
+                    wait_id: previous.wait_id.clone(),
+                })
                 .send()?;
             let progress: WaitProgress = response.parse()?;
 
