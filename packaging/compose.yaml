@@ -22,7 +22,7 @@ x-node: &node
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   restart: unless-stopped
-  # Must exceed `drain_timeout`, so that the node can hand over its buffer groups.
+  # Must exceed `shutdown_delay` plus `drain_timeout`, so that the node can hand over its buffer groups.
   stop_grace_period: 60s
   healthcheck:
     test: [CMD, hermod, health, --ready]
@@ -37,6 +37,8 @@ x-environment: &environment
   # The ranges of container networks. Only the load balancer publishes a port.
   HERMOD_TRUSTED_PROXIES: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16
   HERMOD_WORKFLOWS: /etc/hermod/workflows
+  # Longer than the load balancer takes to notice that a node is not ready.
+  HERMOD_SHUTDOWN_DELAY: 2s
 
 services:
   n1:

@@ -82,9 +82,10 @@ pub mod internal {
         pub use crate::assets::{Assets, EmbeddedFile};
     }
     pub use crate::node::queues::{QueueSecrets, QueueService};
+    pub use crate::node::readiness::is_ready;
     pub use crate::platform::file_preview::FilePreview;
     pub use crate::platform::outcome::{OutcomePage, OutcomeQuery, ResendCommand, ResendStatus};
     pub use crate::rest::secret::{expand_pairs, plain_secrets};
     pub use crate::rest::upload_store::{UPLOAD_DIRECTORY, remove_abandoned_uploads};
-    pub use crate::server::probes::is_ready;
+    pub use crate::server::worker::begin_worker_websocket;
 }

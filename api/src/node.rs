@@ -5,6 +5,7 @@ pub(crate) mod forwarded;
 pub(crate) mod hold_queue;
 pub(crate) mod push_ingress;
 pub(crate) mod queues;
+pub(crate) mod readiness;
 pub(crate) mod sse_poll;
 
 use std::future::Future;
@@ -216,6 +217,12 @@ pub trait Node: Send + Sync + 'static {
     /// Returns whether the node is about to stop, and other nodes should get the new requests. It
     /// still serves those that it gets.
     fn is_leaving(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the node works as usual, but reports that it is not ready, so that load
+    /// balancers take it out before it shuts down.
+    fn is_delaying_shutdown(&self) -> bool {
         false
     }
 

@@ -15,6 +15,7 @@ pub(crate) mod jetstream;
 mod keys;
 mod load;
 mod nats;
+mod postgres;
 mod receiver;
 mod senders;
 mod steady;
@@ -47,9 +48,9 @@ const ONE_NODE: &str = "one-node";
 /// The longest pause that a failover may cause, in milliseconds.
 const FAILOVER_LIMIT_MS: f64 = 3000.0;
 
-const WORKLOADS: [&str; 10] = [
+const WORKLOADS: [&str; 11] = [
     "webhooks", "senders", "batches", "idle", "catch-up", "backlog", "keys", "steady", "failover",
-    "erasure",
+    "erasure", "postgres",
 ];
 
 /// Runs the selected workloads.
@@ -78,6 +79,7 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
             "senders" => runtime.block_on(senders::run(&mut bench)),
             "batches" => runtime.block_on(batches::run(&mut bench)),
             "erasure" => runtime.block_on(erasure::run(&mut bench)),
+            "postgres" => runtime.block_on(postgres::run(&mut bench)),
             "idle" => runtime.block_on(idle::run(&mut bench)),
             "catch-up" | "backlog" => runtime.block_on(backlog::run(&mut bench)),
             "keys" => runtime.block_on(keys::run(&mut bench)),

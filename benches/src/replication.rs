@@ -15,8 +15,8 @@
 pub(crate) mod copy;
 mod copy_command;
 mod mysql;
-mod polling;
-mod postgres;
+pub(crate) mod polling;
+pub(crate) mod postgres;
 
 use std::path::Path;
 

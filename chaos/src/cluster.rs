@@ -8,6 +8,7 @@
 use std::{fs, path::Path};
 
 use anyhow::Context as _;
+use defaults::DefaultsLoad;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
 use crate::prove::RunDir;
@@ -17,6 +18,7 @@ mod client;
 mod consumers;
 mod cpu_limit;
 mod database;
+mod defaults;
 mod deployment;
 mod disk;
 mod drain;
@@ -30,17 +32,20 @@ mod node;
 mod options;
 mod process;
 mod progress;
+mod pulled;
 mod pushes;
 mod registers;
 mod report;
 mod rounds;
 mod slowdown;
 mod sync_delay;
+mod unretried;
 mod workflows;
 
 #[doc(hidden)]
 pub use crate::compat::cluster::*;
 pub use consumers::QueueReport;
+pub use defaults::DefaultsReport;
 pub use nemesis::FaultKind;
 pub use options::{ClusterTestOptions, TestServers, TestedBuffer};
 pub use progress::ProgressReport;
@@ -99,6 +104,7 @@ fn execute(
     let mut rng = StdRng::seed_from_u64(seed);
     let clock = RunClock::start();
     let mut cluster = ChaosCluster::start(options, dir)?;
+    let defaults = DefaultsLoad::start(&mut cluster)?;
     let route = cluster.balancer.route();
     let consumers = options
         .has_consumers()
@@ -118,6 +124,7 @@ fn execute(
         &mut cluster,
         &pushes,
         &registers,
+        defaults,
         clock,
         options.slowdown_duration,
     );

@@ -128,6 +128,7 @@ pub mod internal {
     pub use crate::runtime::engine::repeat::{EarlierRuns, RepeatScope, start_over};
     pub use crate::runtime::engine::salvage::{RecordDigest, SurvivingLog, salvage};
     pub use crate::runtime::engine::take_automatic_replays;
+    pub use crate::runtime::engine::unreplicated::unreplicated_data;
     pub use crate::runtime::engine::{
         allow_blocks, allow_packed_keys, allow_parking, engine_with_limits,
     };
@@ -147,6 +148,7 @@ pub mod internal {
     pub use crate::tables::ended::EndedTables;
     pub use crate::validation::change::StepChange;
     pub use crate::validation::connection::{apply_connection, check_connection};
+    pub use crate::validation::connector::reads_local_input;
     pub use crate::validation::edition::{Edition, UnknownEdition, defaults::EditionChange};
     pub use crate::validation::short_form::{
         ExpandedWorkflow, NotLinear, PointerMap, expand_connections, expand_despite_errors,

@@ -9,7 +9,7 @@
 
 pub(crate) mod change;
 pub(crate) mod connection;
-mod connector;
+pub(crate) mod connector;
 mod definition;
 mod delivery;
 mod dry_run;

@@ -105,6 +105,7 @@ async fn run(
     let run_error = tokio::select! {
         signal = signals.next() => {
             tracing::info!(signal = signal.name(), "stopping");
+            node.backend.delay_shutdown(config.shutdown_delay, signals.next()).await;
             node.monitor.start_failure().map(|reason| never_started(node.workflow.id(), &reason))
         }
         outcome = node.monitor.ended() => report_end(&node.workflow, outcome),

@@ -38,6 +38,7 @@ mod tap;
 mod test;
 mod token;
 mod unasked_server;
+mod unreplicated;
 mod user;
 mod validate;
 mod verify;
@@ -292,7 +293,9 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
         Some(CliCommand::Setup(arguments)) => locally(&|config| setup::run(config, &arguments)),
         Some(CliCommand::Backlog(arguments)) => locally(&|config| backlog::run(config, &arguments)),
         Some(CliCommand::Health(arguments)) => locally(&|config| health::run(config, &arguments)),
-        Some(CliCommand::Cluster(arguments)) => locally(&|config| cluster::run(config, &arguments)),
+        Some(CliCommand::Cluster(arguments)) => {
+            cluster::run(&load_config()?, data_dir_given, &arguments)
+        }
         Some(CliCommand::Backup(arguments)) => locally(&|config| backup::run(config, &arguments)),
         Some(CliCommand::Restore(arguments)) => backup::restore(&load_config()?, &arguments),
         Some(CliCommand::Store(arguments)) => locally(&|config| store::run(config, &arguments)),

@@ -60,7 +60,7 @@ spec:
     metadata:
       labels: { app.kubernetes.io/name: hermod }
     spec:
-      # Must exceed the preStop delay plus `drain_timeout`, so that the node can hand over its buffer groups.
+      # Must exceed `shutdown_delay` plus `drain_timeout`, so that the node can hand over its buffer groups.
       terminationGracePeriodSeconds: 60
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -92,6 +92,9 @@ spec:
               value: /run/secrets/hermod/secret
             - name: HERMOD_PEERS
               value: hermod-0=hermod-0.hermod-nodes:7400,hermod-1=hermod-1.hermod-nodes:7400,hermod-2=hermod-2.hermod-nodes:7400
+            # Long enough for the service's endpoints and an ingress to drop the pod.
+            - name: HERMOD_SHUTDOWN_DELAY
+              value: 10s
             # The volume's root directory is owned by root.
             - name: HERMOD_DATA_DIR
               value: /var/lib/hermod/data
@@ -115,9 +118,6 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
-          lifecycle:
-            # Wait for the pod to be removed from the service's endpoints.
-            preStop: { exec: { command: [sleep, "5"] } }
           resources:
             requests: { cpu: 250m, memory: 512Mi }
             limits: { memory: 2Gi }

@@ -10,4 +10,5 @@ pub(crate) mod error;
 pub(crate) mod fitness;
 pub(crate) mod identity;
 pub(crate) mod node_id;
+pub(crate) mod vacancy;
 pub(crate) mod worker_record;

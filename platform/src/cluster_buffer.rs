@@ -38,6 +38,7 @@ use hermod_storage::{
     internal::Strain,
     registry::MetadataRegistry,
 };
+use hermod_wal::LogOptions;
 use tokio::sync::{Notify, OnceCell, watch};
 
 use super::{
@@ -68,6 +69,7 @@ pub(crate) struct ClusterBuffer {
     runtime: ClusterRuntime,
     strain: Arc<Strain>,
     erase_interval: Duration,
+    node_log: LogOptions,
     pub erasure_failures: Arc<ErasureFailures>,
     engine: Engine,
     dir: PathBuf,
@@ -122,6 +124,7 @@ impl ClusterBuffer {
     pub(crate) fn new(
         metadata: &NodeMetadata,
         engine: Engine,
+        node_log: &LogOptions,
         data_dir: &Path,
         has_worker: bool,
         config: &NodeConfig,
@@ -137,6 +140,7 @@ impl ClusterBuffer {
             runtime: metadata.runtime.clone(),
             strain: metadata.strain(),
             erase_interval: hermod_host::node::erasure::interval(config),
+            node_log: node_log.clone(),
             erasure_failures: Arc::default(),
             engine,
             dir: data_dir.join(CLUSTER_BUFFER_DIRECTORY),
@@ -171,6 +175,7 @@ impl ClusterBuffer {
             options.disk = self.disk.clone();
             options.erase_interval = self.erase_interval;
             options.erasure_failures = self.erasure_failures.clone();
+            options.node_log = self.node_log.clone();
             options.strain = self.strain.clone();
 
             let host = Arc::new(self.runtime.adopt(ReplicaHost::open(options)).await?);

@@ -28,6 +28,7 @@ use super::{
     documents::{catalog, compatibility::ClusterCompatibility, paths::EndpointDirectory},
     metadata::{NodeMetadata, leases::LeaseKeeper},
 };
+use crate::base::vacancy::NodeVacancy;
 
 pub(crate) use hermod_storage::registry::workflow_lease_name;
 
@@ -62,6 +63,7 @@ pub(crate) struct PlatformState {
     pub(crate) drain_timeout: Duration,
     /// When the node began to shut down.
     pub(crate) stopping_since: OnceLock<Instant>,
+    pub(crate) vacancy: NodeVacancy,
     pub(crate) tasks: TaskGroup,
     pub(crate) paths: Arc<EndpointDirectory>,
 }

@@ -197,16 +197,21 @@ impl PlatformNode {
         banner.print(&endpoints, self.directory.path());
         startup::offer_setup(context, self.directory.path(), &endpoints, has_ui).await;
         tracing::info!(name: "ready", address = %endpoints.address, node = context.name, mode = context.mode.as_str(), store = context.metadata.id(), "ready");
-        self.wait_for_shutdown(signals).await
+        self.wait_for_shutdown(config, signals).await
     }
 
-    /// Waits for a signal or a fatal error.
-    async fn wait_for_shutdown(&self, signals: &mut SignalListener) -> Result<(), CommandError> {
+    /// Waits for a fatal error, or for a signal and the delay that follows it.
+    async fn wait_for_shutdown(
+        &self,
+        config: &NodeConfig,
+        signals: &mut SignalListener,
+    ) -> Result<(), CommandError> {
         let metadata = &self.context.metadata;
         let task_exited = "a node task exited unexpectedly; see the log for details";
         tokio::select! {
             signal = signals.next() => {
                 tracing::info!(name: "stopping", signal = signal.name(), "stopping");
+                self.backend.delay_shutdown(config.shutdown_delay, signals.next()).await;
                 Ok(())
             }
             never = provision::reload::follow_reloads(&self.context, self.reloads.clone()) => match never {},

@@ -2,8 +2,7 @@
 //! statuses and backlogs that it reports, and the checks and cleanup that sources need.
 
 pub(crate) mod backlogs;
-mod buffer_choice;
-mod checkpoint;
+pub(crate) mod buffer_choice;
 pub(crate) mod cluster_status;
 pub(crate) mod deletion;
 mod discarded_buffers;

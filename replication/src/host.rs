@@ -74,6 +74,9 @@ pub struct ReplicaHostOptions {
     /// Shared with the erasure of the node's own log.
     #[doc(hidden)]
     pub erasure_failures: Arc<ErasureFailures>,
+    /// The options of the node's own log, from which those of the groups' logs are derived.
+    #[doc(hidden)]
+    pub node_log: LogOptions,
     /// Shared with the metadata store.
     #[doc(hidden)]
     pub strain: Arc<Strain>,
@@ -89,6 +92,7 @@ impl ReplicaHostOptions {
     ) -> Self {
         Self {
             segment_bytes: LogOptions::new(&dir).segment_bytes,
+            node_log: LogOptions::new(&dir),
             dir,
             node,
             channel,
@@ -221,6 +225,7 @@ impl ReplicaHost {
                 dir: (self.options.dir).join(group_directory(id, self.member.replica)),
                 founders: founders.to_vec(),
                 segment_bytes: self.options.segment_bytes,
+                node_log: self.options.node_log.clone(),
                 clock: self.options.clock,
                 scrub_interval: self.options.scrub_interval,
                 erase_interval: self.options.erase_interval,

@@ -12,7 +12,7 @@ use std::{
 };
 
 use hermod_wal::{
-    Log,
+    Log, LogOptions,
     disk::{Disk, DiskCapacity},
 };
 use openraft::{
@@ -60,6 +60,7 @@ pub(crate) struct ReplicaSetup {
     pub(crate) dir: PathBuf,
     pub(crate) founders: Vec<GroupMember>,
     pub(crate) segment_bytes: u32,
+    pub(crate) node_log: LogOptions,
     pub(crate) clock: fn() -> Duration,
     pub(crate) scrub_interval: Duration,
     pub(crate) erase_interval: Duration,
@@ -89,6 +90,7 @@ pub(crate) struct Replica {
     pub(crate) files: Arc<ReplicaFiles>,
     pub(crate) liveness: Arc<PeerLiveness>,
     pub(crate) segment_bytes: u32,
+    pub(crate) node_log: LogOptions,
     /// Whether it should be the group's first leader.
     pub(crate) is_first_founder: bool,
     /// Locked while this leader sends no heartbeats, so that its followers may vote for a successor.
@@ -160,6 +162,7 @@ impl Replica {
             files,
             liveness,
             segment_bytes: setup.segment_bytes,
+            node_log: setup.node_log.clone(),
             is_first_founder: setup.founders.first() == Some(&setup.client.local),
             heartbeat_pause: tokio::sync::Mutex::default(),
             repair_lock: tokio::sync::Mutex::default(),

@@ -15,7 +15,7 @@ use crate::{
     proposal::ProposalQueue,
     repair,
     replica::Replica,
-    shared_wal::log_options,
+    shared_wal::with_segments,
     sync::blocking,
     timing::{HEARTBEAT_INTERVAL, TAKEOVER_DELAY},
     type_config::{CommandOutcome, GroupCommand, GroupVote},
@@ -183,12 +183,12 @@ impl SessionDriver<'_> {
         disk: LeaderDisk,
         guard: &mut SessionGuard<'_>,
     ) -> io::Result<ResignRequest> {
+        let base = self.replica.node_log.for_sibling(&self.replica.files.dir);
         let options = LogOptions {
             group_bytes_max: MAX_GROUP_BYTES,
             // Readers that keep up find the whole last group in memory.
             tail_bytes_max: MAX_GROUP_BYTES,
-            spare_segments: 1,
-            ..log_options(&self.replica.files.dir, self.replica.segment_bytes)
+            ..with_segments(base, self.replica.segment_bytes)
         };
         let open = move || Log::open_on(options, Arc::new(disk)).map_err(io::Error::other);
         let log = guard.log.insert(blocking(open).await?).clone();

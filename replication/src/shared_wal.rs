@@ -57,13 +57,12 @@ impl SharedWal {
     }
 }
 
-/// Returns the default options for a log, with a reserve of at most one segment.
-pub(crate) fn log_options(dir: &Path, segment_bytes: u32) -> LogOptions {
-    let defaults = LogOptions::new(dir);
+/// Sets the size of a log's segments, and limits its reserve to one of them.
+pub(crate) fn with_segments(base: LogOptions, segment_bytes: u32) -> LogOptions {
     LogOptions {
         segment_bytes,
-        reserve_bytes: defaults.reserve_bytes.min(segment_bytes.into()),
-        ..defaults
+        reserve_bytes: base.reserve_bytes.min(segment_bytes.into()),
+        ..base
     }
 }
 
@@ -74,7 +73,7 @@ pub(crate) fn raft_log_options(dir: &Path, segment_bytes: u32) -> LogOptions {
     LogOptions {
         pending_bytes_max: 64 << 20,
         spare_segments: 2,
-        ..log_options(dir, segment_bytes)
+        ..with_segments(LogOptions::new(dir), segment_bytes)
     }
 }
 

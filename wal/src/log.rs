@@ -38,6 +38,7 @@ pub struct Log(Arc<LogInner>);
 #[derive(Debug)]
 struct LogInner {
     shared: Arc<SharedLogState>,
+    options: LogOptions,
     threads: Mutex<Option<LogThreads>>,
 }
 
@@ -120,11 +121,20 @@ impl Log {
             capacity: capacity_thread,
             lock: dir_lock,
         }));
-        Ok(Self(Arc::new(LogInner { shared, threads })))
+        Ok(Self(Arc::new(LogInner {
+            shared,
+            options: options.clone(),
+            threads,
+        })))
     }
 
     pub(crate) fn shared(&self) -> &SharedLogState {
         &self.0.shared
+    }
+
+    /// Returns the options that the log was opened with.
+    pub fn options(&self) -> &LogOptions {
+        &self.0.options
     }
 
     /// Returns the log's directory.

@@ -99,6 +99,19 @@ impl LogOptions {
         }
     }
 
+    /// Returns the options for another log of messages on the same node, such as a replicated one.
+    ///
+    /// It has this log's compression. It does not share the quota, and it always syncs, because
+    /// its copies on other nodes are made by syncing.
+    #[must_use]
+    pub fn for_sibling(&self, dir: impl Into<PathBuf>) -> Self {
+        Self {
+            compression: self.compression,
+            spare_segments: 1,
+            ..Self::new(dir)
+        }
+    }
+
     /// Returns the segment size to use on this disk.
     pub(crate) fn effective_segment_bytes(&self, disk: &dyn Disk) -> u32 {
         let disk_limit = match disk.space(&self.dir) {

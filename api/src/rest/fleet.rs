@@ -1,13 +1,15 @@
 //! Handlers for workers, the cluster and on-disk backlogs.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
+use hermod_model::operations::{NodeRemoval, NodeState, NodeStatus, UnreplicatedData};
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{
     ObjectKind, StoreObject,
-    registry::{RegistryEntity, WorkerRecord},
+    registry::{AuditAction, RegistryEntity, WorkerRecord},
 };
 use serde_json::Value;
+use tokio::time::timeout;
 
 use super::{
     context::ApiContext,
@@ -19,16 +21,26 @@ use super::{
     request::{ApiRequest, ApiResponse},
     workflow::WorkflowViewContext,
 };
-use crate::{clock::rfc3339_ms, http::problem::HttpProblem};
+use crate::{clock::rfc3339_ms, http::problem::HttpProblem, platform::PlatformError};
+
+/// How long a response waits for the audit entry about its outcome.
+const OUTCOME_TIMEOUT: Duration = Duration::from_secs(2);
 
 fn view(
     shared: &ApiContext,
     view_context: &WorkflowViewContext,
+    nodes: &[NodeStatus],
     object: &StoreObject,
     worker: WorkerRecord,
 ) -> WorkerView {
     let now_ms = shared.registry.store().now_ms();
-    let alive = worker.is_alive(now_ms);
+    // The worker of a node that was removed from the cluster is not listed.
+    let state = nodes
+        .iter()
+        .find(|node| node.worker.as_ref() == Some(&worker.id))
+        .map(|node| node.state)
+        .or((!nodes.is_empty()).then_some(NodeState::Unreachable));
+    let alive = worker.is_alive(now_ms) && state != Some(NodeState::Unreachable);
     let workflow_count = worker
         .node
         .as_deref()
@@ -42,6 +54,7 @@ fn view(
         id: worker.id,
         node: worker.node,
         alive,
+        state,
         seen_at: worker.seen_ms.map(|seen_ms| rfc3339_ms(seen_ms as i64)),
         draining: worker.draining,
         workflows: workflow_count,
@@ -56,8 +69,9 @@ pub(crate) async fn workers(
 ) -> Result<ApiResponse, HttpProblem> {
     let view_context = WorkflowViewContext::owners(&shared).await?;
     let workers = shared.registry.workers().await?.into_iter();
+    let nodes = shared.platform.cluster.nodes().await;
     let data = workers
-        .map(|(object, worker)| view(&shared, &view_context, &object, worker))
+        .map(|(object, worker)| view(&shared, &view_context, &nodes, &object, worker))
         .collect();
     Ok(ApiResponse::json(&UnpagedList { data }))
 }
@@ -73,7 +87,8 @@ async fn load_view(
     let Some((object, worker)) = entry else {
         return Err(super::error::not_found("there is no such worker"));
     };
-    Ok((view(shared, &view_context, &object, worker), entity))
+    let nodes = shared.platform.cluster.nodes().await;
+    Ok((view(shared, &view_context, &nodes, &object, worker), entity))
 }
 
 pub(crate) async fn worker(
@@ -164,17 +179,83 @@ pub(crate) async fn buffer_groups(
     Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
+pub(crate) async fn stalled_workflows(
+    context: Arc<ApiContext>,
+    _: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let data = context.platform.cluster.stalled_workflows().await;
+    Ok(ApiResponse::json(&UnpagedList { data }))
+}
+
 pub(crate) async fn remove_node(
     context: Arc<ApiContext>,
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
+    remove_member(&context, &request).await?;
+    Ok(ApiResponse::no_content())
+}
+
+pub(crate) async fn remove_node_with_report(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    Ok(ApiResponse::json(&remove_member(&context, &request).await?))
+}
+
+async fn remove_member(
+    context: &ApiContext,
+    request: &ApiRequest,
+) -> Result<NodeRemoval, HttpProblem> {
     let node = request.path_param("name");
-    // Write the audit entry first, so that no action goes unrecorded.
-    let entry = request
-        .audit(AuditKind::ClusterRemove)
-        .draft_of("node", node);
+    let is_forced = request.query_flag("force");
+
+    let mut audit = request.audit(AuditKind::ClusterRemove);
+    if is_forced {
+        audit = audit.with("force", true);
+    }
+    let removal = context.platform.cluster.remove_member(node, is_forced);
+    let lost = change_membership(context, audit.clone(), node, removal).await?;
+
+    if !lost.is_empty() {
+        let audit = audit.with("lost", UnreplicatedData::describe(&lost));
+        record_outcome(context, &audit, node).await;
+    }
+    Ok(NodeRemoval { lost })
+}
+
+/// Audits a change before it is made, so that none goes unrecorded, and again if it fails.
+async fn change_membership<T>(
+    context: &ApiContext,
+    audit: AuditAction,
+    node: &str,
+    change: impl Future<Output = Result<T, PlatformError>>,
+) -> Result<T, HttpProblem> {
+    let entry = audit.draft_of("node", node);
     context.registry.record(entry).await?;
-    context.platform.cluster.remove_node(node).await?;
+
+    let changed = change.await;
+    if let Err(error) = &changed {
+        record_outcome(context, &audit.with("failed", error.message.as_str()), node).await;
+    }
+    Ok(changed?)
+}
+
+/// This can fail although the change was made: a node that has removed itself cannot write.
+async fn record_outcome(context: &ApiContext, audit: &AuditAction, node: &str) {
+    let recorded = context.registry.record(audit.draft_of("node", node));
+    if !matches!(timeout(OUTCOME_TIMEOUT, recorded).await, Ok(Ok(_))) {
+        tracing::warn!(node, "cannot audit the outcome of a change of membership");
+    }
+}
+
+pub(crate) async fn promote_node(
+    context: Arc<ApiContext>,
+    request: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let node = request.path_param("name");
+    let audit = request.audit(AuditKind::ClusterPromote);
+    let promotion = context.platform.cluster.promote_node(node);
+    change_membership(&context, audit, node, promotion).await?;
     Ok(ApiResponse::no_content())
 }
 
@@ -183,11 +264,9 @@ pub(crate) async fn transfer_leader(
     request: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let node = request.path_param("name");
-    let entry = request
-        .audit(AuditKind::ClusterTransferLeader)
-        .draft_of("node", node);
-    context.registry.record(entry).await?;
-    context.platform.cluster.transfer_leader(node).await?;
+    let audit = request.audit(AuditKind::ClusterTransferLeader);
+    let transfer = context.platform.cluster.transfer_leader(node);
+    change_membership(&context, audit, node, transfer).await?;
     Ok(ApiResponse::no_content())
 }
 

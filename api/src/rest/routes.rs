@@ -6,10 +6,13 @@ use std::{future::Future, sync::Arc};
 
 use hermod_alerts::{Alert, AlertNotification, AlertRules};
 use hermod_engine::internal::ResendJobRequest;
-use hermod_model::operations::{
-    DatabaseDraft, JobRequest, MarkRepairedRequest, MigrateRequest, PendingDatabase,
-    PublishedMessage, SnapshotRequest, SourceAddress, TestMessage, TraceRequest, VersionResponse,
-    WaitRequest,
+use hermod_model::{
+    operations::{
+        DatabaseDraft, JobRequest, MarkRepairedRequest, MigrateRequest, PendingDatabase,
+        PublishedMessage, SnapshotRequest, SourceAddress, TestMessage, TraceRequest,
+        VersionResponse, WaitRequest,
+    },
+    operations::{NodeRemoval, StalledWorkflow},
 };
 use hermod_verify::{Verification, VerificationOptions};
 use hyper::Method;
@@ -524,6 +527,11 @@ fn drafts() -> Vec<ApiRoute> {
     ]
 }
 
+const FORCE_REMOVAL: &[QueryParameter] = &[flag(
+    "force",
+    "Remove a running node although it has data that no other node has",
+)];
+
 #[rustfmt::skip]
 fn fleet() -> Vec<ApiRoute> {
     vec![
@@ -536,7 +544,11 @@ fn fleet() -> Vec<ApiRoute> {
         route(post("/api/workers/{id}/resume"), "resumeWorker", ADMINISTRATOR, "Allows a drained worker to accept workflows again", json::<WorkerView>(), by!(fleet::resume)).etag(),
         route(get("/api/cluster"), "getCluster", VIEWER, "Returns the cluster as seen by this node", json::<ClusterStatus>(), by!(fleet::cluster)).errors(&[404, 409, 422]),
         route(get("/api/cluster/buffer-groups"), "listBufferGroups", VIEWER, "Lists the groups of the cluster buffer, with their leaders, replicas and workflows", json::<UnpagedList<BufferGroupStatus>>(), by!(fleet::buffer_groups)),
-        route(delete("/api/cluster/nodes/{name}"), "removeNode", ADMINISTRATOR, "Removes a node from the cluster", NO_CONTENT, by!(fleet::remove_node)).errors(&[409, 422]),
+        route(delete("/api/cluster/nodes/{name}"), "removeNode", ADMINISTRATOR, "Removes a node from the cluster", NO_CONTENT, by!(fleet::remove_node)).query(FORCE_REMOVAL).errors(&[409, 422]),
+        route(post("/api/cluster/nodes/{name}/remove"), "removeNodeWithReport", ADMINISTRATOR, "Removes a node from the cluster, and returns what is lost with it", json::<NodeRemoval>(), by!(fleet::remove_node_with_report))
+            .query(FORCE_REMOVAL).errors(&[409, 422]),
+        route(post("/api/cluster/nodes/{name}/promote"), "promoteNode", ADMINISTRATOR, "Makes a member a voter", NO_CONTENT, by!(fleet::promote_node)).errors(&[409, 422]),
+        route(get("/api/cluster/stalled-workflows"), "listStalledWorkflows", VIEWER, "Lists the active workflows that are not running", json::<UnpagedList<StalledWorkflow>>(), by!(fleet::stalled_workflows)),
         route(post("/api/cluster/nodes/{name}/lead"), "transferLeader", ADMINISTRATOR, "Transfers leadership to a node", NO_CONTENT, by!(fleet::transfer_leader)).errors(&[409, 422]),
         route(get("/api/backlogs"), "listBacklogs", VIEWER, "Lists the backlogs on the nodes' disks", json::<BacklogListResponse>(), by!(fleet::backlogs)).errors(&[404, 409, 422]),
         route(post("/api/backlogs/declare-lost"), "declareLost", ADMINISTRATOR, "Declares an orphaned stream lost", NO_CONTENT, by!(fleet::declare_lost))

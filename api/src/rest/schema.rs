@@ -1,12 +1,12 @@
 //! Handlers for the schemas that workflows reference.
 
-use serde::Deserialize as _;
 use std::sync::Arc;
 
 use hermod_model::document::SchemaRef;
 use hermod_schemas::CompatibilityLevel;
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, ReadConsistency, registry::RegistryEntity};
+use serde::Deserialize as _;
 
 use super::{
     connection::{ensure_same_id, metadata},

@@ -127,9 +127,10 @@ impl WorkflowViewContext {
             };
             Some((worker.node?, name))
         });
+        let on_one_disk = context.platform.workflows.with_unreplicated_data().await;
         let mut placements = HashMap::new();
         for ExtendedWorkflowStatus { workflow, .. } in &statuses {
-            let placement = BufferPlacement::read(context, workflow).await;
+            let placement = BufferPlacement::read(context, workflow, &on_one_disk).await;
             placements.insert(workflow.clone(), placement);
         }
         Ok(Self {
@@ -446,8 +447,9 @@ pub(crate) async fn validate_saved(
     diagnostics.extend(endpoint_conflicts(&context, &entity.document).await?);
 
     let bundle = context.registry.bundle_of(&entity.document).await?;
+    let group = context.platform.workflows.buffer_group(request.id()).await;
     Ok(ApiResponse::json(&ValidationResponse {
-        edition_changes: edition::describe_changes(&context, &bundle),
+        edition_changes: edition::describe_changes(&context, &bundle, group.is_some()),
         ..ValidationResponse::new(diagnostics)
     }))
 }
@@ -516,7 +518,8 @@ pub(crate) async fn status(
     let Some(status) = workflows.status(id).await? else {
         return Err(not_found("the workflow has not run yet"));
     };
-    let placement = BufferPlacement::read(&context, id).await;
+    let on_one_disk = workflows.with_unreplicated_data().await;
+    let placement = BufferPlacement::read(&context, id, &on_one_disk).await;
     let now_ms = context.registry.store().now_ms();
     Ok(ApiResponse::json(&status_view(
         &entity,

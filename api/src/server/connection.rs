@@ -122,12 +122,12 @@ pub(crate) async fn serve<N: Node>(
     }
     let parts = connection.into_parts();
     let stream = parts.io.into_inner().stream;
-    if let (Some(direction), Some(workers)) = (connection_activity.worker.get(), workers) {
+    if let (Some(upgrade), Some(workers)) = (connection_activity.worker.get(), workers) {
         // Bytes buffered along with the upgrade request are the start of the worker's stream.
         let (reader, writer) = tokio::io::split(stream);
         let reader = Cursor::new(parts.read_buf).chain(reader);
         let stream = Box::new(tokio::io::join(reader, writer));
-        return workers.serve(stream, *direction, stop.clone()).await;
+        return upgrade.serve(&*workers, stream, stop.clone()).await;
     }
     linger(stream).await;
 }
@@ -193,10 +193,10 @@ fn dispatch<N: Node>(
         .filter(|_| request.uri().path() == worker::PATH)
     {
         let peer = state.proxies.origin(peer, request.headers());
-        let (mut response, direction) = worker::handle_upgrade(&**workers, peer, &request);
-        if let Some(direction) = direction {
+        let (mut response, upgrade) = worker::handle_upgrade(&**workers, peer, &request);
+        if let Some(upgrade) = upgrade {
             // Set only once: the connection serves no more HTTP requests after the upgrade.
-            activity.worker.get_or_init(|| direction);
+            activity.worker.get_or_init(|| upgrade);
         } else if let Some(api) = &state.api {
             api.add_security_headers(peer.https, &mut response);
         }

@@ -12,8 +12,9 @@ use prometheus::{HistogramOpts, HistogramVec, IntGaugeVec, Opts};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    ErrorCode, LeaseState, LogState, Node, clock,
+    ErrorCode, LogState, Node, clock,
     http::problem::{HttpProblem, build_response},
+    node::readiness::is_ready_with,
 };
 
 /// How long a worker counts as live after its last heartbeat, in seconds.
@@ -121,21 +122,6 @@ async fn readyz<N: Node>(State(state): State<ProbeRouterState<N>>, uri: Uri) -> 
     check_readiness(&state).await
 }
 
-/// Returns whether `/readyz` would succeed.
-pub async fn is_ready<N: Node>(node: &N) -> bool {
-    is_ready_with(node, node.check_leases().await)
-}
-
-/// Readiness depends on the log, the store and, if configured, the leases. A node that is starting
-/// or shutting down is not ready.
-fn is_ready_with<N: Node>(node: &N, leases: Option<LeaseState>) -> bool {
-    !matches!(node.log_state(), LogState::Failed { .. })
-        && node.store_state().is_none_or(|store| store.writable)
-        && leases.is_none_or(|leases| leases.renewed || !leases.required)
-        && !node.is_starting()
-        && !node.is_stopping()
-}
-
 async fn check_readiness<N: Node>(state: &ProbeRouterState<N>) -> Response<Body> {
     let started = Instant::now();
     let (log_ok, mut db_fields) = match state.node.log_state() {
@@ -158,7 +144,8 @@ async fn check_readiness<N: Node>(state: &ProbeRouterState<N>) -> Response<Body>
 
     let started = Instant::now();
     let engines = state.node.engines();
-    let (is_starting, is_stopping) = (state.node.is_starting(), state.node.is_stopping());
+    let is_starting = state.node.is_starting();
+    let is_stopping = state.node.is_stopping() || state.node.is_delaying_shutdown();
     let fields = json!({
         "engines_running": engines.running,
         "engines_probing": engines.probing,

@@ -1,10 +1,12 @@
-//! Connections from workers that can reach only the platform's HTTP port. Each worker requests a
-//! protocol upgrade and then has the connection to itself.
+//! Connections from workers that can reach only the platform's HTTP port. Each worker opens a
+//! WebSocket and then has the connection to itself. Workers before 0.6.0 ask for an upgrade to a
+//! protocol of our own instead, which has no framing.
 //!
 //! Both sides encrypt the traffic and prove that they know the registration token. The token itself
 //! is never sent.
 
 mod client;
+mod websocket;
 
 use std::{fmt, path::PathBuf};
 
@@ -13,9 +15,13 @@ use axum::body::Body;
 use hermod_storage::channel::BoxedIo;
 use hyper::{
     HeaderMap, Method, Request, Response, StatusCode,
-    header::{CONNECTION, HeaderValue, UPGRADE},
+    header::{
+        CONNECTION, HeaderValue, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL,
+        UPGRADE,
+    },
 };
 use serde_json::json;
+use tokio_tungstenite::tungstenite::{handshake::derive_accept_key, protocol::Role};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -26,7 +32,7 @@ use crate::{
     },
 };
 
-pub use client::{begin_worker_connection, request_token_file};
+pub use client::{begin_worker_connection, begin_worker_websocket, request_token_file};
 
 /// Path of the worker endpoint, relative to `/api`.
 pub const WORKER_PATH: &str = "worker-connection";
@@ -44,7 +50,7 @@ pub enum CallDirection {
 }
 
 impl CallDirection {
-    /// Returns the protocol name that the worker sends in the `Upgrade` header.
+    /// Returns the protocol name that the worker asks for.
     pub fn protocol(self) -> &'static str {
         match self {
             Self::ByWorker => "hermod-worker-calls",
@@ -52,12 +58,68 @@ impl CallDirection {
         }
     }
 
-    fn from_headers(headers: &HeaderMap) -> Option<Self> {
-        let requested = headers.get(UPGRADE)?.to_str().ok()?;
+    fn from_header(header: &HeaderValue) -> Option<Self> {
+        let requested = header.to_str().ok()?;
         let directions = [Self::ByWorker, Self::ByPlatform];
         directions
             .into_iter()
             .find(|direction| direction.protocol().eq_ignore_ascii_case(requested.trim()))
+    }
+}
+
+/// The upgrade that a worker has asked for.
+#[derive(Clone, Debug)]
+pub(crate) struct WorkerUpgrade {
+    direction: CallDirection,
+    /// The answer to the worker's key, if it asked for a WebSocket.
+    websocket_accept: Option<HeaderValue>,
+}
+
+impl WorkerUpgrade {
+    fn from_headers(headers: &HeaderMap) -> Option<Self> {
+        let protocol = headers.get(UPGRADE)?;
+        if !(protocol.as_bytes()).eq_ignore_ascii_case(websocket::PROTOCOL.as_bytes()) {
+            return Some(Self {
+                direction: CallDirection::from_header(protocol)?,
+                websocket_accept: None,
+            });
+        }
+
+        let accept = derive_accept_key(headers.get(SEC_WEBSOCKET_KEY)?.as_bytes());
+        Some(Self {
+            direction: CallDirection::from_header(headers.get(SEC_WEBSOCKET_PROTOCOL)?)?,
+            websocket_accept: Some(accept.try_into().ok()?),
+        })
+    }
+
+    fn response(&self) -> Response<Body> {
+        let mut response = Response::new(Body::empty());
+        *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
+
+        let headers = response.headers_mut();
+        let protocol = HeaderValue::from_static(self.direction.protocol());
+        headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
+        if let Some(accept) = &self.websocket_accept {
+            headers.insert(UPGRADE, HeaderValue::from_static(websocket::PROTOCOL));
+            headers.insert(SEC_WEBSOCKET_ACCEPT, accept.clone());
+            headers.insert(SEC_WEBSOCKET_PROTOCOL, protocol);
+        } else {
+            headers.insert(UPGRADE, protocol);
+        }
+        response
+    }
+
+    /// Hands the upgraded connection to the gateway, and returns when it ends.
+    pub(crate) async fn serve(
+        &self,
+        gateway: &dyn WorkerGateway,
+        mut stream: BoxedIo,
+        stop: CancellationToken,
+    ) {
+        if self.websocket_accept.is_some() {
+            stream = websocket::byte_stream(stream, Role::Server).await;
+        }
+        gateway.serve(stream, self.direction, stop).await;
     }
 }
 
@@ -74,13 +136,12 @@ pub trait WorkerGateway: fmt::Debug + Send + Sync + 'static {
     async fn serve(&self, connection: BoxedIo, calls: CallDirection, stop: CancellationToken);
 }
 
-/// Handles a worker's upgrade request. Returns the response and, if the upgrade is accepted, the
-/// call direction.
+/// Handles a worker's upgrade request. Returns the response and, if it is accepted, the upgrade.
 pub(crate) fn handle_upgrade<B>(
     gateway: &dyn WorkerGateway,
     peer: RequestPeer,
     request: &Request<B>,
-) -> (Response<Body>, Option<CallDirection>) {
+) -> (Response<Body>, Option<WorkerUpgrade>) {
     let headers = request.headers();
     if request.method() != Method::GET {
         let detail = "a worker connection must be opened with a GET request";
@@ -88,7 +149,7 @@ pub(crate) fn handle_upgrade<B>(
         let problem = HttpProblem::new(ErrorCode::MethodNotAllowed, status, detail);
         return (problem.close_connection().into_response(), None);
     }
-    let Some(direction) = CallDirection::from_headers(headers) else {
+    let Some(upgrade) = WorkerUpgrade::from_headers(headers) else {
         return (token_file_response(gateway, peer, headers), None);
     };
     if let Some(reason) = gateway.refuses() {
@@ -98,13 +159,7 @@ pub(crate) fn handle_upgrade<B>(
             None,
         );
     }
-    let mut response = Response::new(Body::empty());
-    *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
-    let protocol = HeaderValue::from_static(direction.protocol());
-    response.headers_mut().insert(UPGRADE, protocol);
-    let upgrade = HeaderValue::from_static("upgrade");
-    response.headers_mut().insert(CONNECTION, upgrade);
-    (response, Some(direction))
+    (upgrade.response(), Some(upgrade))
 }
 
 /// Tells a local process where the registration token file is. Anyone who can read that file may
@@ -125,7 +180,7 @@ fn token_file_response(
         return build_response(StatusCode::OK, "application/json", body);
     }
     let detail = "this endpoint is for workers, which connect with `--platform-url` and authenticate with \
-     the platform's registration token";
+     the platform's registration token; a proxy in front of the platform must pass on WebSocket upgrades";
     let status = StatusCode::UPGRADE_REQUIRED;
     HttpProblem::new(ErrorCode::Malformed, status, detail).into_response()
 }

@@ -7,7 +7,7 @@ use hermod_testkit::free_port;
 
 use crate::{deployment::Deployment, server::BenchServer, tool::find_executable};
 
-const MANUAL: &str = include_str!("../../../docs/operate/cluster.md");
+const MANUAL: &str = include_str!("../../../docs/guides/run-in-production.md");
 
 /// Time after which HAProxy has checked a node that has become ready.
 pub(super) const RISE_TIME: Duration = Duration::from_secs(1);
@@ -17,7 +17,8 @@ pub(super) fn start(deployment: &Deployment) -> anyhow::Result<BenchServer> {
     let (port, dir) = (free_port(), &deployment.nodes[0].dir);
     let mut config = format!(
         "global\n    maxconn 4096\n{}listen hermod\n    bind 127.0.0.1:{port}\n    balance roundrobin\n",
-        recommended_defaults().context("`docs/operate/cluster.md` has no HAProxy configuration")?
+        recommended_defaults()
+            .context("`docs/guides/run-in-production.md` has no HAProxy configuration")?
     );
     for node in &deployment.nodes {
         config += &format!(

@@ -16,7 +16,7 @@ pub(super) const TIMEOUT: Duration = Duration::from_mins(15);
 const INTERVAL: Duration = Duration::from_millis(100);
 
 /// A server with a command-line client.
-pub(super) trait PolledServer: DatabaseServer {
+pub(crate) trait PolledServer: DatabaseServer {
     /// Returns a client that prints each statement's rows at once, and exits on an error.
     fn client(&self, database: &str) -> Command;
 }
@@ -46,7 +46,7 @@ pub(super) fn mysql_client(program: &str, server: &MariaDbTestServer) -> Command
 }
 
 /// Repeats a query that returns one row, until that is `expected`.
-pub(super) fn wait_for(
+pub(crate) fn wait_for(
     server: &impl PolledServer,
     database: &str,
     sql: &str,

@@ -17,10 +17,10 @@ use super::{
 use crate::tool;
 
 /// Sums a hash of each row.
-pub(super) const CHECKSUM: &str = "SELECT sum(('x' || left(md5(concat_ws('|', id, quantity, amount, \
+pub(crate) const CHECKSUM: &str = "SELECT sum(('x' || left(md5(concat_ws('|', id, quantity, amount, \
     extract(epoch FROM placed)::bigint, note, detail)), 8))::bit(32)::bigint) FROM orders";
 
-pub(super) const ORDERS: &str = "CREATE TABLE orders (id bigint PRIMARY KEY, quantity int, \
+pub(crate) const ORDERS: &str = "CREATE TABLE orders (id bigint PRIMARY KEY, quantity int, \
                       amount numeric(12,2), placed timestamptz, note text, detail jsonb)";
 
 /// Keeps the reference's finished copy from being vacuumed in Hermod's time.
@@ -29,7 +29,7 @@ pub(super) const STOP_AUTOVACUUM: &str = "ALTER TABLE orders SET (autovacuum_ena
 const ACCOUNTS_SUM: &str = "SELECT sum(abalance) FROM pgbench_accounts";
 
 /// Returns a query that generates rows for [`ORDERS`].
-pub(super) fn order_rows(rows: u64) -> String {
+pub(crate) fn order_rows(rows: u64) -> String {
     format!(
         "SELECT n, n % 100, n % 100000 / 100.0, timestamptz '2026-01-01' + n * interval '1 s', \
          md5(n::text) || md5((n + 1)::text), jsonb_build_object('lot', n % 1000) \

@@ -8,7 +8,7 @@ mod haproxy;
 mod pool;
 
 use haproxy::Haproxy;
-use pool::NodePool;
+pub(super) use pool::NodePool;
 
 /// The load balancer of a run.
 pub(super) enum LoadBalancer {
@@ -21,6 +21,8 @@ pub(super) enum LoadBalancer {
 pub(super) enum Route {
     Address(SocketAddr),
     Pool(Arc<NodePool>),
+    /// Like `Pool`, but a request fails if its node refuses the connection.
+    NoRetries(Arc<NodePool>),
 }
 
 impl LoadBalancer {
@@ -50,6 +52,7 @@ impl Route {
         match self {
             Self::Address(address) => vec![*address],
             Self::Pool(pool) => pool.rotate(),
+            Self::NoRetries(pool) => pool.rotate().into_iter().take(1).collect(),
         }
     }
 }

@@ -154,6 +154,8 @@ impl ChaosNode {
         fs::write(self.dir.join("hermod.toml"), self.configuration(settings))?;
         let mut command = network.command(self.index, &settings.program);
         command.current_dir(&self.dir);
+        // A release that lacks this key ignores the variable, but would refuse it in the file.
+        command.env("HERMOD_SHUTDOWN_DELAY", super::unretried::SHUTDOWN_DELAY);
         if let Some(sync_delay) = &self.sync_delay {
             sync_delay.preload_into(&mut command);
         }

@@ -166,6 +166,9 @@ pub struct ClusterTestReport {
     /// What the consumers have seen, if the run had any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub queue: Option<super::QueueReport>,
+    /// What became of the workflows with default settings, if the run had any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub defaults: Option<super::DefaultsReport>,
 }
 
 impl ClusterTestReport {
@@ -206,8 +209,15 @@ impl ClusterTestReport {
         }
         let failed_checks = checks.into_iter().filter(|(_, count)| *count > 0);
         let first = |examples: Vec<String>| examples.into_iter().take(MAX_LISTED_IDS).collect();
+        let of_defaults = measurements
+            .defaults
+            .into_iter()
+            .flat_map(super::DefaultsReport::violations);
         Self {
-            violations: failed_checks.map(|(name, _)| name).collect(),
+            violations: failed_checks
+                .map(|(name, _)| name)
+                .chain(of_defaults)
+                .collect(),
             buffer: options.buffer,
             regressions,
             regression_ids: first(key_order.regressions),
@@ -217,6 +227,7 @@ impl ClusterTestReport {
             faults: faults.collect(),
             progress: measurements.progress,
             queue: None,
+            defaults: measurements.defaults,
         }
     }
 

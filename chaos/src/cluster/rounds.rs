@@ -9,6 +9,7 @@ use anyhow::{Context as _, anyhow, bail};
 
 use super::{
     ChaosCluster, FaultKind, OPERATION_TIMEOUT, ProgressReport,
+    defaults::{DefaultsLoad, DefaultsReport},
     history::{RecoveryTracker, RunClock},
     nemesis::{RoundPlan, VictimSelector},
     pushes::PushLoad,
@@ -32,6 +33,7 @@ pub(super) struct RoundMeasurements {
     pub(super) victims: BTreeMap<&'static str, u32>,
     pub(super) by_fault: BTreeMap<&'static str, FaultMeasurements>,
     pub(super) progress: Vec<ProgressReport>,
+    pub(super) defaults: Option<DefaultsReport>,
 }
 
 /// What the senders noticed of one kind of fault.
@@ -47,6 +49,7 @@ pub(super) struct RoundRunner<'a> {
     cluster: &'a mut ChaosCluster,
     pushes: &'a PushLoad,
     registers: &'a RegisterLoad,
+    defaults: Option<DefaultsLoad>,
     clock: RunClock,
     slowdown_duration: Duration,
     measurements: RoundMeasurements,
@@ -85,6 +88,7 @@ impl<'a> RoundRunner<'a> {
         cluster: &'a mut ChaosCluster,
         pushes: &'a PushLoad,
         registers: &'a RegisterLoad,
+        defaults: Option<DefaultsLoad>,
         clock: RunClock,
         slowdown_duration: Duration,
     ) -> Self {
@@ -92,6 +96,7 @@ impl<'a> RoundRunner<'a> {
             cluster,
             pushes,
             registers,
+            defaults,
             clock,
             slowdown_duration,
             measurements: RoundMeasurements::default(),
@@ -99,7 +104,10 @@ impl<'a> RoundRunner<'a> {
     }
 
     pub(super) fn finish(self) -> RoundMeasurements {
-        self.measurements
+        RoundMeasurements {
+            defaults: self.defaults.as_ref().map(DefaultsLoad::report),
+            ..self.measurements
+        }
     }
 
     /// Waits until the cluster can tolerate a fault, and both pushes and register writes succeed.
@@ -122,10 +130,18 @@ impl<'a> RoundRunner<'a> {
         }
 
         let victim = self.choose_victim(round.victim)?;
-        self.inject_with_backlog(round, victim)?;
+        let mut defaults = self.defaults.take();
+        match &mut defaults {
+            Some(load) => load.during(round.fault, || self.inject_with_backlog(round, victim))?,
+            None => self.inject_with_backlog(round, victim)?,
+        }
         let recovery = self.wait_for_recovery()?;
         self.wait_until_busy()?;
         std::thread::sleep(round.quiet_period);
+        if let Some(load) = &mut defaults {
+            load.check(self.cluster)?;
+        }
+        self.defaults = defaults;
 
         let now = self.clock.now();
         let gap = self.pushes.recovery().longest_gap(now);

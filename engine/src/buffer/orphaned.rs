@@ -70,7 +70,7 @@ pub(crate) fn backlog(log: &Log, scope: &str) -> Option<BufferBacklog> {
         });
     let cursor = cursors.min().unwrap_or(bounds.first.0);
     Some(BufferBacklog {
-        workflow: scope.split('~').next().unwrap_or(scope).to_owned(),
+        workflow: workflow_of(scope).to_owned(),
         scope: scope.to_owned(),
         stream,
         epoch: epoch::latest(log, scope),
@@ -124,19 +124,26 @@ pub fn orphan_scope(workflow: &str, stream: &str) -> String {
     format!("{workflow}~{instance}")
 }
 
+/// Returns the workflow that a scope belongs to.
+pub(crate) fn workflow_of(scope: &str) -> &str {
+    scope.split('~').next().unwrap_or(scope)
+}
+
+/// Returns whether the source would provide a whole backlog again.
+pub(crate) fn is_still_at_source(log: &Log, backlog: &BufferBacklog) -> bool {
+    // I3: a replayed dead letter exists nowhere else.
+    let has_replays = replayed_end(log, &backlog.scope) > backlog.cursor;
+    is_level_delivered(log, &backlog.scope) && !has_replays
+}
+
 /// Decides what to do with a fenced buffer.
 pub(crate) fn classify(log: &Log, workflow: &str) -> FencedBufferOutcome {
     let Some(buffer) = backlog(log, workflow) else {
         return FencedBufferOutcome::Nothing;
     };
-    let is_delivered_level = is_level_delivered(log, workflow);
-    // I3: a replayed dead letter exists nowhere else.
-    let has_replays = replayed_end(log, workflow) > buffer.cursor;
     match buffer.messages() {
         0 => FencedBufferOutcome::Nothing,
-        messages if is_delivered_level && !has_replays => {
-            FencedBufferOutcome::Discarded { messages }
-        }
+        messages if is_still_at_source(log, &buffer) => FencedBufferOutcome::Discarded { messages },
         _ => {
             let scope = orphan_scope(workflow, &buffer.stream);
             FencedBufferOutcome::Stranded(BufferBacklog { scope, ..buffer })

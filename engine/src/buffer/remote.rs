@@ -52,6 +52,7 @@ impl RemoteBufferLog {
     pub(crate) async fn open(
         factory: Arc<dyn SinkFactory>,
         name: RemoteLogName,
+        node_log: &LogOptions,
         base_dir: PathBuf,
     ) -> Result<Self, String> {
         // Use a fresh directory, because an earlier instance may still be shutting down.
@@ -63,8 +64,7 @@ impl RemoteBufferLog {
         let options = LogOptions {
             segment_bytes: SEGMENT_BYTES,
             reserve_bytes: RESERVE_BYTES,
-            spare_segments: 1,
-            ..LogOptions::new(&dir)
+            ..node_log.for_sibling(&dir)
         };
         let disk = Arc::new(if uploader.can_fetch() {
             MirroredDisk::partial(uploader.clone(), BACKLOG_BYTES, remote_only)

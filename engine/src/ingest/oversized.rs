@@ -49,6 +49,8 @@ pub(crate) struct OversizedMessageHandler {
     pub(crate) metrics: EngineMetrics,
     pub(crate) workflow: Text,
     pub(crate) source: Text,
+    /// The limit of a file buffer on this node, if the workflow has the cluster buffer.
+    pub(crate) file_buffer_max: Option<usize>,
     /// Warning about the most recent oversized message, shown in the source's status.
     pub(crate) latest_warning: Option<String>,
 }
@@ -62,8 +64,18 @@ impl OversizedMessageHandler {
         ExcessSize { bytes, max }: ExcessSize,
     ) -> Result<(), StopReason> {
         let description = describe(message);
-        let reason =
-            format!("{description} is {bytes} bytes, which exceeds the log's limit of {max}");
+        let remedy = match self.file_buffer_max {
+            Some(file_max) if max < file_max => format!(
+                ". The cluster buffer's limit grows with `data_quota` and the disk. Raise those, or \
+                 discard this dead letter and move to a file buffer, which takes {file_max}, with \
+                 `hermod workflow migrate ID --buffer file`. Then have the source send it again, \
+                 as by a new snapshot"
+            ),
+            _ => String::new(),
+        };
+        let reason = format!(
+            "{description} is {bytes} bytes, which exceeds the log's limit of {max}{remedy}"
+        );
         let Some(dead_letters) = &self.dead_letters else {
             return Err(StopReason::failed(format!(
                 "{reason}; to continue without it, set `on_oversized: dead_letter` next to the \

@@ -39,6 +39,12 @@ impl ExecutionPlan {
         self.sink_options.get(sink).cloned().unwrap_or_default()
     }
 
+    /// Returns whether a transactional sink skips what it has committed when the source is read
+    /// again. With the cluster buffer, that takes a restore (I2).
+    pub(crate) fn compares_positions(&self) -> bool {
+        self.acknowledge == AcknowledgmentLevel::Delivered || self.options.replicates_source
+    }
+
     pub(crate) fn dead_letter_sink(&self) -> Option<SinkPlan> {
         self.auxiliary_sink(self.options.dead_letter_sink.as_ref()?)
     }

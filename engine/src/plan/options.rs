@@ -16,6 +16,8 @@ pub(crate) struct WorkflowOptions {
     /// Whether a message that is too large for the log stops the workflow, instead of becoming a
     /// dead letter.
     pub(crate) stops_at_oversized: bool,
+    /// Whether a source that can be read again is acknowledged from the cluster buffer by default.
+    pub(crate) replicates_source: bool,
     /// A fingerprint of the sources' settings that give messages their keys, or 0 if there are none.
     pub(crate) key_settings: u64,
     /// How many tables have a status, if not the default.

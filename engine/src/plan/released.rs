@@ -31,6 +31,7 @@ const ON_OVERSIZED: &str = "on_oversized";
 const ON_TABLE_EVENT: &str = "on_table_event";
 const PRIORITIZE_DEAD_LETTERS: &str = "prioritize_dlq";
 const RATE_LIMIT: &str = "rate_limit";
+const REPLICATES_SOURCE: &str = "replicates_source";
 const SHARD_KEY: &str = "shard_key";
 const STRICT_CHECKS: &str = "strict_checks";
 const VERIFY: &str = "verify";
@@ -50,6 +51,7 @@ pub(crate) fn encoded_option_keys(step_type: &str) -> &'static [&'static str] {
             MAX_TABLES,
             ON_OVERSIZED,
             PRIORITIZE_DEAD_LETTERS,
+            REPLICATES_SOURCE,
             STRICT_CHECKS,
             VERIFY,
         ],
@@ -185,6 +187,7 @@ impl WorkflowPlan {
                 .connector_step("source", &self.source.id)
                 .and_then(|step| step.config.get(ON_OVERSIZED))
                 .is_some_and(|policy| policy == "stop"),
+            replicates_source: config.contains_key(REPLICATES_SOURCE),
             checks: if config.contains_key(STRICT_CHECKS) {
                 SafetyChecks::Strict
             } else {
@@ -212,6 +215,7 @@ fn encode_workflow_options(options: &WorkflowOptions, config: &mut Map<String, V
         dead_letter_sink,
         prioritizes_dead_letters,
         stops_at_oversized,
+        replicates_source,
         key_settings,
         max_tables,
         checks,
@@ -235,6 +239,7 @@ fn encode_workflow_options(options: &WorkflowOptions, config: &mut Map<String, V
         prioritizes_dead_letters.then_some(true),
     );
     encode(config, ON_OVERSIZED, stops_at_oversized.then_some("stop"));
+    encode(config, REPLICATES_SOURCE, replicates_source.then_some(true));
     encode(
         config,
         STRICT_CHECKS,

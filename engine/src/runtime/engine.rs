@@ -8,6 +8,7 @@ pub(crate) mod erasure;
 pub(crate) mod repeat;
 pub(crate) mod salvage;
 mod transfer;
+pub(crate) mod unreplicated;
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -355,7 +356,7 @@ impl Engine {
             .with_file_name("journals")
             .join(&**workflow);
         let name = RemoteLogName::new(workflow.clone(), replicas);
-        let opened = RemoteBufferLog::open(sink.factory, name, dir).await;
+        let opened = RemoteBufferLog::open(sink.factory, name, node_log.log().options(), dir).await;
         let remote_buffer = opened.map_err(|reason| {
             unusable(format!(
                 "is in the remote buffer of sink `{}`, which cannot be opened: {reason}",

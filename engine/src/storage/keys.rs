@@ -198,6 +198,11 @@ pub(crate) fn parked_streams(buffer_stream: &str) -> String {
     format!("{}/", buffer_stream.replacen("buf/", "park/", 1))
 }
 
+/// Returns the workflow whose parked records a stream holds, if it holds any.
+pub(crate) fn parked_owner(stream: &str) -> Option<&str> {
+    scope_of(stream).filter(|_| stream.starts_with("park/"))
+}
+
 pub(crate) fn oldest_parked(scope: &str, sink: &str) -> String {
     format!("parking/{scope}/{sink}")
 }

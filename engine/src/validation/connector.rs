@@ -1,6 +1,9 @@
 //! Parses the sources and sinks of a workflow definition.
 
-use hermod_sdk::{ConfigProblems, SinkEntry, SourceOpener, Text, internal::OptionSchema, nearest};
+use hermod_sdk::{
+    ConfigProblems, ConnectorLocality, OptionRole, OptionRoles, SinkEntry, SourceOpener, Text,
+    internal::OptionSchema, nearest,
+};
 use serde_json::{Map, Value};
 
 use super::{
@@ -49,6 +52,8 @@ pub(super) struct ConnectorSettings {
     pub(super) stops_at_oversized: Option<bool>,
     /// A fingerprint of a source's [`KEY_SETTINGS`].
     pub(super) key_settings: u64,
+    /// Whether a source [reads one node's own files or input](reads_local_input).
+    pub(super) is_local: bool,
     pub(super) ignores_table_events: Option<bool>,
     pub(super) rate_limit: Option<u64>,
     pub(super) lanes: Option<u64>,
@@ -83,6 +88,7 @@ impl ConnectorSettings {
             ),
             stops_at_oversized: None,
             key_settings: 0,
+            is_local: false,
             ignores_table_events: section.one_of(
                 "on_table_event",
                 &[("stop", false), ("ignore", true)],
@@ -148,6 +154,8 @@ pub(super) fn sources(
         }
         settings.key_settings = fingerprint_key_settings(&fields.config);
         let config = Value::Object(fields.config);
+        settings.is_local = entry
+            .is_some_and(|entry| reads_local_input(entry.spec.locality, &entry.schema(), &config));
         let opener = entry.and_then(|entry| {
             let configure = |config: &Value| entry.configure(config);
             apply_config(configure, &config, &entry.schema(), &section, report)
@@ -177,6 +185,14 @@ pub(super) fn sources(
         );
     }
     declared
+}
+
+/// Returns whether a source reads files or input that only the node that runs it has.
+pub fn reads_local_input(locality: ConnectorLocality, schema: &Value, config: &Value) -> bool {
+    locality == ConnectorLocality::Node
+        || OptionRoles::of(schema)
+            .pointers(OptionRole::InputPath)
+            .any(|pointer| config.pointer(pointer).is_some_and(|path| !is_empty(path)))
 }
 
 /// The keys of a source's `config` that say what a message's key is.

@@ -22,6 +22,7 @@ use super::{
 use crate::{
     graph::{self, SinkSet},
     ingest::merged_source::{MergedSourceFactory, MergedSourceMember},
+    plan::BufferLocation,
     plan::{
         BufferPlan, ConnectorCatalog, DeliveryPlan, DocumentSection, ExecutionPlan, SinkOptions,
         SinkPlan, SourcePlan, StepDocument, UnparsedKeys, ValidatedWorkflow, ValidationReport,
@@ -173,6 +174,11 @@ fn assemble(
     );
     let lookup_sources = lookup_source::lookup_sources(&draft, sources, report);
     let source = used_source(&draft, sources, report);
+    let has_local_source = draft.steps_of_kind("source").any(|(_, step)| {
+        sources
+            .iter()
+            .any(|declared| declared.id == step.ref_id && declared.settings.is_local)
+    });
     let graph = draft.check(&used.ids, report);
     let steps: Vec<&StepDocument> = match &graph {
         Some(graph) => graph.nodes.iter().collect(),
@@ -182,12 +188,14 @@ fn assemble(
     for plan in &used.plans {
         settings.require.check(plan, report);
     }
-    let acknowledge = settings.level(
-        source.as_ref().is_none_or(|source| source.rereadable),
-        report,
-    );
+    let trusts_replicas = edition.replicates_every_source()
+        && settings.options.buffer_location == BufferLocation::Cluster
+        && !has_local_source;
+    let is_rereadable = source.as_ref().is_none_or(|source| source.rereadable);
+    let acknowledge = settings.level(is_rereadable && !trusts_replicas, report);
 
     let source = source?;
+    settings.options.replicates_source = is_rereadable && trusts_replicas;
     settings.options.key_settings = key_settings(sources);
     settings.options.checks = edition.checks();
     settings.options.stops_at_oversized = sources.iter().any(|declared| {

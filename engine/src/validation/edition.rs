@@ -58,6 +58,18 @@ impl Edition {
         Ok(Self::stated_in(bundle)?.unwrap_or(Self::FIRST))
     }
 
+    /// Returns the edition of a stored workflow. One that this version does not know is a later one.
+    pub fn of_workflow(workflow: &Map<String, Value>) -> Self {
+        Self::read(workflow.get(KEY), WORKFLOW_POINTER)
+            .map_or(Self::LATEST, |stated| stated.unwrap_or(Self::FIRST))
+    }
+
+    /// Returns whether sources that pull get the cluster buffer as push sources do, and are
+    /// acknowledged from it.
+    pub fn replicates_every_source(self) -> bool {
+        self >= Self(3)
+    }
+
     /// Moves a bundle's edition into its workflow, where it is stored.
     ///
     /// # Errors
@@ -113,8 +125,8 @@ impl Edition {
     }
 
     fn stated_in(bundle: &Value) -> Result<Option<Self>, ConfigProblem> {
-        let top_level = Self::read(bundle, TOP_LEVEL_POINTER)?;
-        let nested = Self::read(bundle, WORKFLOW_POINTER)?;
+        let top_level = Self::read(bundle.pointer(TOP_LEVEL_POINTER), TOP_LEVEL_POINTER)?;
+        let nested = Self::read(bundle.pointer(WORKFLOW_POINTER), WORKFLOW_POINTER)?;
         match (top_level, nested) {
             (Some(top_level), Some(nested)) if top_level != nested => Err(ConfigProblem {
                 pointer: WORKFLOW_POINTER.to_owned(),
@@ -124,8 +136,8 @@ impl Edition {
         }
     }
 
-    fn read(bundle: &Value, pointer: &str) -> Result<Option<Self>, ConfigProblem> {
-        let edition: Result<Self, UnknownEdition> = match bundle.pointer(pointer) {
+    fn read(stated: Option<&Value>, pointer: &str) -> Result<Option<Self>, ConfigProblem> {
+        let edition: Result<Self, UnknownEdition> = match stated {
             None | Some(Value::Null) => return Ok(None),
             Some(Value::String(text)) => text.parse(),
             Some(other) => other.to_string().parse(),

@@ -234,14 +234,15 @@ fn read_remote_buffer(
 }
 
 impl WorkflowSettings {
-    /// Returns the acknowledgment level. The default depends on the source and the buffer.
+    /// Returns the acknowledgment level. The default is `delivered` with a ring, or if the source
+    /// `awaits_delivery`.
     pub(super) fn level(
         &self,
-        rereadable: bool,
+        awaits_delivery: bool,
         report: &mut ValidationReport,
     ) -> AcknowledgmentLevel {
         let is_ring = matches!(self.buffer, BufferPlan::Ring { .. });
-        let default = if rereadable || is_ring {
+        let default = if awaits_delivery || is_ring {
             AcknowledgmentLevel::Delivered
         } else {
             AcknowledgmentLevel::Durable

@@ -162,6 +162,15 @@ fn detail(problem: &DocumentDiagnostic, origin: Option<&RequestBodyOrigin<'_>>) 
 
 /// Creates a failure for a response that did not come from a Hermod node.
 pub(super) fn unexpected_response(server: &ServerAddress, status: StatusCode) -> CommandError {
+    if matches!(
+        status,
+        StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE
+    ) {
+        let message = format!("the proxy at `{server}` reaches no node that is ready ({status})");
+        return CommandError::new(ErrorCode::Control, message)
+            .with_hint("run `hermod cluster status --data-dir DIR` on a node's machine");
+    }
+
     let message = format!(
         "unexpected response from `{server}` ({status}); it does not appear to be a Hermod node"
     );

@@ -390,6 +390,14 @@ pub(crate) static KEYS: &[ConfigKey] = &[
          the lowest limit that the kernel applies to it",
     ),
     key(
+        "shutdown_delay",
+        "TIME",
+        "0s",
+        KeyScope::Serve,
+        "How long the node keeps serving after a shutdown signal while it reports that it is not \
+         ready, so that load balancers take it out first",
+    ),
+    key(
         "drain_timeout",
         "TIME",
         "30s",

@@ -31,6 +31,12 @@ const REUSE_MAX: Duration = Duration::from_secs(2);
 /// The number of segment files that should fit on the disk. Six idle groups then take a tenth of it.
 const REPLICA_FILES: u64 = 128;
 
+/// The number of a log's largest segments that fit on its disk.
+const LARGEST_SEGMENTS: u64 = 32;
+
+/// A log keeps its newest segments even if they hold nothing that is needed.
+const KEPT_SEGMENTS: usize = 2;
+
 /// The real file system, as either the node's own log or its replicas see it.
 #[derive(Debug)]
 pub struct SharedDisk {
@@ -58,24 +64,30 @@ struct LogUsage {
 }
 
 impl LogUsage {
-    fn measure(dir: PathBuf) -> Self {
-        let mut file_bytes = 0;
+    /// Measures a log, of whose files those that it keeps when it is empty count at most `kept_max`.
+    fn measure(dir: PathBuf, kept_max: u64) -> Self {
+        let mut other_bytes = 0;
         let mut segments = Vec::new();
         for file in fs::read_dir(&dir).into_iter().flatten().flatten() {
             let bytes = file.metadata().map_or(0, |metadata| metadata.len());
             let name = file.file_name();
-            file_bytes += bytes;
             if name.as_encoded_bytes().starts_with(b"segment-") {
                 segments.push((name, bytes));
+            } else {
+                other_bytes += bytes.min(kept_max);
             }
         }
 
         segments.sort_unstable();
-        let newest_bytes = segments.pop().map_or(0, |(_, bytes)| bytes);
+        for (_, bytes) in segments.iter_mut().rev().take(KEPT_SEGMENTS) {
+            *bytes = kept_max.min(*bytes);
+        }
+        let segment_bytes: u64 = segments.iter().map(|(_, bytes)| bytes).sum();
+        let newest_bytes = segments.last().map_or(0, |(_, bytes)| *bytes);
         Self {
             dir,
-            file_bytes,
-            stored_bytes: segments.iter().map(|(_, bytes)| bytes).sum::<u64>() + newest_bytes / 2,
+            file_bytes: segment_bytes + other_bytes,
+            stored_bytes: segment_bytes - newest_bytes.div_ceil(2),
         }
     }
 }
@@ -111,19 +123,25 @@ impl SharedDisk {
     }
 
     fn measure(&self) -> DiskUsage {
+        // I9: larger files predate the quota. Only further writes retire them, so they must leave
+        // room for those.
+        let kept_max = self
+            .quota_bytes
+            .map_or(u64::MAX, |quota| quota / LARGEST_SEGMENTS);
+
         // The Raft log does not count: it shrinks only while the groups can write.
         let groups = fs::read_dir(&self.replicas_dir)
             .into_iter()
             .flatten()
             .flatten()
             .filter(|entry| entry.file_name() != RAFT_LOG_DIRECTORY)
-            .map(|entry| LogUsage::measure(entry.path()))
+            .map(|entry| LogUsage::measure(entry.path(), kept_max))
             .collect();
 
         let is_shared = device_of(&self.log_dir) == device_of(&self.replicas_dir);
         DiskUsage {
             groups,
-            node_log: is_shared.then(|| LogUsage::measure(self.log_dir.clone())),
+            node_log: is_shared.then(|| LogUsage::measure(self.log_dir.clone(), u64::MAX)),
         }
     }
 

@@ -87,6 +87,7 @@ pub struct ServerBackend {
     holds_until: OnceLock<Instant>,
     is_starting: AtomicBool,
     is_leaving: AtomicBool,
+    is_delaying_shutdown: AtomicBool,
     grpc_ingress: OnceLock<GrpcIngress>,
     cluster: Option<Box<dyn ClusterContext>>,
 }
@@ -103,6 +104,7 @@ impl ServerBackend {
             holds_until: OnceLock::new(),
             is_starting: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
+            is_delaying_shutdown: AtomicBool::new(false),
             grpc_ingress: OnceLock::new(),
             cluster,
         }
@@ -146,6 +148,25 @@ impl ServerBackend {
     /// Tells load balancers that can drain a server that the node is about to stop.
     pub fn announce_leaving(&self) {
         self.is_leaving.store(true, Ordering::Release);
+    }
+
+    /// Reports that the node is not ready, and waits for load balancers to notice. Everything else
+    /// works as before. `next_signal` ends the wait early.
+    pub async fn delay_shutdown(&self, delay: Duration, next_signal: impl Future) {
+        if delay.is_zero() {
+            return;
+        }
+
+        self.announce_leaving();
+        self.is_delaying_shutdown.store(true, Ordering::Release);
+        tracing::info!(
+            ?delay,
+            "not ready, but serving until `shutdown_delay` has passed"
+        );
+        tokio::select! {
+            () = tokio::time::sleep(delay) => {}
+            _ = next_signal => {}
+        }
     }
 
     /// Marks the node as shutting down, so that no new traffic is routed to it.
@@ -298,6 +319,10 @@ impl hermod_api::Node for ServerBackend {
         let cluster = self.cluster.as_ref();
         self.is_starting.load(Ordering::Acquire)
             || cluster.is_some_and(|cluster| cluster.is_catching_up())
+    }
+
+    fn is_delaying_shutdown(&self) -> bool {
+        self.is_delaying_shutdown.load(Ordering::Acquire)
     }
 
     fn is_stopping(&self) -> bool {

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::operations::BufferGroupStatus;
+use crate::{
+    operations::BufferGroupStatus,
+    operations::{ClusterMemberInfo, NodeStatus},
+};
 
 /// What the control socket writes over the [status of the cluster](crate::operations::ClusterStatus).
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -45,6 +48,40 @@ pub struct RaftMemberReport {
     pub silent_ms: Option<u64>,
     /// The last entry that the leader knows it to have.
     pub matched: Option<u64>,
+}
+
+impl From<&ClusterMemberInfo> for RaftMemberReport {
+    fn from(member: &ClusterMemberInfo) -> Self {
+        Self {
+            id: member.id.clone(),
+            name: member.name.clone(),
+            address: member.address.clone(),
+            voter: member.voter,
+            leader: member.role == "leader",
+            silent_ms: member.heard_ms_ago,
+            matched: None,
+        }
+    }
+}
+
+impl From<&RaftMemberReport> for NodeStatus {
+    fn from(member: &RaftMemberReport) -> Self {
+        let role = match (member.leader, member.voter) {
+            (true, _) => "leader",
+            (_, true) => "follower",
+            _ => "learner",
+        };
+        Self::from(&ClusterMemberInfo {
+            name: member.name.clone(),
+            id: member.id.clone(),
+            address: member.address.clone(),
+            role: role.to_owned(),
+            voter: member.voter,
+            heard_ms_ago: member.silent_ms,
+            version: None,
+            disk: None,
+        })
+    }
 }
 
 /// A backlog on a node's disk.

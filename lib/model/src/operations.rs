@@ -14,6 +14,7 @@ mod flow;
 mod job;
 mod log;
 mod message;
+mod node;
 pub mod outcome;
 mod payload;
 mod preview;
@@ -58,6 +59,7 @@ pub use job::{
 };
 pub use log::{LogLevel, LogLine};
 pub use message::{MessageView, SampleMessageInput};
+pub use node::{NodeRemoval, NodeState, NodeStatus, StalledWorkflow, UnreplicatedData};
 pub use payload::{EncodedPayload, PayloadTextEncoding};
 pub use preview::MessagePreview;
 pub use push::{PublishedMessage, SourceAddress, TestMessage};

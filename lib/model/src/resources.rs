@@ -20,6 +20,7 @@ use serde_json::{Map, Value};
 
 use crate::{
     diagnostic::DocumentDiagnostic,
+    operations::NodeState,
     operations::{ConnectorDescriptor, LogLine, StreamBacklog},
 };
 
@@ -146,8 +147,11 @@ pub struct WorkerView {
     /// ID of the node that runs the worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// Whether the worker has sent a heartbeat recently.
+    /// Whether the worker has sent a heartbeat recently, and its node is not unreachable.
     pub alive: bool,
+    /// The state of its node, as in the cluster's `nodes`. Omitted by earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<NodeState>,
     /// Time of the last heartbeat.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seen_at: Option<String>,

@@ -20,11 +20,16 @@ use hermod_host::{
     data_dir::{self, DataDir, log_dir},
     error::{CommandError, ProcessExit},
 };
+use hermod_model::operations::UnreplicatedData;
 use hermod_storage::StoreArchive;
 use serde::de::DeserializeOwned;
 
-use super::cluster_buffer::{ReplicaSourceArgs, warn};
 use sqlite_target::SqliteTarget;
+
+use super::{
+    cluster_buffer::{ReplicaSourceArgs, warn},
+    unreplicated,
+};
 
 /// File name of the metadata store export in a backup.
 const STORE: &str = super::stored_metadata::BACKUP_ARCHIVE;
@@ -139,6 +144,14 @@ pub(super) fn run(
             "there is no quorum, so the backup has only what had reached this node; the latest \
              messages and changes may be missing",
         );
+    }
+    let lacking = unreplicated::elsewhere(&config.data_dir);
+    if !lacking.is_empty() {
+        warn(&format!(
+            "the backup lacks {}. Back up the other nodes too; {}",
+            UnreplicatedData::describe(&lacking),
+            UnreplicatedData::REMEDY
+        ));
     }
     output::line(format!("backup written to {}", to.display()));
     Ok(ProcessExit::Success)

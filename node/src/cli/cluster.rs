@@ -1,18 +1,18 @@
-//! `hermod cluster`: manages cluster members through the node running on the data directory.
+//! `hermod cluster`: manages cluster members through a server, or through the node running on the
+//! data directory.
 
+mod remote;
+mod report;
 mod resolve;
 
 use std::{fs, path::Path};
 
 use clap::{Args, Subcommand};
-use hermod_api::{
-    ErrorCode,
-    platform::{BufferGroupState, BufferGroupStatus, BufferReplicaStatus},
-};
+use hermod_api::ErrorCode;
 use hermod_host::config::StoreType;
 use hermod_host::{
     admin::control::{self, ControlRequest},
-    client::parse_partial,
+    client::ApiClient,
     config::NodeConfig,
     console::{
         output::{self, CliOutputFormat},
@@ -21,13 +21,19 @@ use hermod_host::{
     data_dir::{DataDir, DataDirError, file_failure, store_dir},
     error::{CommandError, ProcessExit},
 };
-use hermod_model::{control::RaftReport, operations::ClusterStatus};
+use hermod_model::operations::NodeRemoval;
 use hermod_storage::{MetadataState, RaftRepairError, RaftStore, StoreArchive};
-use serde_json::json;
+use report::ClusterReport;
+use serde_json::Value;
 
-use super::{OutputArgs, cluster_buffer::ReplicaSourceArgs};
+use super::{OutputArgs, cluster_buffer::ReplicaSourceArgs, unasked_server};
 
-const AFTER_HELP: &str = "Examples:\n  \
+const AFTER_HELP: &str = "Without `--server`, the command asks the node that runs on the data directory. If there is no \
+ such directory, `status`\n\
+ asks the server you are logged in to. A change through a server needs `--server` and an \
+ Administrator.\n\n\
+ Examples:\n  \
+ hermod cluster status --server https://hermod.example.org\n  \
  hermod cluster status --data-dir /var/lib/hermod\n  \
  hermod cluster remove node-2           before a node that lost its disk rejoins under the same \
  name\n  \
@@ -39,6 +45,9 @@ const AFTER_HELP: &str = "Examples:\n  \
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct ClusterArgs {
+    /// Server URL, of any node or of their load balancer
+    #[arg(long, value_name = "URL", global = true)]
+    server: Option<String>,
     #[command(subcommand)]
     action: ClusterCommand,
 }
@@ -52,11 +61,14 @@ enum ClusterCommand {
         #[command(flatten)]
         output: OutputArgs,
     },
-    /// Remove a member, and then stop it if it is running
+    /// Remove a member; if it is still running, stop it afterward
     Remove {
         /// Member name
         #[arg(value_name = "NAME")]
         name: String,
+        /// Remove a running member although it has data that no other has
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         output: OutputArgs,
     },
@@ -84,16 +96,55 @@ enum ClusterCommand {
     },
 }
 
+/// Runs the subcommand. `data_dir_given` is true if `--data-dir` was given.
 pub(super) fn run(
     config: &NodeConfig,
+    data_dir_given: bool,
     arguments: &ClusterArgs,
 ) -> Result<ProcessExit, CommandError> {
-    let (request, output) = match &arguments.action {
-        ClusterCommand::Recover(replicas) => return recover(&config.data_dir, replicas),
-        ClusterCommand::Resolve(arguments) => return resolve::run(&config.data_dir, arguments),
+    if let Some(server) = &arguments.server {
+        if data_dir_given {
+            let message = "`--server` and `--data-dir` cannot be used together";
+            return Err(CommandError::new(ErrorCode::Configuration, message)
+                .with_hint("specify only one of them"));
+        }
+        return on_server(&ApiClient::signed_in(Some(server))?, &arguments.action);
+    }
+    if data_dir_given {
+        return on_data_dir(&config.data_dir, &arguments.action);
+    }
+
+    // A login alone is not enough for a change: it may be that of another cluster.
+    let is_status = matches!(arguments.action, ClusterCommand::Status { .. });
+    if is_status && !config.data_dir.is_dir() && unasked_server::usual_server().is_some() {
+        return on_server(&ApiClient::signed_in(None)?, &arguments.action);
+    }
+    let advice = match arguments.action {
+        ClusterCommand::Recover(_) | ClusterCommand::Resolve(_) => {
+            "to use this command there, run it on the server's machine"
+        }
+        _ => "to ask the server, add `--server {server}`",
+    };
+    unasked_server::on_data_dir(&config.data_dir, advice, || {
+        on_data_dir(&config.data_dir, &arguments.action)
+    })
+}
+
+fn on_data_dir(directory: &Path, action: &ClusterCommand) -> Result<ProcessExit, CommandError> {
+    let (request, output) = match action {
+        ClusterCommand::Recover(replicas) => return recover(directory, replicas),
+        ClusterCommand::Resolve(arguments) => return resolve::run(directory, arguments),
         ClusterCommand::Status { output } => (ControlRequest::Cluster, output),
-        ClusterCommand::Remove { name, output } => {
-            (ControlRequest::RemoveNode { name: name.clone() }, output)
+        ClusterCommand::Remove {
+            name,
+            force,
+            output,
+        } => {
+            let request = ControlRequest::RemoveNode {
+                name: name.clone(),
+                force: *force,
+            };
+            (request, output)
         }
         ClusterCommand::Promote { name, output } => {
             (ControlRequest::Promote { name: name.clone() }, output)
@@ -102,29 +153,71 @@ pub(super) fn run(
             (ControlRequest::TransferLeader { to: to.clone() }, output)
         }
     };
-    let response = control::request_node(&config.data_dir, &request)?;
-    // Each describes a part of the response, and an older node reports no buffer groups.
-    let status: ClusterStatus = parse_partial(&response)?;
-    let raft: RaftReport = parse_partial(&response)?;
-    match output.output {
-        CliOutputFormat::Json => output::json(&response),
-        CliOutputFormat::Table => {
-            print(&status, &raft);
-            print_warnings(&status, &raft);
-            print_buffer_groups(&raft.buffer_groups);
+    let exit = show(action, &control::request_node(directory, &request)?, output)?;
+    if let ClusterCommand::Remove { name, .. } = action {
+        remind_to_stop(name);
+    }
+    Ok(exit)
+}
+
+fn on_server(client: &ApiClient, action: &ClusterCommand) -> Result<ProcessExit, CommandError> {
+    let (response, output) = match action {
+        ClusterCommand::Recover(_) | ClusterCommand::Resolve(_) => {
+            let message = "`recover` and `resolve` work on one node's data directory";
+            return Err(CommandError::new(ErrorCode::Configuration, message)
+                .with_hint("run the command on that node's machine, without `--server`"));
         }
+        ClusterCommand::Remove {
+            name,
+            force,
+            output,
+        } => {
+            show_removal(name, &remote::remove(client, name, *force)?, output);
+            remind_to_stop(name);
+            return Ok(ProcessExit::Success);
+        }
+        ClusterCommand::Status { output } => (remote::status(client)?, output),
+        ClusterCommand::Promote { name, output } => (remote::promote(client, name)?, output),
+        ClusterCommand::TransferLeader { to, output } => {
+            (remote::transfer_leader(client, to.as_deref())?, output)
+        }
+    };
+    show(action, &response, output)
+}
+
+fn show(
+    action: &ClusterCommand,
+    response: &Value,
+    format: &OutputArgs,
+) -> Result<ProcessExit, CommandError> {
+    let report = ClusterReport::parse(response)?;
+    match format.output {
+        CliOutputFormat::Json => output::json(response),
+        CliOutputFormat::Table => report.print(),
     }
 
-    let is_quorum_lost =
-        status.quorum_lost == Some(true) || raft.buffer_groups.iter().any(|group| !group.quorum);
-    let is_healthy = !is_quorum_lost
-        && status.secret_mismatches.is_empty()
-        && status.conflicts.is_empty()
-        && raft.stalled_workflows.is_empty();
-    if !is_healthy && matches!(arguments.action, ClusterCommand::Status { .. }) {
+    if !report.is_healthy() && matches!(action, ClusterCommand::Status { .. }) {
         return Ok(ProcessExit::Failed);
     }
     Ok(ProcessExit::Success)
+}
+
+/// A balancer without health checks keeps sending requests to a node that accepts connections.
+fn remind_to_stop(name: &str) {
+    output::error_line(format!(
+        "if `{name}` is still running, stop it now: it fails every request"
+    ));
+}
+
+fn show_removal(name: &str, removal: &NodeRemoval, format: &OutputArgs) {
+    if format.output == CliOutputFormat::Json {
+        return output::json(removal);
+    }
+
+    output::line(format!("removed node `{name}`"));
+    for data in &removal.lost {
+        output::line(format!("lost: {data}"));
+    }
 }
 
 /// Creates a single-node cluster from a surviving member and replaces that member's store with it.
@@ -186,134 +279,4 @@ fn carry_over_buffer(
 fn recovery_failed(error: RaftRepairError) -> CommandError {
     CommandError::new(ErrorCode::Store, format!("{:#}", anyhow::Error::new(error)))
         .with_hint("nothing was changed; try another surviving node")
-}
-
-fn print_buffer_groups(groups: &[BufferGroupStatus]) {
-    if groups.is_empty() {
-        return;
-    }
-    let rows: Vec<_> = groups
-        .iter()
-        .map(|group| {
-            let state = match group.state {
-                BufferGroupState::Healthy => "healthy",
-                BufferGroupState::UnderReplicated => "under-replicated",
-                BufferGroupState::NoLeader => "no leader",
-                BufferGroupState::Conflict => "conflict",
-                _ => "no quorum",
-            };
-            let replicas: Vec<_> = group.replicas.iter().map(describe_replica).collect();
-            [
-                group.group.to_string(),
-                state.to_owned(),
-                group.leader.clone().unwrap_or_else(|| "–".to_owned()),
-                replicas.join(", "),
-                output::truncate(&group.workflows.join(", "), 60),
-            ]
-        })
-        .collect();
-    output::line("");
-    let headers = ["BUFFER GROUP", "STATE", "LEADER", "REPLICAS", "WORKFLOWS"];
-    output::table(headers, &rows);
-    for group in groups {
-        for BufferReplicaStatus { node, error, .. } in &group.replicas {
-            if let Some(error) = error {
-                output::line(format!("buffer group {} on `{node}`: {error}", group.group));
-            }
-        }
-    }
-}
-
-fn describe_replica(replica: &BufferReplicaStatus) -> String {
-    let node = &replica.node;
-    match replica.lag {
-        None => format!("{node} (down)"),
-        Some(lag) if replica.voter => format!("{node} (lag {lag})"),
-        Some(lag) => format!("{node} (learner, lag {lag})"),
-    }
-}
-
-fn print(status: &ClusterStatus, raft: &RaftReport) {
-    let rows: Vec<_> = raft
-        .members
-        .iter()
-        .map(|member| {
-            let role = match (member.leader, member.voter) {
-                (true, _) => "leader",
-                (_, true) => "follower",
-                _ => "learner",
-            };
-            [
-                member.name.clone(),
-                member.id.clone(),
-                member.address.clone(),
-                role.to_owned(),
-                member
-                    .silent_ms
-                    .map_or_else(|| "–".to_owned(), |silent| format!("{silent} ms ago")),
-            ]
-        })
-        .collect();
-    output::table(["NAME", "ID", "ADDRESS", "ROLE", "LAST SEEN"], &rows);
-
-    output::line(format!(
-        "cluster {}, term {}, applied {}, as seen by node `{}`",
-        raft.cluster,
-        json!(status.overview.term),
-        json!(raft.applied),
-        status.overview.node
-    ));
-    status
-        .outlook
-        .iter()
-        .chain(&status.advice)
-        .for_each(output::line);
-}
-
-fn print_warnings(status: &ClusterStatus, raft: &RaftReport) {
-    for [one, other] in &status.cut_links {
-        output::line(format!(
-            "warning: `{one}` and `{other}` cannot reach each other directly; check the network between them"
-        ));
-    }
-
-    if let Some(used) = status.memory_used_bytes
-        && let Some(budget) = status.memory_budget_bytes
-    {
-        output::line(format!(
-            "this node uses {} MiB of its memory budget of {} MiB",
-            used >> 20,
-            budget >> 20
-        ));
-    }
-
-    for (node, skew_ms) in &status.clock_skew_ms {
-        let skew = hermod_platform::describe_clock_skew(node, *skew_ms);
-        output::line(format!("warning: {skew}"));
-    }
-
-    for (node, sync_ms) in &status.slow_sync_ms {
-        let slowness = hermod_platform::describe_slow_syncs(node, *sync_ms);
-        output::line(format!("warning: {slowness}"));
-    }
-
-    for (workflow, reason) in &raft.stalled_workflows {
-        output::line(format!(
-            "error: workflow `{workflow}` is not running: {reason}"
-        ));
-    }
-
-    for conflict in &status.conflicts {
-        output::line(format!("error: {conflict}"));
-    }
-
-    let unreplicated = &status.unreplicated_workflows;
-    if !unreplicated.is_empty() {
-        output::line(format!(
-            "warning: the acknowledged messages of {} are on only one disk; replicating them takes \
-             the cluster buffer (`hermod workflow migrate ID --buffer cluster`) and more than one \
-             voter that runs workflows",
-            hermod_platform::buffer_records::name_workflows(unreplicated)
-        ));
-    }
 }

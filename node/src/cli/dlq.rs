@@ -25,8 +25,9 @@ const AFTER_HELP: &str = "The target is the first of: `--server`, `--data-dir`, 
  exists, and the server you\n\
  are logged in to. If a node is running on the data directory, the command connects to \
  DATA/control.sock; otherwise it\n\
- opens DATA directly. A server responds for all of its nodes, but sequence numbers are per \
- node.\n\n\
+ opens DATA directly. A server responds for all of its nodes. `--node` is needed only if \
+ several have the same\n\
+ sequence number.\n\n\
  Examples:\n  \
  hermod dlq list\n  \
  hermod dlq list orders --output json\n  \
@@ -35,7 +36,7 @@ const AFTER_HELP: &str = "The target is the first of: `--server`, `--data-dir`, 
  hermod dlq discard orders --all\n  \
  hermod dlq groups orders\n  \
  hermod dlq list orders --server https://hermod.example.org\n  \
- hermod dlq replay orders --server https://hermod.example.org --node node-1 20-35\n  \
+ hermod dlq replay orders --server https://hermod.example.org 20-35\n  \
  hermod dlq replay orders --server https://hermod.example.org --all --sink warehouse \
  --rate 100\n  \
  hermod dlq replay orders --server https://hermod.example.org --all --reason 'row # \
@@ -169,8 +170,8 @@ impl DlqCommand {
 
 #[derive(Args)]
 struct DlqScopeArgs {
-    /// Workflow ID; optional if only one workflow has dead letters, or to list those of all
-    /// workflows
+    /// Workflow ID; optional if only one workflow has dead letters, or to list or count those of
+    /// all workflows
     #[arg(value_name = "ID")]
     id: Option<String>,
     /// The same as the ID argument; required for an ID that looks like a sequence number
@@ -312,7 +313,7 @@ fn execute(
             "`--node`, `--sink`, `--kind`, `--origin`, `--reason`, `--rate` and `--dry-run`";
         return Err(server_required(message));
     }
-    let response = local::run(&config.data_dir, common.workflow.as_deref(), &operation)?;
+    let response = local::run(config, common.workflow.as_deref(), &operation)?;
     match common.output.output {
         CliOutputFormat::Json => output::json(&response),
         CliOutputFormat::Table => print::result(&operation, &response)?,

@@ -21,9 +21,9 @@ const AFTER_HELP: &str = "Starts a separate node (webhook to file, acknowledgmen
  the acknowledged messages. The report is written to standard output as JSON.\n\n\
  With --cluster, starts three nodes (webhook to SQLite, cluster buffer) and injects one fault \
  per cycle. Every acknowledged\n\
- message must be stored exactly once, and no key may go back to an older value. The faults \
- partition, slow-disk,\n\
- full-disk and power-loss require root.\n\n\
+ message must be stored exactly once, and no key may go back to an older value. No dead letter \
+ may be lost, and a planned\n\
+ restart may fail no request. The faults partition, slow-disk, full-disk and power-loss require root.\n\n\
  Exit code: 0 if no acknowledged message was lost, altered or reordered within its key; 1 \
  otherwise, or if the test was\n\
  inconclusive.\n\n\

@@ -2,13 +2,17 @@
 
 use clap::{Args, Subcommand};
 use hermod_host::{
+    client::ApiClient,
     console::output::{self, cell},
     error::{CommandError, ProcessExit},
 };
-use hermod_model::resources::{UnpagedList, WorkerView};
+use hermod_model::{
+    operations::UnreplicatedData,
+    resources::{UnpagedList, WorkerView},
+};
 use serde_json::Value;
 
-use super::ClientArgs;
+use super::{ClientArgs, cluster_buffer::warn, unreplicated};
 
 const AFTER_HELP: &str = "A draining worker hands its workflows over to other workers and accepts no new ones. Drain a \
  worker before you shut\n\
@@ -76,14 +80,27 @@ pub(super) fn run(arguments: &WorkerArgs) -> Result<ProcessExit, CommandError> {
                 output::line(format!("worker `{id}` accepts workflows again"));
             });
         }
-        WorkerCommand::Remove { id } => {
-            client.remove(&["workers", id], false)?;
-            arguments.client.print(&Value::Null, |_| {
-                output::line(format!("removed worker `{id}`"));
-            });
-        }
+        WorkerCommand::Remove { id } => remove(&arguments.client, &client, id)?,
     }
     Ok(ProcessExit::Success)
+}
+
+/// Removes a worker's registration, and names the data that only it has.
+fn remove(client_args: &ClientArgs, client: &ApiClient, id: &str) -> Result<(), CommandError> {
+    let held = unreplicated::on_worker(client, id);
+    client.remove(&["workers", id], false)?;
+    client_args.print(&Value::Null, |_| {
+        output::line(format!("removed worker `{id}`"));
+    });
+
+    if !held.is_empty() {
+        warn(&format!(
+            "unless it runs again, this loses {}. {}",
+            UnreplicatedData::describe(&held),
+            UnreplicatedData::REMEDY
+        ));
+    }
+    Ok(())
 }
 
 fn print(workers: &UnpagedList<WorkerView>) {
@@ -99,6 +116,7 @@ fn print(workers: &UnpagedList<WorkerView>) {
                 cell(&worker.draining),
                 cell(&worker.workflows),
                 cell(&worker.seen_at),
+                cell(&worker.state.map(|state| state.to_string())),
             ]
         })
         .collect();
@@ -111,6 +129,7 @@ fn print(workers: &UnpagedList<WorkerView>) {
             "DRAINING",
             "WORKFLOWS",
             "LAST SEEN",
+            "STATE",
         ],
         &rows,
     );

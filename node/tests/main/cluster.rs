@@ -7,6 +7,7 @@ mod buffer_lifecycle;
 mod buffer_operations;
 mod clocks;
 mod dead_letters;
+mod defaults;
 mod deletion;
 mod erasure;
 mod handover;
@@ -27,6 +28,7 @@ mod snapshot_blocks;
 mod stragglers;
 mod streams;
 mod test_message;
+mod unreplicated;
 mod versions;
 
 use std::{

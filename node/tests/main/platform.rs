@@ -58,8 +58,12 @@ impl TestPlatform {
 
     /// Kills the node, starts it again, and waits until it has started its active workflows.
     pub(crate) fn restart(&mut self, directory: &Path) {
+        self.restart_with(directory, &[]);
+    }
+
+    pub(crate) fn restart_with(&mut self, directory: &Path, extra_args: &[&str]) {
         self.node.kill();
-        self.node = Self::start_node(directory, &[]);
+        self.node = Self::start_node(directory, extra_args);
 
         let workflows = self.call("GET", "/api/workflows", &Value::Null).json();
         for workflow in workflows["data"].as_array().unwrap() {

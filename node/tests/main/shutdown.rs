@@ -144,3 +144,24 @@ fn shutdown_does_not_wait_for_sink_that_cannot_open() {
     start_and_stop(&silent, LONG_DRAIN_TIMEOUT, true);
     start_and_stop(&silent, "1s", false);
 }
+
+#[test]
+fn shutdown_delay_keeps_an_unready_node_serving_until_another_signal() {
+    let directory = directory_with(&webhook_to_file());
+    let arguments = ["run", "w.json", "--shutdown-delay=1h"];
+    let mut node = NodeProcess::start(directory.path(), &arguments);
+
+    node.terminate();
+    wait_for("the node to be unready", || {
+        get(node.address, "/readyz").status == 503
+    });
+    assert_eq!(crate::platform::post(node.address, "in", b"late"), 200);
+
+    wait_for("the signals not to count as one", {
+        let first = std::time::Instant::now();
+        move || first.elapsed().as_millis() > 100
+    });
+    node.terminate();
+    assert_eq!(node.wait().code(), Some(0), "{}", node.stderr());
+    assert_eq!(lines(&directory.path().join("out.ndjson")).len(), 1);
+}

@@ -32,6 +32,8 @@ persistence:
 drainTimeoutSeconds: 30
 # How long a stopping node keeps serving while it is removed from the Service's endpoints.
 preStopSeconds: 5
+# How long it then keeps serving while it reports that it is not ready, for load balancers with their own health checks.
+shutdownDelaySeconds: 10
 # How long a restarted node has to catch up before a rolling update stops the next one.
 minReadySeconds: 10
 

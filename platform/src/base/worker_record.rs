@@ -28,7 +28,8 @@ pub(crate) const REMOTE: &str = "afar";
 /// Document field for how long the worker's syncs take, while they are slow.
 pub(crate) const SLOW_SYNC: &str = "slow_sync_ms";
 
-/// Document field that marks a worker whose disk is much slower than the others.
+/// Document field that marks a worker whose disk is much slower than the others, or that is about
+/// to be removed.
 pub(crate) const STRAGGLER: &str = "straggler";
 
 /// A returning worker takes workflows from others only after it has been up for this many lease

@@ -1,5 +1,6 @@
 //! The backlogs that each node reports for its own disk.
 
+use hermod_model::operations::UnreplicatedData;
 use hermod_storage::{ObjectKind, ReadConsistency, registry::RegistryError};
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +39,9 @@ pub(crate) struct ReportedDisk {
     pub name: String,
     pub reported_ms: u64,
     pub streams: Vec<ReportedBacklog>,
+    /// Absent in the reports of releases before 0.6.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreplicated: Vec<UnreplicatedData>,
 }
 
 /// Undelivered messages that only one member has, outside their workflow's current buffer.

@@ -89,7 +89,8 @@ pub(crate) async fn heartbeat_operation(
 /// Returns whether this worker leaves to others the workflows that they can run. Workers of earlier
 /// releases would not take them.
 fn is_straggler(context: &PlatformContext) -> bool {
-    context.metadata.fitness.own().is_straggler && context.compatibility.all_support(SLOW_DISKS)
+    (context.metadata.fitness.own().is_straggler || context.vacancy.is_active())
+        && context.compatibility.all_support(SLOW_DISKS)
 }
 
 /// Returns whether a worker is a straggler. Its heartbeat says so only once its slow copy of the

@@ -94,6 +94,10 @@ pub(crate) enum NodeRuntimeRequest {
     BufferGroups,
     /// Hands over the buffer groups that the node leads.
     HandOverGroups,
+    /// Returns the data that only the node has.
+    UnreplicatedData,
+    /// Has the node leave to others, for a while, the workflows that they can run.
+    Vacate,
     /// A step of moving a workflow into or out of the cluster buffer.
     BufferMigration(buffer::BufferMigrationRequest),
 }

@@ -1,12 +1,12 @@
 //! The status of the cluster that the API, the CLI and the web UI all show.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hermod_api::platform::{BufferGroupStatus, ClusterStatus, PlatformError};
 use hermod_sdk::internal::MemoryBudget;
 use hermod_storage::internal::{clock_skews, rebuilding_members};
 
-use super::{buffer_groups, disk_reports, members};
+use super::{buffer_groups, disk_reports, members, nodes, unreplicated};
 use crate::{
     base::{
         node_id::hex,
@@ -20,11 +20,12 @@ use crate::{
 pub(crate) async fn gather(
     context: &PlatformContext,
 ) -> Result<(ClusterStatus, Vec<BufferGroupStatus>), PlatformError> {
-    let (overview, groups, skews, rebuilding) = tokio::join!(
+    let (overview, groups, skews, rebuilding, unreplicated_data) = tokio::join!(
         members::cluster(context),
         buffer_groups::all(context),
         skewed_clocks(context),
-        rebuilding(context)
+        rebuilding(context),
+        unreplicated::all(context)
     );
     let groups = match context.metadata.raft {
         Some(_) => groups?,
@@ -44,11 +45,20 @@ pub(crate) async fn gather(
     limit_by_rebuilding(&mut status, spare_voters, &rebuilding);
     limit_by_orphaned_backlogs(&mut status, context).await;
 
-    for workflow in context.paths.durable_workflows() {
+    status.nodes = nodes::list(context, &status.overview).await;
+
+    let mut workflows: BTreeSet<_> = unreplicated_data
+        .iter()
+        .map(|data| data.workflow.clone())
+        .collect();
+    let placed = groups.iter().flat_map(|group| &group.workflows).cloned();
+    for workflow in context.paths.durable_workflows().into_iter().chain(placed) {
         if is_unreplicated(context, &workflow, &groups).await {
-            status.unreplicated_workflows.push(workflow);
+            workflows.insert(workflow);
         }
     }
+    status.unreplicated_workflows = workflows.into_iter().collect();
+    status.unreplicated_data = unreplicated_data;
     Ok((status, groups))
 }
 
@@ -151,21 +161,20 @@ async fn limit_by_orphaned_backlogs(status: &mut ClusterStatus, context: &Platfo
     }
 }
 
-/// Returns whether a workflow has run in a cluster, and would lose acknowledged messages with a
-/// single disk.
+/// Returns whether a workflow has run in a cluster, and acknowledges messages that one disk has.
 pub(crate) async fn is_unreplicated(
     context: &PlatformContext,
     workflow: &str,
     groups: &[BufferGroupStatus],
 ) -> bool {
-    if !context.metadata.has_peers() || !context.paths.is_durable(workflow) {
+    if !context.metadata.has_peers() {
         return false;
     }
     if !matches!(
         placement::is_placed(context.registry(), workflow).await,
         Ok(true)
     ) {
-        return context.lease(workflow).await.is_some();
+        return context.paths.is_durable(workflow) && context.lease(workflow).await.is_some();
     }
 
     groups

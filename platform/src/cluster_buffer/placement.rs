@@ -1,8 +1,7 @@
 //! Decides which workflows use the cluster buffer.
 //!
 //! The store records each workflow that has data in it. A workflow without a `buffer` key keeps the
-//! buffer that it has, and a new one with a push source gets the cluster buffer on any node that
-//! has a cluster address.
+//! buffer that it has, and the scheduler chooses that of a new one.
 
 use std::collections::HashMap;
 

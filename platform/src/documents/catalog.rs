@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::OnceLock};
 
 use hermod_api::platform::{ConnectorDescriptor, ConnectorDirection, DocumentDiagnostic};
 use hermod_connectors_kit::registry::ConnectorRegistry;
-use hermod_engine::{ConnectorCatalog, ValidatedWorkflow};
+use hermod_engine::{ConnectorCatalog, ValidatedWorkflow, internal::reads_local_input};
 use hermod_model::document::{BundleRef, ConnectorRef};
 use hermod_sdk::{
     ConfigProblem, ConnectorSpec, PushProtocol, SourceOpener, internal::OptionSchema,
@@ -351,6 +351,19 @@ pub(crate) fn is_rereadable(source: &Map<String, Value>) -> bool {
         .sources()
         .iter()
         .any(|entry| entry.spec.kind == kind && entry.spec.rereadable && entry.push.is_none())
+}
+
+/// Returns whether a source reads files or input that only the node that runs it has.
+pub(crate) fn is_local_source(source: ConnectorRef<'_>) -> bool {
+    let kind = source.kind();
+    installed()
+        .sources()
+        .iter()
+        .find(|entry| entry.spec.kind == kind)
+        .zip(schema(ConnectorDirection::Source, kind))
+        .is_some_and(|(entry, schema)| {
+            reads_local_input(entry.spec.locality, schema, source.config())
+        })
 }
 
 /// Returns the stream that a sink publishes to subscribers, if any.

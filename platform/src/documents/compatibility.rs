@@ -31,6 +31,9 @@ pub(crate) const REPORT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The level of this build.
 pub(crate) const NEWEST: u32 = Release::CURRENT.level();
 
+/// First level that counts the data that only its node has.
+pub(crate) const UNREPLICATED_DATA: u32 = 11;
+
 /// First level that delivers parked messages.
 pub(crate) const PARKING: u32 = 10;
 

@@ -18,6 +18,7 @@ use serde_json::{Map, Value};
 
 use super::{PlatformNode, startup_error};
 use crate::{
+    base::vacancy::NodeVacancy,
     base::{
         assignment::{ShardingStrategy, WorkerShard},
         cluster_runtime::ClusterRuntime,
@@ -66,6 +67,7 @@ pub(crate) async fn run(
     let buffer = ClusterBuffer::new(
         &metadata,
         engine.clone(),
+        log.options(),
         directory.path(),
         mode.has_worker(),
         config,
@@ -81,6 +83,7 @@ pub(crate) async fn run(
         ttl,
         drain_timeout: node::delivery_time(config.drain_timeout),
         stopping_since: OnceLock::new(),
+        vacancy: NodeVacancy::default(),
         tasks: TaskGroup::new(),
         name,
         guid,

@@ -2,7 +2,11 @@
 
 use std::collections::HashMap;
 
+use hermod_api::platform::DocumentDiagnostic;
+use hermod_engine::internal::Edition;
+use hermod_model::document::{BundleRef, ConnectorRef, WorkflowRef};
 use hermod_storage::registry::RegistryError;
+use serde_json::{Map, Value};
 
 use crate::{
     base::{assignment::ShardingStrategy, worker_record},
@@ -11,7 +15,7 @@ use crate::{
         placement::{self, PlacementRecord, RequestedBuffer},
     },
     context::{NodeMode, PlatformContext},
-    documents::compatibility::CLUSTER_BUFFER,
+    documents::{catalog, compatibility::CLUSTER_BUFFER},
 };
 
 /// The facts about a workflow that determine its buffer.
@@ -19,14 +23,68 @@ pub(super) struct BufferCandidate<'a> {
     pub(super) id: &'a str,
     pub(super) requested: RequestedBuffer,
     pub(super) is_pinned: bool,
-    /// Whether it has a push source and has never run.
-    pub(super) is_new_push_workflow: bool,
+    /// Whether it has never run, and [prefers the cluster buffer](prefers_cluster).
+    pub(super) wants_default: bool,
+}
+
+/// Returns whether a new workflow that names no buffer gets the cluster buffer where there is one.
+pub(super) fn prefers_cluster(workflow: &Map<String, Value>, sources: &[ConnectorRef<'_>]) -> bool {
+    let has_push_source = sources
+        .iter()
+        .filter_map(|source| source.members())
+        .any(|source| catalog::push_path(source).is_some());
+    has_push_source
+        || (Edition::of_workflow(workflow).replicates_every_source()
+            && local_source(workflow, sources).is_none())
+}
+
+/// Returns the ID of a source whose messages come from one node's own files or input. Sources that
+/// only serve lookups do not count.
+pub(super) fn local_source<'a>(
+    workflow: &Map<String, Value>,
+    sources: &[ConnectorRef<'a>],
+) -> Option<&'a str> {
+    sources
+        .iter()
+        .filter(|source| catalog::is_local_source(**source))
+        .filter_map(|source| source.id())
+        .find(|id| {
+            WorkflowRef::from(workflow)
+                .steps_of("source")
+                .any(|step| step.ref_id() == Some(id))
+        })
+}
+
+/// Says why a workflow does not get the cluster buffer that its edition would give it.
+pub(crate) fn local_source_warning(
+    context: &PlatformContext,
+    bundle: &Value,
+) -> Option<DocumentDiagnostic> {
+    let sources: Vec<_> = BundleRef::from(bundle).sources().collect();
+    let workflow = BundleRef::from(bundle).workflow().members()?;
+    let is_passed_over = context.metadata.has_peers()
+        && context.metadata.has_raft_store()
+        && Edition::of_workflow(workflow).replicates_every_source()
+        && RequestedBuffer::of(workflow) == RequestedBuffer::Unspecified
+        && !prefers_cluster(workflow, &sources);
+    let source = local_source(workflow, &sources).filter(|_| is_passed_over)?;
+
+    Some(DocumentDiagnostic {
+        pointer: "/workflow".to_owned(),
+        message: format!(
+            "source `{source}` reads one node's own files or input, so the workflow gets a file \
+             buffer, and its dead letters are on one disk. Files are acknowledged once they are \
+             `delivered`. Write `buffer: {{type: file}}` to accept that, or \
+             `buffer: {{type: cluster}}` if every node has the same files"
+        ),
+        warning: true,
+    })
 }
 
 /// The cluster-wide facts that determine a workflow's buffer.
 pub(super) struct BufferChooser {
     placed: HashMap<String, PlacementRecord>,
-    /// Whether new push workflows get the cluster buffer; `None` until a new member has reported
+    /// Whether new workflows can get the cluster buffer; `None` until a new member has reported
     /// whether it supports it.
     is_default: Option<bool>,
 }
@@ -58,9 +116,7 @@ impl BufferChooser {
         match workflow.requested {
             RequestedBuffer::Cluster => Some(true),
             RequestedBuffer::Unspecified if !workflow.is_pinned && placed.is_some() => Some(true),
-            RequestedBuffer::Unspecified
-                if !workflow.is_pinned && workflow.is_new_push_workflow =>
-            {
+            RequestedBuffer::Unspecified if !workflow.is_pinned && workflow.wants_default => {
                 self.is_default
             }
             RequestedBuffer::Unspecified | RequestedBuffer::Other => Some(false),

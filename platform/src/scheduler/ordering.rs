@@ -8,7 +8,7 @@ use hermod_storage::{ObjectKind, registry::RegistryError};
 use serde_json::{Map, Value};
 
 use super::{
-    buffer_choice::{BufferCandidate, BufferChooser},
+    buffer_choice::{self, BufferCandidate, BufferChooser},
     handover,
 };
 use crate::{
@@ -45,7 +45,9 @@ pub(crate) fn warnings(context: &PlatformContext, bundle: &Value) -> Vec<Documen
     if keyed.is_empty() {
         return Vec::new();
     }
-    let is_shared = has_shared_buffer(context, workflow, &plan.id, !plan.pushed().is_empty());
+    let sources: Vec<_> = BundleRef::from(bundle).sources().collect();
+    let prefers_cluster = buffer_choice::prefers_cluster(workflow, &sources);
+    let is_shared = has_shared_buffer(context, workflow, &plan.id, prefers_cluster);
     let runtime = tokio::runtime::Handle::current();
     let is_shared = tokio::task::block_in_place(|| runtime.block_on(is_shared)).unwrap_or(false);
     let can_be_orphaned =
@@ -86,7 +88,7 @@ async fn has_shared_buffer(
     context: &PlatformContext,
     workflow: &Map<String, Value>,
     id: &str,
-    has_push_source: bool,
+    prefers_cluster: bool,
 ) -> Result<bool, RegistryError> {
     if WorkflowRef::from(workflow).buffer().sink_id().is_some() {
         return Ok(true);
@@ -100,7 +102,7 @@ async fn has_shared_buffer(
         id,
         requested: RequestedBuffer::of(workflow),
         is_pinned: false,
-        is_new_push_workflow: has_push_source && !has_run,
+        wants_default: prefers_cluster && !has_run,
     };
     let chooser = BufferChooser::read(context).await?;
     // No warning is better than one about a buffer that the workflow may not get.

@@ -12,7 +12,6 @@ use hermod_storage::{
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use super::checkpoint::has_saved_state;
 use crate::{
     base::{
         assignment::{self, PinConflict, WorkerShard},
@@ -20,6 +19,7 @@ use crate::{
         node_id::hex,
         worker_record::{is_live, shard},
     },
+    cluster::checkpoint::has_saved_state,
     cluster_buffer::{
         group_of,
         placement::{self, RequestedBuffer},

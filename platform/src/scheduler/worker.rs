@@ -223,11 +223,10 @@ impl WorkflowWorker {
             .with_label_values(&[&*self.context.guid])
             .start_timer();
         self.abort_lost();
-        let desired = match claim.is_held(&self.context).await {
-            // While the store is unreachable, assume that the ID is still ours; lease expiry
-            // decides otherwise.
-            Ok(true) | Err(_) => self.desired.load().await,
-            Ok(false) => Ok(HashMap::new()),
+        let desired = if claim.is_held(&self.context) {
+            self.desired.load().await
+        } else {
+            Ok(HashMap::new())
         };
         // A workflow that was lost during those reads must not be taken for one to drain.
         self.abort_lost();

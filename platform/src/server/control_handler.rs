@@ -28,6 +28,7 @@ use hermod_host::{
 };
 use hermod_model::{
     control::{ChangedBacklog, LocalBacklog, RaftMemberReport, RaftReport, SetupLink},
+    operations::NodeRemoval,
     resources::WithDocument,
 };
 use hermod_sdk::Secret;
@@ -42,6 +43,7 @@ use serde_json::{Value, json};
 use crate::{
     base::{buffer_records, node_id::hex},
     cluster::{buffer_groups, removal, status},
+    cluster::{removal::RemovalError, unreplicated},
     context::PlatformContext,
     scheduler::{stalled, worker::lost_marker_key},
 };
@@ -103,12 +105,13 @@ impl ControlHandler for PlatformControlHandler {
             ControlRequest::RenewSetup => self.renew_setup().await,
             ControlRequest::Cluster => self.cluster().await,
             ControlRequest::BufferGroups => self.buffer_groups().await,
-            ControlRequest::RemoveNode { name } => {
-                let node = AuditObject::node(&name);
-                audit_log
-                    .record(AuditKind::ClusterRemove, node, Value::Null)
-                    .await?;
-                self.remove(&name).await
+            ControlRequest::RemoveNode { name, force } => {
+                self.remove(&audit_log, &name, force).await
+            }
+            ControlRequest::UnreplicatedElsewhere => {
+                let mut entries = unreplicated::all(&self.context).await;
+                entries.retain(|data| data.node != self.context.name);
+                Ok(json!(entries))
             }
             ControlRequest::Promote { name } => {
                 let node = AuditObject::node(&name);
@@ -244,13 +247,8 @@ impl PlatformControlHandler {
                 .iter()
                 .find(|known| hex(known.id) == member.id);
             RaftMemberReport {
-                id: member.id.clone(),
-                name: member.name.clone(),
-                address: member.address.clone(),
-                voter: member.voter,
-                leader: member.role == "leader",
-                silent_ms: member.heard_ms_ago,
                 matched: known.and_then(|known| known.matched),
+                ..member.into()
             }
         });
 
@@ -275,13 +273,27 @@ impl PlatformControlHandler {
     }
 
     /// Removes a member.
-    async fn remove(&self, name: &str) -> Result<Value, CommandError> {
-        let raft = self.raft()?;
-        let prepared = removal::prepare(&self.context, name).await;
-        prepared.map_err(|error| CommandError::new(ErrorCode::Conflict, error))?;
-        let result = raft.remove(name).await;
-        result.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
-        self.cluster().await
+    async fn remove(
+        &self,
+        audit_log: &LocalAuditLog<'_>,
+        name: &str,
+        is_forced: bool,
+    ) -> Result<Value, CommandError> {
+        let details = json!(is_forced.then(|| json!({"force": true})));
+        audit_log
+            .record(AuditKind::ClusterRemove, AuditObject::node(name), details)
+            .await?;
+
+        let lost = removal::remove(&self.context, self.raft()?, name, is_forced)
+            .await
+            .map_err(|error| match error {
+                RemovalError::Unsafe(error) => CommandError::new(ErrorCode::Conflict, error),
+                RemovalError::Store(error) => CommandError::new(ErrorCode::Store, error),
+            })?;
+        Ok(json!(WithDocument::new(
+            self.cluster().await?,
+            NodeRemoval { lost }
+        )))
     }
 
     /// Promotes a member to voter.

@@ -19,6 +19,7 @@ use super::{
     jobs::JobService, retained, sink_controls, tables, taps::TapViewerRegistry, waits::WaitRegistry,
 };
 use crate::{
+    cluster::unreplicated,
     cluster::{
         buffer_groups, buffer_migration, members,
         peers::{self, PeerNode},
@@ -122,6 +123,11 @@ impl NodeRequestHandler {
             NodeRuntimeRequest::BufferGroups => to_json(&buffer_groups::local(context).await?),
             NodeRuntimeRequest::HandOverGroups => {
                 buffer_groups::hand_over_local(context).await;
+                to_json(&())
+            }
+            NodeRuntimeRequest::UnreplicatedData => to_json(&unreplicated::local(context).await),
+            NodeRuntimeRequest::Vacate => {
+                context.vacancy.begin();
                 to_json(&())
             }
             NodeRuntimeRequest::BufferMigration(request) => {

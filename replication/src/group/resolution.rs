@@ -5,7 +5,7 @@
 
 use std::{io, path::Path, sync::Arc, time::Duration};
 
-use hermod_wal::{Log, disk::NativeDisk};
+use hermod_wal::{Log, LogOptions, disk::NativeDisk};
 use openraft::RaftLogReader as _;
 use tokio::time::timeout;
 
@@ -16,7 +16,7 @@ use crate::{
     raft_log::GroupRaftLog,
     replica::Replica,
     rpc::ReplicaReport,
-    shared_wal::log_options,
+    shared_wal::with_segments,
     survey,
     sync::blocking,
     type_config::{GroupMember, next_index},
@@ -131,7 +131,7 @@ pub(crate) async fn copy_as_log(
         blocking(move || copy.apply(entries)).await?;
     }
 
-    let options = log_options(dir, segment_bytes);
+    let options = with_segments(LogOptions::new(dir), segment_bytes);
     blocking(move || {
         copy.write_checkpoint(&copy.state())?;
         copy.delete_obsolete()?;

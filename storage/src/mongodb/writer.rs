@@ -168,6 +168,9 @@ impl MongodbWriter {
             within(TRANSACTION_TIMEOUT, recovery)
                 .await
                 .map_err(BatchFailure::Aborted)?;
+            if error.code() != Some(WRITE_CONFLICT) {
+                self.registered_at = None;
+            }
             self.session = Some(session);
             let pause = BACKOFF_MAX.mul_f64(rand::rng().random_range(0.05..=1.0));
             tokio::time::sleep(pause).await;
@@ -175,6 +178,9 @@ impl MongodbWriter {
     }
 
     /// Takes the session, after making sure that other nodes can find it.
+    ///
+    /// The registration does not wait for a majority, which can take seconds after a failover. The
+    /// next commit makes it durable, and a failover before that makes the session register again.
     async fn registered_session(&mut self) -> Result<MongodbSession, MongodbStoreError> {
         let mut session = if let Some(session) = self.session.take() {
             session
@@ -187,7 +193,9 @@ impl MongodbWriter {
             .is_none_or(|time| time.elapsed() > REGISTRATION_INTERVAL)
         {
             let update = doc! {"q": {"_id": session.id()}, "u": {"$currentDate": {"at": true}}, "upsert": true};
-            session.run(doc! {"update": WRITERS, "updates": [update], "writeConcern": {"w": "majority"}}).await?;
+            session
+                .run(doc! {"update": WRITERS, "updates": [update], "writeConcern": {"w": 1}})
+                .await?;
             let expiry_ms = self
                 .state
                 .shared
@@ -195,7 +203,7 @@ impl MongodbWriter {
                 .saturating_sub(2 * REGISTRATION_INTERVAL.as_millis() as u64);
             let expired = doc! {"q": {"at": {"$lt": DateTime::from_millis(expiry_ms.cast_signed())}}, "limit": 0};
             session
-                .run(doc! {"delete": WRITERS, "deletes": [expired]})
+                .run(doc! {"delete": WRITERS, "deletes": [expired], "writeConcern": {"w": 1}})
                 .await?;
             self.registered_at = Some(Instant::now());
         }

@@ -4,6 +4,8 @@ import { api, data, csrfHeader, type Schemas } from "./client";
 export type Cluster = Schemas["Cluster"];
 export type Member = Schemas["Member"];
 export type Worker = Schemas["WorkerView"];
+export type NodeState = Schemas["NodeState"];
+export type UnreplicatedData = Schemas["UnreplicatedData"];
 export type Backlog = Schemas["Backlog"];
 export type BufferGroup = Schemas["BufferGroupStatus"];
 
@@ -61,9 +63,13 @@ export const leasesQuery = (page: number, limit: number) =>
 export const transferLeadership = (name: string) =>
   data(api.POST("/api/cluster/nodes/{name}/lead", { params: { ...csrfHeader, path: { name } } }));
 
-/** Removes a node from the cluster. */
-export const removeNode = (name: string) =>
-  data(api.DELETE("/api/cluster/nodes/{name}", { params: { ...csrfHeader, path: { name } } }));
+/** Removes a node from the cluster. With `force`, the data that only it has is given up. */
+export const removeNode = (name: string, force: boolean) =>
+  data(
+    api.DELETE("/api/cluster/nodes/{name}", {
+      params: { ...csrfHeader, path: { name }, query: force ? { force } : {} },
+    }),
+  );
 
 /** Registers a worker before its process starts. */
 export const registerWorker = (body: Schemas["WorkerDraft"]) =>

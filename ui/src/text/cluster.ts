@@ -1,4 +1,14 @@
+import type { UnreplicatedData } from "../api/cluster";
 import { grouped } from "../format/numbers";
+
+const UNITS = [
+  ["backlog", "undelivered message", "undelivered messages"],
+  ["dead_letters", "dead letter", "dead letters"],
+  ["parked", "parked message", "parked messages"],
+  ["retained", "retained message", "retained messages"],
+  ["receipts", "queue receipt", "queue receipts"],
+  ["operators", "operator's state", "operators' state"],
+] as const;
 
 /** Strings for the cluster page. */
 export const cluster = {
@@ -8,7 +18,7 @@ export const cluster = {
   unresponsive: (age: string) => `The node is not responding. This data is ${age} old. Retrying…`,
   faultTolerance: (n: number, voters: number) =>
     n === 0
-      ? `No fault tolerance: if another of the ${grouped(voters)} voters fails, the cluster is read-only until it recovers.`
+      ? `No fault tolerance: if another of the ${grouped(voters)} voters fails, all workflows stop and nothing can be changed until it recovers.`
       : `Tolerates ${grouped(n)} more ${n === 1 ? "failure" : "failures"} among ${grouped(voters)} voters.`,
   limitedTolerance: (n: number, reason: string) =>
     `${n === 0 ? "No fault tolerance" : `Tolerates ${grouped(n)} more ${n === 1 ? "failure" : "failures"}`}: ${reason.replaceAll("`", "")}.`,
@@ -18,11 +28,11 @@ export const cluster = {
     `Acknowledged messages are on only one disk for ${shown.join(", ")}${more > 0 ? ` and ${grouped(more)} more` : ""}. Replicating them takes the cluster buffer and more than one voter that runs workflows.`,
   quorumLost: (reachable: number, voters: number) =>
     `Quorum lost: this node reaches ${grouped(reachable)} of ${grouped(voters)} voters, but needs ${grouped(Math.floor(voters / 2) + 1)}. Start the missing voters or restore network connectivity.`,
-  singleVoter: "No fault tolerance: there is only one voter, and no changes are possible while it is down.",
+  singleVoter: "No fault tolerance: there is only one voter, and no workflow runs while it is down.",
   externalStore: "The metadata store is an external database, so fault tolerance depends on that database.",
-  readOnly: "The cluster is read-only",
+  readOnly: "The cluster has lost its quorum",
   readOnlyHint:
-    "Too few voters are reachable. This data may be stale. Workflows keep running until their leases expire.",
+    "Too few voters are reachable. Workflows stop within seconds, and nothing can be changed. This data may be stale.",
   leader: (name: string | null | undefined) => (name == null ? "No known leader." : `Leader: ${name}.`),
   term: (term: number) => `Term ${grouped(term)}.`,
   reportedBy: (node: string) => `As reported by ${node}.`,
@@ -31,7 +41,6 @@ export const cluster = {
   thisNode: "this node",
   role: "Role",
   voter: "voter",
-  unreachable: "unreachable",
   nonVoter: "non-voter",
   lastContact: "Last contact",
   address: "Address",
@@ -50,19 +59,27 @@ export const cluster = {
   removeTitle: (name: string) => `Remove ${name} from the cluster?`,
   removeEffect: (role: string, voter: boolean) =>
     `This ${role} (${voter ? "voter" : "non-voter"}) will leave the cluster. Data on its disk is not deleted.`,
-  removeBacklog: (streams: number, messages: string) =>
-    `Its disk holds ${messages} messages in ${grouped(streams)} ${streams === 1 ? "stream" : "streams"}, as last reported.`,
+  removeLoses:
+    "Only this node has the following. A workflow that moves to the cluster buffer takes it along.",
+  removeForce: "Remove it although this data is lost",
+  unreplicatedData: (data: UnreplicatedData) =>
+    `${data.workflow} on ${data.node}: ${UNITS.flatMap(([field, one, many]) => {
+      const count = data[field];
+      return count === 0 ? [] : `${grouped(count)} ${count === 1 ? one : many}`;
+    }).join(", ")}`,
   removeFaultTolerance: (n: number) =>
     `The cluster currently tolerates ${grouped(n)} more ${n === 1 ? "failure" : "failures"}.`,
   removeDone: (name: string) => `Removed ${name}`,
   workers: "Workers",
   worker: "Worker",
   state: "State",
-  alive: "online",
-  gone: "unreachable",
-  new: "not started",
+  nodeState: {
+    online: "online",
+    draining: "draining",
+    unreachable: "unreachable",
+    not_started: "not started",
+  },
   host: "Host",
-  draining: "draining",
   lastSeen: "Last seen",
   workflowCount: "Workflows",
   noWorkers: "No workers",

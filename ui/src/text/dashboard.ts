@@ -74,7 +74,7 @@ export const dashboardText = {
     unreachable: (names: readonly string[]) =>
       `${names.join(", ")} ${names.length === 1 ? "is" : "are"} unreachable.`,
     readOnly:
-      "The cluster is read-only because a majority of nodes is unreachable. Workflows stop when their leases expire.",
+      "A majority of nodes is unreachable. Workflows stop within seconds, and nothing can be changed.",
   },
   orphaned: {
     title: (streams: number) => plural(streams, "orphaned backlog"),

@@ -308,7 +308,7 @@ export const workflowText = {
     buffer: "Buffer",
     bufferGroup: (group: number) => `cluster, group ${group}`,
     unreplicated: "One disk",
-    unreplicatedHint: "Acknowledged messages are lost if that disk fails before they are delivered.",
+    unreplicatedHint: "Undelivered messages and dead letters are lost if that disk fails.",
     migrate: "Move to cluster buffer",
     migrateStarted: "Moving the workflow to the cluster buffer, including its backlog and dead letters",
     deadLetters: "Open dead letters",

@@ -2,6 +2,7 @@
 
 mod activity;
 mod codec;
+mod health;
 mod listener;
 mod status;
 mod tasks;

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use async_trait::async_trait;
 use hermod_engine::internal::Edition;
+use hermod_model::operations::{NodeStatus, StalledWorkflow, UnreplicatedData};
 use hermod_storage::AuditEntryDraft;
 use serde_json::Value;
 
@@ -12,7 +13,7 @@ use crate::{
     platform::{
         BufferGroupStatus, ClusterOverview, ClusterStatus, DatabaseChange, EventHistoryResponse,
         EventQuery, MetricsHistoryQuery, MetricsHistoryResponse, NodeInfo, PlatformError,
-        StoreConnectionSettings, StreamBacklog,
+        PlatformErrorKind, StoreConnectionSettings, StreamBacklog,
     },
 };
 
@@ -50,9 +51,6 @@ pub trait ClusterService: Send + Sync + 'static {
     /// # Errors
     /// [`PlatformErrorKind::Invalid`] if it is unreachable or unusable,
     /// [`PlatformErrorKind::Conflict`] if the existing state cannot be migrated to it.
-    ///
-    /// [`PlatformErrorKind::Conflict`]: crate::platform::PlatformErrorKind::Conflict
-    /// [`PlatformErrorKind::Invalid`]: crate::platform::PlatformErrorKind::Invalid
     async fn test_database(
         &self,
         database: &StoreConnectionSettings,
@@ -89,6 +87,32 @@ pub trait ClusterService: Send + Sync + 'static {
     /// Removes a node from the cluster.
     async fn remove_node(&self, node: &str) -> Result<(), PlatformError>;
 
+    /// Removes a node, and returns what is lost with it. Unless the removal `is_forced`, a running
+    /// node must first hand over the data that only it has.
+    async fn remove_member(
+        &self,
+        node: &str,
+        _is_forced: bool,
+    ) -> Result<Vec<UnreplicatedData>, PlatformError> {
+        self.remove_node(node).await.map(|()| Vec::new())
+    }
+
+    /// Makes a member a voter.
+    async fn promote_node(&self, _node: &str) -> Result<(), PlatformError> {
+        let message = "this platform cannot promote members";
+        Err(PlatformError::new(PlatformErrorKind::Conflict, message))
+    }
+
+    /// Lists the members and workers with their states, if they are known.
+    async fn nodes(&self) -> Vec<NodeStatus> {
+        Vec::new()
+    }
+
+    /// Lists the active workflows that are not running.
+    async fn stalled_workflows(&self) -> Vec<StalledWorkflow> {
+        Vec::new()
+    }
+
     /// Transfers leadership to a node.
     async fn transfer_leader(&self, node: &str) -> Result<(), PlatformError>;
 
@@ -123,8 +147,6 @@ pub trait ClusterService: Send + Sync + 'static {
     ///
     /// # Errors
     /// [`PlatformErrorKind::Missing`] if the node does not exist.
-    ///
-    /// [`PlatformErrorKind::Missing`]: crate::platform::PlatformErrorKind::Missing
     async fn metrics_history(
         &self,
         query: &MetricsHistoryQuery,

@@ -1,5 +1,7 @@
 //! The workflow operations that the API needs from its node.
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
 use hermod_sdk::{Message, SourceCommand};
 use hermod_storage::StoreTransaction;
@@ -92,6 +94,11 @@ pub trait WorkflowService: Send + Sync + 'static {
     /// one disk.
     async fn is_unreplicated(&self, _workflow: &str) -> bool {
         false
+    }
+
+    /// Returns the workflows that have dead letters or other data on only one node of a cluster.
+    async fn with_unreplicated_data(&self) -> BTreeSet<String> {
+        BTreeSet::new()
     }
 
     /// Returns whether a workflow's dead letters have yet to pass the backlogs of former owners.

@@ -1,6 +1,6 @@
 //! Which buffer a workflow uses, and the handler that migrates it to another.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use hermod_model::{
     document::WorkflowRef,
@@ -41,11 +41,17 @@ pub(super) struct BufferPlacement {
 }
 
 impl BufferPlacement {
-    pub(super) async fn read(context: &ApiContext, workflow: &str) -> Self {
+    /// `on_one_disk` are the workflows that have unreplicated data.
+    pub(super) async fn read(
+        context: &ApiContext,
+        workflow: &str,
+        on_one_disk: &BTreeSet<String>,
+    ) -> Self {
         let workflows = &context.platform.workflows;
         Self {
             group: workflows.buffer_group(workflow).await,
-            is_unreplicated: workflows.is_unreplicated(workflow).await,
+            is_unreplicated: on_one_disk.contains(workflow)
+                || workflows.is_unreplicated(workflow).await,
         }
     }
 }

@@ -34,12 +34,31 @@ pub(crate) async fn keep_stored(
 
 /// Describes what the latest edition would change in a stored bundle. Returns `None` if it has that
 /// edition.
-pub(super) fn describe_changes(context: &ApiContext, bundle: &Value) -> Option<Vec<String>> {
+pub(super) fn describe_changes(
+    context: &ApiContext,
+    bundle: &Value,
+    is_replicated: bool,
+) -> Option<Vec<String>> {
     let edition = Edition::of(bundle)
         .ok()
         .filter(|edition| *edition < Edition::LATEST)?;
 
     let mut lines = Vec::new();
+    let workflow = BundleRef::from(bundle).workflow();
+    let acknowledges_earlier = is_replicated
+        && !edition.replicates_every_source()
+        && context
+            .platform
+            .workflows
+            .plan(bundle)
+            .is_some_and(|plan| plan.source.rereadable);
+    if acknowledges_earlier && workflow.acknowledge().is_none() {
+        lines.push(
+            "`edition: 3` would acknowledge the source once the cluster buffer \
+             has a message, not once the sinks have it; `acknowledge: delivered` keeps that"
+                .to_owned(),
+        );
+    }
     for (list, direction) in CONNECTION_LISTS {
         for connector in bundle[list].as_array().into_iter().flatten() {
             let Some(schema) = connector
@@ -55,8 +74,7 @@ pub(super) fn describe_changes(context: &ApiContext, bundle: &Value) -> Option<V
                 lines.push(format!("{role} `{id}`: {change}"));
             }
             if role == "sink" {
-                let changes =
-                    edition.delivery_changes(BundleRef::from(bundle).workflow(), connector);
+                let changes = edition.delivery_changes(workflow, connector);
                 lines.extend(
                     changes
                         .iter()

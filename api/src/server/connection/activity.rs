@@ -16,7 +16,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{http::transport::ClientTransport, server::worker::CallDirection};
+use crate::{http::transport::ClientTransport, server::worker::WorkerUpgrade};
 
 /// The most recent activity on a connection.
 ///
@@ -28,7 +28,7 @@ pub(super) struct ConnectionActivity {
     /// set while a request head is arriving.
     state: AtomicU64,
     /// Set when the connection is upgraded to a worker connection.
-    pub(super) worker: OnceLock<CallDirection>,
+    pub(super) worker: OnceLock<WorkerUpgrade>,
 }
 
 /// A request is in flight.

@@ -10,19 +10,52 @@ use hyper::{
     Request, Response, StatusCode,
     body::Incoming,
     client::conn::http1,
-    header::{CONNECTION, HOST, UPGRADE},
+    header::{
+        CONNECTION, HOST, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE,
+    },
     http,
 };
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
+use tokio_tungstenite::tungstenite::{handshake::client::generate_key, protocol::Role};
 
-use super::CallDirection;
+use super::{CallDirection, websocket};
 
 /// Maximum size of a response body.
 const MAX_RESPONSE_BYTES: usize = 16 << 10;
 
-/// Requests a protocol upgrade over a stream connected to the platform's HTTP port and returns the
-/// upgraded stream.
+/// Opens a WebSocket over a stream connected to the platform's HTTP port, and returns its contents
+/// as a stream.
+///
+/// # Errors
+/// The kind is `Unsupported` if the platform saw no request for an upgrade that it knows, because it
+/// is older than 0.6.0 or a proxy removed the request.
+pub async fn begin_worker_websocket(
+    stream: BoxedIo,
+    (host, path): (&str, &str),
+    direction: CallDirection,
+) -> io::Result<BoxedIo> {
+    let request = Request::get(path)
+        .header(HOST, host)
+        .header(CONNECTION, "upgrade")
+        .header(UPGRADE, websocket::PROTOCOL)
+        .header(SEC_WEBSOCKET_VERSION, websocket::VERSION)
+        .header(SEC_WEBSOCKET_KEY, generate_key())
+        .header(SEC_WEBSOCKET_PROTOCOL, direction.protocol());
+    // The handshake inside the connection authenticates the platform, which its accept key cannot.
+    let upgraded = exchange(stream, request, async |response| match response.status() {
+        StatusCode::SWITCHING_PROTOCOLS => {
+            hyper::upgrade::on(response).await.map_err(io::Error::other)
+        }
+        StatusCode::OK | StatusCode::UPGRADE_REQUIRED => Err(io::ErrorKind::Unsupported.into()),
+        _ => Err(response_error(response).await),
+    });
+    let stream = Box::new(TokioIo::new(upgraded.await?));
+    Ok(websocket::byte_stream(stream, Role::Client).await)
+}
+
+/// Requests the protocol upgrade of releases before 0.6.0 over a stream connected to the platform's
+/// HTTP port, and returns the upgraded stream.
 ///
 /// # Errors
 /// Returns the platform's error response if it rejects the upgrade.
@@ -36,6 +69,12 @@ pub async fn begin_worker_connection(
         .header(CONNECTION, "upgrade")
         .header(UPGRADE, direction.protocol());
     let upgraded = exchange(stream, request, async |response| {
+        if response.status() == StatusCode::OK {
+            return Err(io::Error::other(
+                "the platform saw no upgrade request; a proxy in front of it must pass on \
+                 WebSocket upgrades",
+            ));
+        }
         if response.status() != StatusCode::SWITCHING_PROTOCOLS {
             return Err(response_error(response).await);
         }

@@ -113,10 +113,20 @@ async fn health_tracks_log_state_and_watch_ends_on_shutdown() {
         .into_inner()
         .status();
     assert_eq!(status, ServingStatus::NotServing);
+    let readiness = client
+        .watch(Request::new(health_request("readiness")))
+        .await;
+    let mut readiness = readiness.unwrap().into_inner();
+    while readiness.next().await.unwrap().unwrap().status() != ServingStatus::NotServing {}
     // A full log is backpressure, not a failure.
     *node.log.lock().unwrap() = LogState::Full;
     expect_status(ServingStatus::Serving).await;
+    assert_eq!(
+        readiness.next().await.unwrap().unwrap().status(),
+        ServingStatus::Serving
+    );
     server.stop.cancel();
+    assert!(readiness.next().await.is_none());
     assert!(
         watch.next().await.is_none(),
         "a watch must not block shutdown"

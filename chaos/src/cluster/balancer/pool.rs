@@ -25,7 +25,10 @@ pub(in crate::cluster) struct NodePool {
 
 impl NodePool {
     /// Starts checking the nodes, until the pool is dropped.
-    pub(super) fn start(addresses: &[SocketAddr], check_timeout: Duration) -> Arc<Self> {
+    pub(in crate::cluster) fn start(
+        addresses: &[SocketAddr],
+        check_timeout: Duration,
+    ) -> Arc<Self> {
         let nodes = addresses.iter().map(|address| (*address, 0.into()));
         let pool = Arc::new(Self {
             nodes: nodes.collect(),

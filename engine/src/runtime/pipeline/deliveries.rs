@@ -213,10 +213,7 @@ impl Pipeline {
             replay_coordinator: self.shared.replay_coordinator.clone(),
             status: status.clone(),
             metrics: self.options.metrics.clone(),
-            position_comparer: self
-                .source
-                .clone()
-                .filter(|_| plan.acknowledge == AcknowledgmentLevel::Delivered),
+            position_comparer: self.source.clone().filter(|_| plan.compares_positions()),
             shutdown,
             flow: self.shared.flows[index].clone(),
             crash_watch: self.evaluator.crash_watch.clone(),

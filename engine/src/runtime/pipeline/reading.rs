@@ -19,7 +19,7 @@ use crate::{
         source_reader::{self, SourceReader, SourceReportTimer},
         stamp::IngestStamper,
     },
-    plan::AcknowledgmentLevel,
+    plan::BufferLocation,
     primitives::{panics, retry_log::RetryLog, stop::StopReason, tasks::TaskGroup},
     storage::keys,
 };
@@ -42,6 +42,9 @@ impl Pipeline {
             metrics: self.options.metrics.clone(),
             workflow: plan.id.clone(),
             source: plan.source.id.clone(),
+            file_buffer_max: (self.options.log.as_ref())
+                .filter(|_| plan.options.buffer_location == BufferLocation::Cluster)
+                .map(hermod_wal::Log::batch_bytes_max),
             latest_warning: None,
         }
     }
@@ -94,9 +97,7 @@ impl Pipeline {
             level: plan.acknowledge,
             retry_log: RetryLog::default(),
             // Transactions are written whole, up to a position that the source marks.
-            marks_each: plan.acknowledge == AcknowledgmentLevel::Delivered
-                && !transactions
-                && has_transactional_sink,
+            marks_each: plan.compares_positions() && !transactions && has_transactional_sink,
             block_gate: self
                 .stores_blocks()
                 .then(|| self.gates.flag(GatedFormat::Blocks)),

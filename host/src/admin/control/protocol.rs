@@ -68,7 +68,12 @@ pub enum ControlRequest {
     RemoveNode {
         /// The node name.
         name: String,
+        /// Whether to accept the loss of what only that node has.
+        #[serde(default)]
+        force: bool,
     },
+    /// Lists the data that only one of the other nodes has.
+    UnreplicatedElsewhere,
     /// Promotes a member to voter.
     Promote {
         /// The node name.

@@ -58,10 +58,10 @@ impl ClusterOverview {
         }
         match (self.voters(), self.survives) {
             (0, _) => "The nodes share a database, so fault tolerance depends on that database.".to_owned(),
-            (1, _) => "No fault tolerance: there is only one voter, and no changes can be made while it is down.".to_owned(),
+            (1, _) => "No fault tolerance: there is only one voter, and no workflow runs while it is down.".to_owned(),
             (voters, 0) => format!(
-                "No remaining fault tolerance: if one of the {voters} voters fails, no changes \
-                 can be made until it recovers."
+                "No remaining fault tolerance: if another of the {voters} voters fails, all \
+                 workflows stop and no changes can be made until it recovers."
             ),
             (voters, 1) => format!("Tolerates 1 more failure among {voters} voters."),
             (voters, failures) => format!("Tolerates {failures} more failures among {voters} voters."),

@@ -6,7 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    BufferGroupState, BufferGroupStatus, ClusterOverview, ReplicaConflict, SecretMismatch,
+    BufferGroupState, BufferGroupStatus, ClusterOverview, NodeStatus, ReplicaConflict,
+    SecretMismatch, UnreplicatedData,
 };
 
 /// The cluster as seen by one node.
@@ -17,6 +18,9 @@ pub struct ClusterStatus {
     /// The members. `survives` is the minimum over the metadata store and all buffer groups.
     #[serde(flatten)]
     pub overview: ClusterOverview,
+    /// All members and workers, each with its state. Omitted by earlier releases.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeStatus>,
     /// A description of the cluster's fault tolerance.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outlook: Option<String>,
@@ -35,9 +39,12 @@ pub struct ClusterStatus {
     /// The nodes whose cluster secret differs from that of the reporting node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub secret_mismatches: Vec<SecretMismatch>,
-    /// The workflows whose acknowledged messages are on only one disk.
+    /// The workflows that acknowledge messages from only one disk, or have `unreplicated_data`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreplicated_workflows: Vec<String>,
+    /// What would be lost with a single disk. For a node that is down, this is its last report.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreplicated_data: Vec<UnreplicatedData>,
     /// For each node whose system clock is skewed, how many milliseconds it is ahead of the median.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clock_skew_ms: BTreeMap<String, i64>,
@@ -63,6 +70,8 @@ impl ClusterStatus {
         cut_links: Vec<[String; 2]>,
     ) -> Self {
         let mut status = Self {
+            nodes: overview.members.iter().map(NodeStatus::from).collect(),
+            unreplicated_data: Vec::new(),
             outlook: Some(overview.fault_tolerance()),
             advice: overview.advice(),
             quorum_lost: Some(overview.is_quorum_lost()),

@@ -1,7 +1,7 @@
 //! Dead letters in a local data directory, accessed through its running node or directly in its
 //! write-ahead log.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use hermod_api::{
     ErrorCode,
@@ -18,11 +18,12 @@ use hermod_host::{
             self, LocalDeadLetterRequest, LocalDeadLetters, NodeCauseGroups, NodeDeadLetterPage,
         },
     },
+    config::NodeConfig,
     data_dir::{DataDir, DataDirError, log_dir},
     data_log,
     error::CommandError,
 };
-use hermod_model::resources::WithDocument;
+use hermod_model::{operations::UnreplicatedData, resources::WithDocument};
 use hermod_platform::buffer_records::name_workflows;
 use hermod_wal::Log;
 use serde::de::DeserializeOwned;
@@ -33,7 +34,10 @@ use super::{
     operation::{DlqOperation, DlqPageRequest, DlqSelection, expand_ranges},
     view::{DlqListEntry, DlqListPage, DlqWorkflowCount},
 };
-use crate::cli::cluster_buffer::{ReportedGroups, replica_directories, warn};
+use crate::cli::{
+    cluster_buffer::{ReportedGroups, replica_directories, warn},
+    unreplicated,
+};
 
 /// Maximum number of sequence numbers per command.
 const SEQS_MAX: usize = 1_000_000;
@@ -52,11 +56,12 @@ enum LocalDlq {
 
 /// Executes the operation and returns its result.
 pub(super) fn run(
-    directory: &Path,
+    config: &NodeConfig,
     workflow: Option<&str>,
     operation: &DlqOperation,
 ) -> Result<Value, CommandError> {
-    let target = LocalDlq::open(directory)?;
+    let target = LocalDlq::open(config)?;
+    target.warn_of_other_disks(workflow);
     let response = target
         .check_cluster_buffer(workflow)
         .and_then(|()| target.execute(workflow, operation));
@@ -65,7 +70,8 @@ pub(super) fn run(
 }
 
 impl LocalDlq {
-    fn open(directory: &Path) -> Result<Self, CommandError> {
+    fn open(config: &NodeConfig) -> Result<Self, CommandError> {
+        let directory = &config.data_dir;
         let data_dir = match DataDir::open(directory) {
             Ok(data_dir) => data_dir,
             Err(DataDirError::Locked { .. }) => return Ok(Self::Node(directory.to_owned())),
@@ -85,7 +91,7 @@ impl LocalDlq {
         }
         Ok(Self::Log {
             runtime: control::runtime()?,
-            log: data_log::open(hermod_wal::LogOptions::new(data_dir.log()))?,
+            log: data_log::open(data_log::options(config, &data_dir))?,
             data_dir,
         })
     }
@@ -121,6 +127,25 @@ impl LocalDlq {
         }
         warn(&format!("{problem}; {hint}"));
         Ok(())
+    }
+
+    /// Warns if other nodes have dead letters in their file buffers.
+    fn warn_of_other_disks(&self, workflow: Option<&str>) {
+        let Self::Node(directory) = self else {
+            return;
+        };
+
+        let mut missed = unreplicated::elsewhere(directory);
+        missed.retain(|data| {
+            data.dead_letters > 0 && workflow.is_none_or(|workflow| workflow == data.workflow)
+        });
+        if !missed.is_empty() {
+            warn(&format!(
+                "this does not include {}. Use `--server URL` to reach all nodes; {}",
+                UnreplicatedData::describe(&missed),
+                UnreplicatedData::REMEDY
+            ));
+        }
     }
 
     fn close(self) {
@@ -193,6 +218,7 @@ impl LocalDlq {
                     }
                 )?));
             }
+            (None, _, DlqOperation::Groups) => return self.groups(None),
             (None, candidates, _) => return Err(ambiguous_workflow(candidates, operation)),
         };
         match operation {
@@ -201,7 +227,7 @@ impl LocalDlq {
                 limit,
                 closed,
             } => Ok(json!(self.list(&workflow, *from, *limit, *closed)?)),
-            DlqOperation::Groups => self.groups(workflow),
+            DlqOperation::Groups => self.groups(Some(workflow)),
             DlqOperation::Show { seq } => self.show(&workflow, *seq),
             DlqOperation::Replay {
                 selection,
@@ -223,8 +249,7 @@ impl LocalDlq {
         }
     }
 
-    fn groups(&self, workflow: String) -> Result<Value, CommandError> {
-        let workflow = Some(workflow);
+    fn groups(&self, workflow: Option<String>) -> Result<Value, CommandError> {
         let causes: NodeCauseGroups = self.request(LocalDeadLetterRequest::Groups { workflow })?;
         Ok(json!(ExtendedDeadLetterGroups {
             groups: causes.groups,

@@ -153,17 +153,22 @@ fn print_all(list: &DlqListPage) {
 
 /// Prints failure causes with their counts.
 pub(super) fn groups(causes: &ExtendedDeadLetterGroups) {
-    let rows: Vec<_> = causes
-        .groups
+    let groups = &causes.groups;
+    let has_several = groups
+        .windows(2)
+        .any(|pair| matches!(pair, [a, b] if a.workflow != b.workflow));
+    let rows: Vec<_> = groups
         .iter()
         .map(|group| {
+            let mut place = origin(&format!("{} {}", group.origin.at, group.origin.id));
+            place = output::truncate(&place, 40);
+            if has_several {
+                place = format!("{}: {place}", group.workflow);
+            }
             [
                 group.count.to_string(),
                 group.more.again.to_string(),
-                output::truncate(
-                    &origin(&format!("{} {}", group.origin.at, group.origin.id)),
-                    40,
-                ),
+                place,
                 group.kind.clone(),
                 hermod_api::rfc3339_ms(group.first_ms as i64),
                 hermod_api::rfc3339_ms(group.last_ms as i64),

@@ -1,5 +1,7 @@
 //! Dead letters on all nodes of a server.
 
+use std::collections::BTreeSet;
+
 use hermod_api::{
     ErrorCode,
     platform::{
@@ -13,7 +15,7 @@ use hermod_host::{
     error::CommandError,
 };
 use hermod_model::{
-    operations::{DeadLetterJobOptions, DeadLetterJobRequest, DeadLetterPage},
+    operations::{DeadLetterJobOptions, DeadLetterJobRequest, DeadLetterPage, UnreplicatedData},
     resources::{WithDocument, WorkflowView},
 };
 use reqwest::Method;
@@ -68,6 +70,9 @@ pub(super) fn run(
                 format,
             );
         }
+        (DlqOperation::Groups, [_, _, ..]) => {
+            return print_groups(context, &["dead-letters", "groups"], format);
+        }
         (_, result) => return Err(ambiguous_workflow(result)),
     };
     match operation {
@@ -82,7 +87,10 @@ pub(super) fn run(
                 CliOutputFormat::Table => print_list(&workflow, *limit, &parse(&response)?),
             }
         }
-        DlqOperation::Groups => print_groups(context, &workflow, format)?,
+        DlqOperation::Groups => {
+            let path = ["workflows", &workflow, "dead-letters", "groups"];
+            print_groups(context, &path, format)?;
+        }
         DlqOperation::Show { seq } => {
             let node = context.node_of(&workflow, *seq)?;
             let path = [
@@ -115,11 +123,10 @@ pub(super) fn run(
 
 fn print_groups(
     context: &RemoteDlq<'_>,
-    workflow: &str,
+    path: &[&str],
     format: CliOutputFormat,
 ) -> Result<(), CommandError> {
-    let path = ["workflows", workflow, "dead-letters", "groups"];
-    let response = context.client.get(&path)?.body;
+    let response = context.client.get(path)?.body;
     match format {
         CliOutputFormat::Json => output::json(&response),
         CliOutputFormat::Table => {
@@ -265,23 +272,41 @@ impl RemoteDlq<'_> {
         }
     }
 
-    /// Returns the node that sequence numbers refer to: the specified one, or the only one.
-    fn only_node(&self, workflow: &str) -> Result<String, CommandError> {
+    /// Returns the node that sequence numbers refer to: the specified one, or the only one on which
+    /// some of them are open.
+    fn only_node(&self, workflow: &str, seqs: &[u64]) -> Result<String, CommandError> {
         if let Some(node) = self.node {
             return Ok(node.to_owned());
         }
-        let page: ExtendedDeadLetterPage = parse(&self.list(workflow, 0, 1, true)?)?;
-        match page.nodes.as_slice() {
-            [only] => Ok(only.node.clone()),
-            candidates => {
-                let names: Vec<_> = candidates.iter().map(|item| item.node.as_str()).collect();
-                let message = format!(
-                    "sequence numbers are per node, and there are multiple nodes: `{}`",
-                    names.join("`, `")
-                );
-                Err(ambiguous_node(message))
+
+        let mut holders = BTreeSet::new();
+        let mut any_node = None;
+        for run in seqs.chunk_by(|seq, next| seq + 1 == *next) {
+            let from = run.first().copied().unwrap_or_default();
+            let page: ExtendedDeadLetterPage = parse(&self.list(workflow, from, 1, false)?)?;
+            if let [only] = page.nodes.as_slice() {
+                return Ok(only.node.clone());
+            }
+
+            let open = page.data.into_iter().filter(|it| run.contains(&it.seq));
+            holders.extend(open.map(|dead_letter| dead_letter.node));
+            for node in page.nodes {
+                // One that did not respond may have the dead letters that are meant.
+                if !node.answered {
+                    holders.insert(node.node.clone());
+                }
+                any_node = Some(node.node);
             }
         }
+
+        if holders.len() > 1 {
+            let names: Vec<_> = holders.into_iter().collect();
+            return Err(ambiguous_node(format!(
+                "sequence numbers are per node, and multiple nodes may have these: `{}`",
+                names.join("`, `")
+            )));
+        }
+        Ok(holders.pop_first().or(any_node).unwrap_or_default())
     }
 
     fn replay_or_discard(
@@ -302,11 +327,14 @@ impl RemoteDlq<'_> {
                 reason: self.filter.reason.clone(),
                 ..DeadLetterSelection::default()
             },
-            DlqSelection::Ranges(ranges) => DeadLetterSelection {
-                seqs: Some(expand_ranges(ranges, SEQS_MAX)?),
-                node: Some(self.only_node(workflow)?),
-                ..DeadLetterSelection::default()
-            },
+            DlqSelection::Ranges(ranges) => {
+                let seqs = expand_ranges(ranges, SEQS_MAX)?;
+                DeadLetterSelection {
+                    node: Some(self.only_node(workflow, &seqs)?),
+                    seqs: Some(seqs),
+                    ..DeadLetterSelection::default()
+                }
+            }
         };
         // Selecting all may match many dead letters, so the server runs it as a job.
         if selection.all || overwrite || !self.job_options.is_none() {
@@ -454,8 +482,9 @@ fn row(dead_letter: &ExtendedDeadLetter) -> [String; 10] {
 fn warn_unreachable(nodes: &[NodeResponseStatus]) {
     for unreachable in nodes.iter().filter(|node| !node.answered) {
         output::error_line(format!(
-            "warning: node `{}` did not respond; its dead letters are not included",
-            unreachable.node
+            "warning: node `{}` did not respond; its dead letters are not included. {}",
+            unreachable.node,
+            UnreplicatedData::REMEDY
         ));
     }
 }

@@ -75,6 +75,9 @@ impl WorkflowMigrateArgs {
             if let Some(status) = status {
                 super::status::print_warning(status);
             }
+            if let Some(view) = &workflow.status {
+                super::status::warn_of_former_owners(client, id, view);
+            }
         })
     }
 

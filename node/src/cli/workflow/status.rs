@@ -9,7 +9,7 @@ use hermod_host::{
 };
 use hermod_model::{
     operations::{
-        StateName, WorkflowState,
+        StateName, UnreplicatedData, WorkflowState,
         extended::{ExtendedSinkState, ExtendedSourceState, ExtendedWorkflowStatus},
     },
     resources::{UnpagedList, WorkflowBufferView, WorkflowStatusView, WorkflowView},
@@ -18,6 +18,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{ClientArgs, lag, tables};
+use crate::cli::{cluster_buffer::warn, unreplicated};
 
 const HEADERS: [&str; 10] = [
     "WORKFLOW",
@@ -82,6 +83,7 @@ pub(super) fn show(
         tables::print(id, page);
     }
     print_warning(status);
+    warn_of_former_owners(client, id, &shown.view);
     Ok(())
 }
 
@@ -102,6 +104,23 @@ fn show_all(client_args: &ClientArgs, client: &ApiClient) -> Result<(), CommandE
         .collect::<Result<_, _>>()?;
     print_all(&statuses, |view| cell(&summary(view)));
     Ok(())
+}
+
+/// Warns of data that the status does not count, because it stayed on an earlier owner's disk.
+pub(super) fn warn_of_former_owners(client: &ApiClient, id: &str, view: &WorkflowStatusView) {
+    if !view
+        .buffer
+        .as_ref()
+        .is_some_and(|buffer| buffer.unreplicated)
+    {
+        return;
+    }
+
+    let left = unreplicated::on_former_owners(client, id, view.status.node.as_deref());
+    if !left.is_empty() {
+        let left = UnreplicatedData::describe(&left);
+        warn(&format!("this does not include {left}"));
+    }
 }
 
 pub(super) fn print_warning(status: &ExtendedWorkflowStatus) {

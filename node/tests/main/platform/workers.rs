@@ -1,6 +1,11 @@
 //! Remote workers, which connect to the platform's HTTP port and have no database access.
 
-use std::{collections::BTreeSet, net::SocketAddr, path::Path};
+use std::{
+    collections::BTreeSet,
+    io::{BufRead as _, BufReader, Write as _},
+    net::{SocketAddr, TcpStream},
+    path::Path,
+};
 
 use hermod_testkit::PostgresTestServer;
 use serde_json::{Value, json};
@@ -210,4 +215,31 @@ fn i4_queue_of_remote_workers_serves_the_previous_owner_first() {
     for body in bodies {
         assert_eq!(queue::consume(directory.path(), address), body);
     }
+}
+
+#[test]
+fn gateway_accepts_a_websocket_and_the_upgrade_of_released_workers() {
+    let directory = tempfile::tempdir().unwrap();
+    let platform = TestPlatform::start(directory.path(), &["--mode=api"]);
+    let upgrade = |headers: &str| {
+        let mut stream = TcpStream::connect(platform.node.address).unwrap();
+        let head = "GET /api/worker-connection HTTP/1.1\r\nhost: h\r\nconnection: upgrade\r\n";
+        write!(stream, "{head}{headers}\r\n").unwrap();
+        let lines = BufReader::new(stream).lines().map(Result::unwrap);
+        lines
+            .take_while(|line| !line.is_empty())
+            .collect::<Vec<_>>()
+    };
+
+    // The key and its answer are the example of RFC 6455.
+    let response = upgrade(
+        "upgrade: websocket\r\nsec-websocket-version: 13\r\n\
+         sec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\n\
+         sec-websocket-protocol: hermod-worker-calls\r\n",
+    );
+    let accept = "sec-websocket-accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=".to_owned();
+    assert!(response.contains(&accept), "{response:?}");
+
+    let response = upgrade("upgrade: hermod-worker-calls\r\n");
+    assert_eq!(response[0], "HTTP/1.1 101 Switching Protocols");
 }

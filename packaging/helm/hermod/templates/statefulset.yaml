@@ -27,7 +27,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      terminationGracePeriodSeconds: {{ add .Values.preStopSeconds .Values.drainTimeoutSeconds 25 }}
+      terminationGracePeriodSeconds: {{ add .Values.preStopSeconds .Values.shutdownDelaySeconds .Values.drainTimeoutSeconds 25 }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       {{- with .Values.podSecurityContext }}
@@ -69,6 +69,8 @@ spec:
             # The volume's root directory is owned by root.
             - name: HERMOD_DATA_DIR
               value: /var/lib/hermod/data
+            - name: HERMOD_SHUTDOWN_DELAY
+              value: {{ int .Values.shutdownDelaySeconds }}s
             - name: HERMOD_DRAIN_TIMEOUT
               value: {{ int .Values.drainTimeoutSeconds }}s
             {{- if .Values.workflows }}

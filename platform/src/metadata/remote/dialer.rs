@@ -12,7 +12,8 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_api::{
-    CallDirection, ErrorCode, WORKER_PATH, begin_worker_connection, request_token_file,
+    CallDirection, ErrorCode, WORKER_PATH, begin_worker_connection,
+    internal::begin_worker_websocket, request_token_file,
 };
 use hermod_host::{
     client::{self, ServerAddress},
@@ -78,6 +79,19 @@ impl PlatformDialer {
         &self.servers[index]
     }
 
+    /// Opens a WebSocket, or asks a platform that knows none for the upgrade of its release.
+    async fn upgrade(&self, server: &ServerAddress) -> io::Result<BoxedIo> {
+        let (host, path) = request_target(server);
+        let stream = self.connect(server).await?;
+        match begin_worker_websocket(stream, (&host, &path), self.direction).await {
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => {
+                let stream = self.connect(server).await?;
+                begin_worker_connection(stream, (&host, &path), self.direction).await
+            }
+            opened => opened,
+        }
+    }
+
     async fn connect(&self, server: &ServerAddress) -> io::Result<BoxedIo> {
         if let Some(path) = server.socket() {
             return Ok(Box::new(UnixStream::connect(path).await?));
@@ -114,13 +128,7 @@ impl fmt::Display for PlatformDialer {
 #[async_trait]
 impl PeerDialer for PlatformDialer {
     async fn dial(&self, _: &str) -> io::Result<BoxedIo> {
-        let server = self.server();
-        let dialed = async {
-            let stream = self.connect(server).await?;
-            let (host, path) = request_target(server);
-            begin_worker_connection(stream, (&host, &path), self.direction).await
-        };
-        let dialed = dialed.await;
+        let dialed = self.upgrade(self.server()).await;
         if dialed.is_err() {
             // Try another platform node next.
             self.current.fetch_add(1, Ordering::Relaxed);

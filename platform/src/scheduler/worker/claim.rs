@@ -7,6 +7,7 @@ use hermod_api::ErrorCode;
 use hermod_host::error::CommandError;
 use hermod_storage::{ObjectKind, ReadConsistency, StoreError, StoreErrorKind, registry};
 use serde_json::Value;
+use tokio::task::JoinSet;
 
 use crate::{
     base::{
@@ -29,6 +30,8 @@ pub(crate) struct WorkerIdClaim {
     lease: AcquiredLease,
     /// Whether another node has taken the ID, which has already been logged.
     is_lost: bool,
+    /// The attempt to get the lease back, if one is under way.
+    reacquisition: JoinSet<Result<Option<AcquiredLease>, StoreError>>,
 }
 
 /// The node that uses a worker ID, according to the store.
@@ -70,6 +73,7 @@ impl WorkerIdClaim {
                         return Ok(Self {
                             lease,
                             is_lost: false,
+                            reacquisition: JoinSet::new(),
                         });
                     }
                     // Another node won the race; the next iteration sees it.
@@ -98,35 +102,40 @@ impl WorkerIdClaim {
         }
     }
 
-    /// Returns whether this process still holds the ID. Reacquires it if it was lost while the
-    /// store was unreachable.
-    pub(super) async fn is_held(&mut self, context: &PlatformContext) -> Result<bool, StoreError> {
-        if !self.lease.lost.is_cancelled() {
-            return Ok(true);
-        }
-        match context.leases.acquire(&worker_lease(&context.guid)).await? {
-            Some(lease) => {
-                *self = Self {
-                    lease,
-                    is_lost: false,
-                }
+    /// Returns whether this process may still use the ID, and reacquires it in the background if its
+    /// lease ran out.
+    ///
+    /// The ID counts as ours until the store says otherwise, because the workflows' own leases keep
+    /// two nodes apart. After an outage, those are then requested in the same write (I14).
+    pub(super) fn is_held(&mut self, context: &PlatformContext) -> bool {
+        match self.reacquisition.try_join_next() {
+            Some(Ok(Ok(Some(lease)))) => {
+                self.lease = lease;
+                self.is_lost = false;
             }
-            None if self.is_lost => return Ok(false),
-            None => {
+            Some(Ok(Ok(None))) if !self.is_lost => {
                 self.is_lost = true;
                 tracing::error!(
                     worker = context.guid,
                     "another node is using this worker ID, so this node runs no workflows until \
                      it stops; {HINT}"
                 );
-                return Ok(false);
             }
+            _ => {}
         }
-        Ok(true)
+
+        if self.lease.lost.is_cancelled() && self.reacquisition.is_empty() {
+            let leases = context.leases.clone();
+            let name = worker_lease(&context.guid);
+            self.reacquisition
+                .spawn(async move { leases.acquire(&name).await });
+        }
+        !self.is_lost
     }
 
     /// Releases the ID, so that another node can claim it immediately.
-    pub(super) async fn release(&self, context: &PlatformContext) {
+    pub(super) async fn release(&mut self, context: &PlatformContext) {
+        self.reacquisition.shutdown().await;
         context.leases.release(&worker_lease(&context.guid)).await;
     }
 }

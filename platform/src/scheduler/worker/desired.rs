@@ -6,7 +6,7 @@ use std::{
 };
 
 use hermod_engine::DeadLetterQueue;
-use hermod_model::document::WorkflowRef;
+use hermod_model::document::{ConnectorRef, WorkflowRef};
 use hermod_storage::{
     Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Revision, StoreObject,
     internal::{backlog_update, connection_of, leases_of, list_connections},
@@ -25,17 +25,14 @@ use crate::{
         node_id::hex,
         worker_record,
     },
-    cluster::{heartbeat, tombstones},
+    cluster::{checkpoint::has_saved_state, heartbeat, tombstones},
     cluster_buffer::{
         LedGroup,
         placement::{self, RequestedBuffer},
     },
     context::{PlatformContext, workflow_lease_name},
-    documents::{catalog, paths::EndpointDirectory},
-    scheduler::{
-        buffer_choice::{BufferCandidate, BufferChooser},
-        checkpoint::has_saved_state,
-    },
+    documents::paths::EndpointDirectory,
+    scheduler::buffer_choice::{self, BufferCandidate, BufferChooser},
 };
 
 /// The revision of a missing object.
@@ -361,12 +358,16 @@ impl DesiredStateReader {
         (dependencies, documents)
     }
 
-    fn has_push_source(&self, cached: &CachedWorkflowObject) -> bool {
-        let keys = cached.references.keys().into_iter();
-        let mut sources = keys
+    fn prefers_cluster(&self, cached: &CachedWorkflowObject) -> bool {
+        let sources: Vec<_> = cached
+            .references
+            .keys()
+            .into_iter()
             .filter(|key| key.kind == ObjectKind::Source)
-            .filter_map(|key| self.dependencies.get(&key));
-        sources.any(|source| catalog::push_path(&source.document).is_some())
+            .filter_map(|key| self.dependencies.get(&key))
+            .map(|source| ConnectorRef::from(&*source.document))
+            .collect();
+        buffer_choice::prefers_cluster(&cached.document, &sources)
     }
 
     fn desired_workflow(
@@ -392,7 +393,7 @@ impl DesiredStateReader {
             id,
             requested,
             is_pinned: pin.is_some(),
-            is_new_push_workflow: !has_run && self.has_push_source(cached),
+            wants_default: !has_run && self.prefers_cluster(cached),
         })?;
         let has_raft_store = self.context.metadata.has_raft_store();
         let unsupported = placement::unsupported_reason(has_raft_store, pin.is_some());

@@ -20,9 +20,10 @@ use tokio::sync::oneshot;
 
 use super::backlog_status::BacklogStatus;
 use crate::{
+    cluster::checkpoint::StoredSourceCheckpoint,
     context::{PlatformContext, workflow_lease_name},
     documents::compatibility::CONNECTORS,
-    scheduler::{checkpoint::StoredSourceCheckpoint, stored_tables},
+    scheduler::stored_tables,
 };
 
 /// Maximum bytes of operator state per submission. The first checkpoint may exceed it.

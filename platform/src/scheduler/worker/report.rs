@@ -30,12 +30,13 @@ use super::{
 };
 use crate::{
     cluster::{
+        checkpoint::checkpoint_key,
         disk_reports::{ReportedBacklog, ReportedDisk},
-        heartbeat,
+        heartbeat, unreplicated,
     },
     context::{PlatformContext, workflow_lease_name},
     documents::alert_rules,
-    scheduler::{checkpoint::checkpoint_key, status, unassigned::UnassignedReason},
+    scheduler::{status, unassigned::UnassignedReason},
 };
 
 /// Interval between batches.
@@ -114,7 +115,7 @@ struct LastReport {
     heartbeat: Option<Instant>,
     was_leaving: bool,
     statuses: HashMap<String, (Instant, ExtendedWorkflowStatus)>,
-    streams: Option<Vec<ReportedBacklog>>,
+    disk: Option<ReportedDisk>,
     /// Whether the last report failed, which has already been logged.
     is_failing: bool,
 }
@@ -420,7 +421,7 @@ impl WorkerReporter {
         let first_status_index = operations.len();
         let _sending = self.sending.lock().await;
         let statuses = self.status_operations(last_report, now, &mut operations);
-        let streams = self.disk_operation(last_report, &mut operations);
+        let disk = self.disk_operation(last_report, &mut operations).await;
         if operations.is_empty() {
             return;
         }
@@ -448,10 +449,10 @@ impl WorkerReporter {
                 .statuses
                 .insert(status.workflow.clone(), (now, status));
         }
-        if let (Some(streams), Some(result)) = (streams, results.next())
+        if let (Some(disk), Some(result)) = (disk, results.next())
             && !is_rejected(result, "disk backlogs")
         {
-            last_report.streams = Some(streams);
+            last_report.disk = Some(disk);
         }
     }
 
@@ -498,11 +499,11 @@ impl WorkerReporter {
         written
     }
 
-    fn disk_operation(
+    async fn disk_operation(
         &self,
         last_report: &LastReport,
         operations: &mut Vec<StoreOperation>,
-    ) -> Option<Vec<ReportedBacklog>> {
+    ) -> Option<ReportedDisk> {
         let streams: Vec<_> = self
             .context
             .engine
@@ -519,20 +520,27 @@ impl WorkerReporter {
                 end: backlog.end,
             })
             .collect();
-        let was_empty = last_report.streams.as_ref().is_some_and(Vec::is_empty);
-        if last_report.streams.as_ref() == Some(&streams) || (was_empty && streams.is_empty()) {
+        let mut unreplicated = unreplicated::local(&self.context).await;
+        unreplicated.truncate(STREAMS_MAX);
+        let is_unchanged = last_report
+            .disk
+            .as_ref()
+            .is_some_and(|last| last.streams == streams && last.unreplicated == unreplicated);
+        if is_unchanged {
             return None;
         }
+
         let disk = ReportedDisk {
             name: self.context.name.clone(),
             reported_ms: self.context.store().now_ms(),
-            streams: streams.clone(),
+            streams,
+            unreplicated,
         };
         let key = ObjectKey::new(ObjectKind::Backlog, self.context.node_hex());
         let transaction =
             StoreTransaction::new().put(key, ObjectPrecondition::Any, json!(disk).to_string());
         operations.push(StoreOperation::Commit(transaction));
-        Some(streams)
+        Some(disk)
     }
 }
 

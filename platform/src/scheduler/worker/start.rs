@@ -25,6 +25,7 @@ use super::{
 use crate::{
     cluster::{
         buffer_migration::{self, BufferMoveError},
+        checkpoint::{StoredSourceCheckpoint, checkpoint_key},
         key_transfer, peers,
         tombstones::{self, TombstoneError},
     },
@@ -33,7 +34,6 @@ use crate::{
     documents::catalog,
     metadata::leases::AcquiredLease,
     scheduler::{
-        checkpoint::{StoredSourceCheckpoint, checkpoint_key},
         discarded_buffers, handover, remote_buffers, resend_job, source_resources, stored_tables,
     },
 };

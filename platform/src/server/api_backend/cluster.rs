@@ -12,14 +12,19 @@ use hermod_api::{
     },
 };
 use hermod_engine::internal::Edition;
+use hermod_model::operations::{NodeStatus, StalledWorkflow, UnreplicatedData};
 use hermod_storage::{AuditEntryDraft, RaftStore};
 use serde_json::Value;
 
 use super::ApiBackend;
 use crate::{
     base::error::from_store_error,
-    cluster::{buffer_groups, members, removal, status},
-    scheduler::backlogs,
+    cluster::{
+        buffer_groups, members, nodes,
+        removal::{self, RemovalError},
+        status,
+    },
+    scheduler::{backlogs, stalled},
     services::history,
 };
 
@@ -93,11 +98,39 @@ impl ClusterService for ApiBackend {
     }
 
     async fn remove_node(&self, node: &str) -> Result<(), PlatformError> {
-        let raft = self.raft()?;
-        removal::prepare(&self.context, node).await?;
-        raft.remove(node)
+        self.remove_member(node, false).await.map(drop)
+    }
+
+    async fn remove_member(
+        &self,
+        node: &str,
+        is_forced: bool,
+    ) -> Result<Vec<UnreplicatedData>, PlatformError> {
+        removal::remove(&self.context, self.raft()?, node, is_forced)
+            .await
+            .map_err(|error| match error {
+                RemovalError::Unsafe(error) => error,
+                RemovalError::Store(error) => from_store_error(&error),
+            })
+    }
+
+    async fn promote_node(&self, node: &str) -> Result<(), PlatformError> {
+        self.raft()?
+            .promote(node)
             .await
             .map_err(|error| from_store_error(&error))
+    }
+
+    async fn nodes(&self) -> Vec<NodeStatus> {
+        nodes::list(&self.context, &members::cluster(&self.context).await).await
+    }
+
+    async fn stalled_workflows(&self) -> Vec<StalledWorkflow> {
+        stalled::workflows(&self.context)
+            .await
+            .into_iter()
+            .map(|(workflow, reason)| StalledWorkflow { workflow, reason })
+            .collect()
     }
 
     async fn transfer_leader(&self, node: &str) -> Result<(), PlatformError> {

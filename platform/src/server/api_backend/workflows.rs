@@ -1,5 +1,7 @@
 //! Workflow validation, status and control.
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
 use hermod_api::{
     ForwardedRequest, ForwardedResponse, handle_or_forward,
@@ -22,10 +24,11 @@ use crate::{
     cluster::{
         rpc::{self, NodeRuntimeRequest},
         status::is_unreplicated,
-        tombstones,
+        tombstones, unreplicated,
     },
     cluster_buffer::{self, placement},
     documents::{catalog, compatibility::BACKLOG_UPDATES, trace},
+    scheduler::buffer_choice,
     scheduler::{
         cluster_status::{self, WorkflowOwner},
         deletion, grpc_sources, handover, ordering, stored_resend_job,
@@ -47,6 +50,7 @@ impl WorkflowService for ApiBackend {
         let mut problems = catalog::validate(decrypted.as_ref().unwrap_or(bundle));
         problems.extend(unsupported);
         problems.extend(grpc_sources::warning(&self.server, bundle));
+        problems.extend(buffer_choice::local_source_warning(&self.context, bundle));
         problems.extend(ordering::warnings(&self.context, bundle));
         problems
     }
@@ -134,6 +138,10 @@ impl WorkflowService for ApiBackend {
     async fn buffer_group(&self, workflow: &str) -> Option<u32> {
         let is_placed = placement::is_placed(self.context.registry(), workflow).await;
         (is_placed.ok()?).then(|| cluster_buffer::group_of(workflow) as u32)
+    }
+
+    async fn with_unreplicated_data(&self) -> BTreeSet<String> {
+        unreplicated::reported_workflows(&self.context).await
     }
 
     async fn is_unreplicated(&self, workflow: &str) -> bool {

@@ -56,7 +56,7 @@ export function ClusterPage() {
                 </Alert>
               ))}
               <Section title={strings.nodes}>
-                <Nodes cluster={data} receivedAtMs={cluster.dataUpdatedAt} backlogs={backlogs.data?.data} />
+                <Nodes cluster={data} receivedAtMs={cluster.dataUpdatedAt} />
               </Section>
               {bufferGroups.length > 0 && (
                 <Section title={strings.bufferGroups}>

@@ -1,23 +1,23 @@
-import { Badge, Group, Text } from "@mantine/core";
+import { Badge, Checkbox, Group, Text } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { transferLeadership, removeNode, type Backlog, type Cluster, type Member } from "../../api/cluster";
+import { transferLeadership, removeNode, type Cluster, type Member } from "../../api/cluster";
 import { Confirm } from "../../components/Confirm";
 import { Empty } from "../../components/Empty";
 import { ActionButton } from "../../components/Action";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
 import { cluster as strings } from "../../text/cluster";
-import { isReachable } from "../dashboard/quorum";
+import { stateOf } from "../dashboard/quorum";
 import { DiskSpace } from "./DiskSpace";
-import { hostsStore, totalMessages } from "./status";
+import { NodeStateBadge } from "./NodeStateBadge";
+import { hostsStore } from "./status";
 
 interface Props {
   cluster: Cluster;
   /** When the response arrived. Ages are relative to it. */
   receivedAtMs: number;
-  backlogs: readonly Backlog[] | undefined;
 }
 
 type PendingAction = { member: Member; action: "lead" | "remove" };
@@ -25,7 +25,7 @@ type PendingAction = { member: Member; action: "lead" | "remove" };
 const ROLE_COLORS: Readonly<Record<string, string>> = { leader: "teal", candidate: "yellow" };
 
 /** Cluster members and their administrative actions. */
-export function Nodes({ cluster, receivedAtMs, backlogs }: Props) {
+export function Nodes({ cluster, receivedAtMs }: Props) {
   const [pendingAction, setPendingAction] = useState<PendingAction>();
   if (cluster.members.length === 0) return <Empty title={strings.noNodes} />;
   const columns: Column<Member>[] = [
@@ -46,11 +46,21 @@ export function Nodes({ cluster, receivedAtMs, backlogs }: Props) {
       ),
     },
     {
+      key: "state",
+      label: strings.state,
+      cell: (member) => <NodeStateBadge state={stateOf(cluster, member)} />,
+    },
+    {
       key: "role",
       label: strings.role,
       cell: (member) => (
         <Group gap={6}>
-          <RoleBadge member={member} />
+          {/* The last known role of an unreachable node would be misleading. */}
+          {stateOf(cluster, member) !== "unreachable" && (
+            <Badge variant="outline" tt="none" color={ROLE_COLORS[member.role] ?? "gray"}>
+              {member.role}
+            </Badge>
+          )}
           {hostsStore(cluster) && (
             <Text span size="xs" c="dimmed">
               {member.voter ? strings.voter : strings.nonVoter}
@@ -111,24 +121,9 @@ export function Nodes({ cluster, receivedAtMs, backlogs }: Props) {
         <TransferLeadershipDialog member={pendingAction.member} leader={cluster.leader} onClose={close} />
       )}
       {pendingAction?.action === "remove" && (
-        <RemoveNodeDialog
-          member={pendingAction.member}
-          cluster={cluster}
-          backlogs={backlogs}
-          onClose={close}
-        />
+        <RemoveNodeDialog member={pendingAction.member} cluster={cluster} onClose={close} />
       )}
     </>
-  );
-}
-
-/** A member's Raft role. The last known role of an unreachable voter would be misleading. */
-function RoleBadge({ member }: { member: Member }) {
-  const isDown = member.voter && !isReachable(member);
-  return (
-    <Badge variant="outline" tt="none" color={isDown ? "red" : (ROLE_COLORS[member.role] ?? "gray")}>
-      {isDown ? strings.unreachable : member.role}
-    </Badge>
   );
 }
 
@@ -173,15 +168,13 @@ function TransferLeadershipDialog({ member, leader, onClose }: TransferLeadershi
 interface RemoveNodeProps {
   member: Member;
   cluster: Cluster;
-  backlogs: readonly Backlog[] | undefined;
   onClose: () => void;
 }
 
-function RemoveNodeDialog({ member, cluster, backlogs, onClose }: RemoveNodeProps) {
-  const change = useChange(() => removeNode(member.name), strings.removeDone(member.name), onClose);
-  const nodeBacklogs = (backlogs ?? []).filter(
-    (backlog) => backlog.node === member.name && !backlog.barred && backlog.messages !== 0,
-  );
+function RemoveNodeDialog({ member, cluster, onClose }: RemoveNodeProps) {
+  const [isForced, setForced] = useState(false);
+  const change = useChange(() => removeNode(member.name, isForced), strings.removeDone(member.name), onClose);
+  const unreplicated = (cluster.unreplicated_data ?? []).filter((data) => data.node === member.name);
   return (
     <Confirm
       danger
@@ -193,8 +186,18 @@ function RemoveNodeDialog({ member, cluster, backlogs, onClose }: RemoveNodeProp
       onClose={onClose}
     >
       <Text size="sm">{strings.removeEffect(member.role, member.voter)}</Text>
-      {nodeBacklogs.length > 0 && (
-        <Text size="sm">{strings.removeBacklog(nodeBacklogs.length, totalMessages(nodeBacklogs))}</Text>
+      {unreplicated.length > 0 && <Text size="sm">{strings.removeLoses}</Text>}
+      {unreplicated.map((data) => (
+        <Text key={data.workflow} size="sm" fw={600}>
+          {strings.unreplicatedData(data)}
+        </Text>
+      ))}
+      {unreplicated.length > 0 && stateOf(cluster, member) !== "unreachable" && (
+        <Checkbox
+          label={strings.removeForce}
+          checked={isForced}
+          onChange={(event) => setForced(event.currentTarget.checked)}
+        />
       )}
       <Text size="sm">{strings.removeFaultTolerance(cluster.survives)}</Text>
     </Confirm>

@@ -1,12 +1,13 @@
 import { Button, Code, CopyButton, Group, Modal, Stack, Text, TextInput } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
-import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState, type ChangeEvent } from "react";
-import { deleteWorker, registerWorker, workersQuery, type Worker } from "../../api/cluster";
+import { clusterQuery, deleteWorker, registerWorker, workersQuery, type Worker } from "../../api/cluster";
 import { Confirm } from "../../components/Confirm";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { FormDialog } from "../../components/FormDialog";
 import { ServerMessage } from "../../components/ServerMessage";
+import { cluster as clusterText } from "../../text/cluster";
 import { text } from "../../text/en";
 import { registrationText as strings } from "../../text/workers";
 
@@ -104,6 +105,9 @@ function StartInstructions({ worker, onClose }: { worker: Worker; onClose: () =>
 /** Removes the registration of a worker that is not running. */
 export function RemoveWorkerDialog({ worker, onClose }: { worker: Worker; onClose: () => void }) {
   const client = useQueryClient();
+  const cluster = useQuery(clusterQuery).data;
+  const node = cluster?.nodes?.find((node) => node.worker === worker.id);
+  const unreplicated = (cluster?.unreplicated_data ?? []).filter((data) => data.node === node?.name);
   const remove = useMutation({
     mutationFn: () => deleteWorker(worker),
     onSuccess: () => {
@@ -124,6 +128,12 @@ export function RemoveWorkerDialog({ worker, onClose }: { worker: Worker; onClos
       onClose={onClose}
     >
       <Text size="sm">{strings.removeEffect}</Text>
+      {unreplicated.length > 0 && <Text size="sm">{clusterText.removeLoses}</Text>}
+      {unreplicated.map((data) => (
+        <Text key={data.workflow} size="sm" fw={600}>
+          {clusterText.unreplicatedData(data)}
+        </Text>
+      ))}
     </Confirm>
   );
 }

@@ -1,4 +1,4 @@
-import { Badge, Group, Text } from "@mantine/core";
+import { Group, Text } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { lazy, Suspense, useState } from "react";
@@ -11,6 +11,7 @@ import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
 import { cluster as strings } from "../../text/cluster";
 import { registrationText } from "../../text/workers";
+import { NodeStateBadge } from "./NodeStateBadge";
 
 const RegisterWorkerDialog = lazy(async () => ({
   default: (await import("./WorkerDialogs")).RegisterWorkerDialog,
@@ -18,13 +19,6 @@ const RegisterWorkerDialog = lazy(async () => ({
 const RemoveWorkerDialog = lazy(async () => ({
   default: (await import("./WorkerDialogs")).RemoveWorkerDialog,
 }));
-
-const STYLES = {
-  draining: { color: "yellow", shape: "↻" },
-  alive: { color: "teal", shape: "●" },
-  gone: { color: "gray", shape: "?" },
-  new: { color: "gray", shape: "○" },
-} as const;
 
 /** Returns a text field of a worker's registration, or an empty string. */
 function detail(worker: Worker, name: "host" | "port" | "description"): string {
@@ -37,24 +31,15 @@ function address(worker: Worker): string {
   return host === "" ? "–" : [host, detail(worker, "port")].filter(Boolean).join(":");
 }
 
+/** A worker that is down stays drained when it returns, so that is shown too. */
 function State({ worker }: { worker: Worker }) {
-  const offline = worker.node == null ? "new" : "gone";
-  const states = [worker.alive ? "alive" : offline, ...(worker.draining ? ["draining"] : [])] as const;
-  return states.map((state) => {
-    const style = STYLES[state as keyof typeof STYLES];
-    return (
-      <Badge
-        key={state}
-        variant="outline"
-        tt="none"
-        mr={4}
-        color={style.color}
-        leftSection={<span aria-hidden>{style.shape}</span>}
-      >
-        {strings[state as keyof typeof STYLES]}
-      </Badge>
-    );
-  });
+  const state = worker.state ?? (worker.alive ? "online" : "unreachable");
+  return (
+    <Group gap={4}>
+      <NodeStateBadge state={state} />
+      {worker.draining && state !== "draining" && <NodeStateBadge state="draining" />}
+    </Group>
+  );
 }
 
 /** The nodes that run workflows, and the button that registers another. */

@@ -98,3 +98,11 @@ test("names what limits the fault tolerance, cut links and workflows on one disk
   expect(clusterWarnings(degraded).join(" ")).toMatch(/^a and b cannot reach.*one disk for orders\./);
   expect(clusterWarnings(cluster({}))).toEqual([]);
 });
+
+test("names the data that is on one disk", () => {
+  const none = { backlog: 0, parked: 0, receipts: 0, operators: 0 };
+  const data = { ...none, node: "a", workflow: "orders", dead_letters: 1, retained: 1204 };
+  expect(clusterWarnings(cluster({ unreplicated_data: [data] }))).toEqual([
+    "orders on a: 1 dead letter, 1,204 retained messages",
+  ]);
+});

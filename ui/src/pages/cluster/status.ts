@@ -1,13 +1,15 @@
 import type { Backlog, BufferGroup, Cluster } from "../../api/cluster";
 import { grouped } from "../../format/numbers";
 import { cluster as strings } from "../../text/cluster";
-import { isReachable } from "../dashboard/quorum";
+import { stateOf } from "../dashboard/quorum";
 
 /** Describes the cluster's fault tolerance or loss of quorum. */
 export function describeQuorum(cluster: Cluster): string {
   if (cluster.term == null) return strings.externalStore;
   const voters = cluster.members.filter((member) => member.voter).length;
-  const reachableVoters = cluster.members.filter((member) => member.voter && isReachable(member)).length;
+  const reachableVoters = cluster.members.filter(
+    (member) => member.voter && stateOf(cluster, member) !== "unreachable",
+  ).length;
   if (!cluster.writable && reachableVoters * 2 <= voters) return strings.quorumLost(reachableVoters, voters);
   if (cluster.limited_by != null) return strings.limitedTolerance(cluster.survives, cluster.limited_by);
   return voters === 1 ? strings.singleVoter : strings.faultTolerance(cluster.survives, voters);
@@ -31,7 +33,8 @@ export function clusterWarnings(cluster: Cluster): string[] {
   const workflows = cluster.unreplicated_workflows ?? [];
   const shown = workflows.slice(0, LISTED_WORKFLOWS_MAX);
   if (shown.length > 0) warnings.push(strings.unreplicated(shown, workflows.length - shown.length));
-  return warnings;
+  const data = (cluster.unreplicated_data ?? []).slice(0, LISTED_WORKFLOWS_MAX);
+  return [...warnings, ...data.map(strings.unreplicatedData)];
 }
 
 /** Whether the nodes host the store themselves, which enables leadership transfer and removal. */

@@ -30,7 +30,9 @@ test("D6: unreachable and unknown nodes do not count toward the quorum", () => {
   const members = [member("a", 0), member("b", 9_000), member("c", null)];
   const summary = summarizeQuorum(cluster({ members, survives: 0, leader: null, writable: false }));
   expect(summary.needsAttention).toBe(true);
-  expect(summary.sentence).toContain("1 of 3 nodes, quorum lost, no known leader. The cluster is read-only");
+  expect(summary.sentence).toContain(
+    "1 of 3 nodes, quorum lost, no known leader. A majority of nodes is unreachable",
+  );
   expect(summary.sentence).toMatch(/^b, c are unreachable\. 1 of 3/);
 });
 

@@ -3,12 +3,14 @@ import { dashboardText } from "../../text/dashboard";
 
 export type Cluster = Schemas["Cluster"];
 
-/** Maximum time since last contact for a node to count as reachable. Matches the server's limit. */
+/** How long a member of a release before 0.6.0, which reports no states, counts as reachable. */
 const REACHABLE_MS = 1_500;
 
-/** Whether a voter counts toward the quorum. */
-export const isReachable = ({ heard_ms_ago: ago }: Cluster["members"][number]) =>
-  ago != null && ago < REACHABLE_MS;
+/** The state that the server reports for a member. */
+export function stateOf(cluster: Cluster, { id, heard_ms_ago: ago }: Cluster["members"][number]) {
+  const isHeard = ago != null && ago < REACHABLE_MS;
+  return cluster.nodes?.find((node) => node.id === id)?.state ?? (isHeard ? "online" : "unreachable");
+}
 
 export interface Quorum {
   /** Whether the cluster needs attention. */
@@ -17,7 +19,8 @@ export interface Quorum {
 }
 
 /** Describes the cluster's fault tolerance as reported by the API. */
-export function summarizeQuorum({ members, survives, leader, writable, limited_by: limit }: Cluster): Quorum {
+export function summarizeQuorum(cluster: Cluster): Quorum {
+  const { members, survives, leader, writable, limited_by: limit } = cluster;
   const strings = dashboardText.cluster;
   const voters = members.filter((member) => member.voter);
   if (voters.length === 0) {
@@ -25,7 +28,7 @@ export function summarizeQuorum({ members, survives, leader, writable, limited_b
     const shared = strings.shared(members.length);
     return { needsAttention: !writable, sentence: writable ? shared : `${shared}. ${strings.readOnly}` };
   }
-  const unreachable = voters.filter((voter) => !isReachable(voter));
+  const unreachable = voters.filter((voter) => stateOf(cluster, voter) === "unreachable");
   const reachable = voters.length - unreachable.length;
   const parts =
     voters.length === 1 && members.length === 1

@@ -7,16 +7,16 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::{
     net::{TcpListener, TcpStream},
     task::JoinSet,
-    time::{Instant, MissedTickBehavior, sleep, sleep_until, timeout_at},
+    time::{Instant, sleep, sleep_until, timeout_at},
 };
 use tokio_util::sync::CancellationToken;
-use tonic_health::{ServingStatus, server::HealthReporter};
+use tonic_health::server::HealthReporter;
 
 use super::{
-    GrpcIngressService, SERVICE_NAME, activity::GrpcConnectionActivity, tasks::GrpcTaskExecutor,
+    GrpcIngressService, activity::GrpcConnectionActivity, health, tasks::GrpcTaskExecutor,
 };
 use crate::{
-    BindError, LogState, Node,
+    BindError, Node,
     http::{
         accept::{ACCEPT_RETRY_DELAY, accept_tls, listen, log_task_panic},
         tls::{Tls, TlsProfile},
@@ -37,9 +37,6 @@ const KEEPALIVE: Duration = Duration::from_secs(20);
 
 /// How long an idle client has to close the connection after `GOAWAY`.
 const GOAWAY_GRACE: Duration = Duration::from_secs(2);
-
-/// Interval between health status updates.
-const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The gRPC listener. It serves nothing until it is run.
 pub(crate) struct GrpcIngressListener<N> {
@@ -80,14 +77,12 @@ impl<N: Node> GrpcIngressListener<N> {
     pub(crate) async fn run(mut self, stop: &CancellationToken) {
         let tasks = GrpcTaskExecutor::default();
         let mut connections = JoinSet::new();
-        let mut health_timer = tokio::time::interval(HEALTH_INTERVAL);
-        health_timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut reported_status = None;
+        let mut reporting = Box::pin(health::report(self.state.clone(), self.health.clone()));
         loop {
             tokio::select! {
                 () = stop.cancelled() => break,
                 Some(result) = connections.join_next() => log_task_panic(result),
-                _ = health_timer.tick() => self.update_health(&mut reported_status).await,
+                never = &mut reporting => match never {},
                 accepted = self.listener.accept() => match accepted {
                     Ok((stream, _)) => self.spawn_connection(stream, &tasks, &mut connections, stop),
                     Err(error) => {
@@ -98,9 +93,8 @@ impl<N: Node> GrpcIngressListener<N> {
             }
         }
         drop(self.listener);
-        // Ends the streams of health watchers, which signals the shutdown to them.
-        self.health.clear_service_status(SERVICE_NAME).await;
-        self.health.clear_service_status("").await;
+        drop(reporting);
+        health::end_watches(&mut self.health).await;
         let deadline = Instant::now() + self.state.options.stop_timeout;
         while let Ok(Some(result)) = timeout_at(deadline, connections.join_next()).await {
             log_task_panic(result);
@@ -116,22 +110,6 @@ impl<N: Node> GrpcIngressListener<N> {
         connections.shutdown().await;
         tasks.cancel_all();
         tasks.wait().await;
-    }
-
-    /// Updates the health status: not serving if the write-ahead log has failed or the node is
-    /// shutting down.
-    async fn update_health(&self, reported_status: &mut Option<ServingStatus>) {
-        let status = match self.state.node.log_state() {
-            _ if self.state.node.is_stopping() => ServingStatus::NotServing,
-            // I8: a full log is not a failure; clients get `RESOURCE_EXHAUSTED`.
-            LogState::Open | LogState::Full => ServingStatus::Serving,
-            LogState::Failed { .. } => ServingStatus::NotServing,
-        };
-        if *reported_status != Some(status) {
-            *reported_status = Some(status);
-            self.health.set_service_status("", status).await;
-            self.health.set_service_status(SERVICE_NAME, status).await;
-        }
     }
 
     fn spawn_connection(
