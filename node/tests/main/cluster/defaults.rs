@@ -15,10 +15,15 @@ use crate::{
 
 /// Starts a cluster of one node, which has the defaults of any other.
 fn start_cluster(directory: &Path, arguments: &[&str]) -> TestPlatform {
+    let clustered = cluster_arguments(directory);
+    let clustered = clustered.each_ref().map(String::as_str);
+    TestPlatform::start(directory, &[&clustered, arguments].concat())
+}
+
+fn cluster_arguments(directory: &Path) -> [String; 2] {
     fs::write(directory.join("secret"), SECRET).unwrap();
     let address = format!("--cluster-listen=127.0.0.1:{}", free_port());
-    let clustered = [&address, "--cluster-secret-file=secret"];
-    TestPlatform::start(directory, &[&clustered, arguments].concat())
+    [address, "--cluster-secret-file=secret".to_owned()]
 }
 
 fn bundle(id: &str, edition: u8, source: &(&str, Value), sink: &(&str, Value)) -> Value {
@@ -182,13 +187,23 @@ fn i8_snapshot_beyond_the_quota_leaves_room_for_a_webhook_of_its_group() {
 fn i9_a_quota_below_the_size_of_earlier_segments_stalls_no_group() {
     let directory = tempfile::tempdir().unwrap();
     let body = vec![b'x'; 300_000];
-    let mut platform = start_cluster(directory.path(), &[]);
+    let [address, secret] = cluster_arguments(directory.path());
+    let mut platform = TestPlatform::start(directory.path(), &[&address, &secret]);
     platform.run(&webhook_to_file());
     for _ in 0..5 {
         assert_eq!(post(platform.node.address, "in", &body), 200);
     }
 
-    platform.restart_with(directory.path(), &["--data-quota=64MiB"]);
+    wait_for("a segment that fills the later quota", || {
+        let files = list_files(&directory.path().join("data/cluster-buffer"));
+        files.iter().any(|file| {
+            let name = file.to_string_lossy();
+            let bytes = file.metadata().map_or(0, |metadata| metadata.len());
+            name.contains("/group-") && name.contains("/segment-") && bytes >= 64 << 20
+        })
+    });
+
+    platform.restart_with(directory.path(), &[&address, &secret, "--data-quota=64MiB"]);
     let source = ("webhook", json!({"path": "later"}));
     platform.run(&bundle(
         "later",
@@ -196,6 +211,7 @@ fn i9_a_quota_below_the_size_of_earlier_segments_stalls_no_group() {
         &source,
         &("file", json!({"filename": "later"})),
     ));
+    assert_eq!(status(&platform, "later")["buffer"]["type"], "cluster");
     assert_ne!(
         status(&platform, "later")["buffer"]["group"],
         status(&platform, "orders")["buffer"]["group"]
