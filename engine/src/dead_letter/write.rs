@@ -3,7 +3,7 @@
 use std::{ops::Range, time::Duration};
 
 use hermod_sdk::{ErrorCause, Text};
-use hermod_wal::Batch;
+use hermod_wal::{AppendError, Batch};
 
 use super::{DeadLetterEntry, DeadLetterQueue, chunk_len};
 use crate::{
@@ -106,6 +106,12 @@ async fn store_chunk(
             {
                 Ok(()) => break,
                 Err(error @ LogError::Full(_)) => error.to_string(),
+                Err(error @ LogError::Failed(AppendError::TooLarge { .. })) => {
+                    return Err(StopReason::failed(format!(
+                        "cannot store a dead letter: {error}. The limit grows with `data_quota` \
+                         and the disk; raise those, or fix what fails the message"
+                    )));
+                }
                 Err(error @ LogError::Failed(_)) => {
                     return Err(StopReason::failed(error.to_string()));
                 }

@@ -17,6 +17,9 @@ use crate::{
 /// Maximum size of a key to include in a dead letter.
 const KEY_BYTES_MAX: usize = 256;
 
+/// What a dead letter may add to its message: the reason, and the IDs of the step and the sinks.
+pub(crate) const DEAD_LETTER_ROOM: usize = 64 << 10;
+
 /// The size of a write that the log rejected, and the limit that it exceeds.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ExcessSize {
@@ -51,11 +54,22 @@ pub(crate) struct OversizedMessageHandler {
     pub(crate) source: Text,
     /// The limit of a file buffer on this node, if the workflow has the cluster buffer.
     pub(crate) file_buffer_max: Option<usize>,
+    /// How far a message must stay below the log's limit, so that its dead letter fits too.
+    pub(crate) headroom: usize,
     /// Warning about the most recent oversized message, shown in the source's status.
     pub(crate) latest_warning: Option<String>,
 }
 
 impl OversizedMessageHandler {
+    /// Returns the size of a message that is too large for a log whose batches have `max` bytes.
+    pub(crate) fn excess(&self, message: &Message, max: usize) -> Option<ExcessSize> {
+        let max = max.saturating_sub(self.headroom);
+        ExcessSize::of(message, max).or_else(|| {
+            let bytes = message.size();
+            (self.headroom > 0 && bytes > max).then_some(ExcessSize { bytes, max })
+        })
+    }
+
     /// Writes a dead letter for the message and waits until it is on disk. Only then can the source
     /// position advance past it (I3).
     pub(crate) async fn dead_letter(

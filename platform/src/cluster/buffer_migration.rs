@@ -82,7 +82,8 @@ pub(crate) async fn move_in(
         let node = peers::node_name(context, lease.node).await;
         return Err(failed(format!(
             "cannot move its backlog from node `{node}` to the cluster buffer: {error}; it starts \
-             once that succeeds, or once that node is removed from the cluster"
+             once that succeeds. To cancel the move, run `hermod workflow migrate {workflow} \
+             --buffer file`. If that node is gone for good, remove it from the cluster"
         )));
     }
     tracing::info!(workflow, "moved the workflow's data to the cluster buffer");

@@ -178,7 +178,10 @@ impl SourceReader {
     ) -> Result<BatchAppendOutcome, StopReason> {
         // I9: encoding a message that cannot fit would take its size in memory once more.
         let max = file.log().batch_bytes_max();
-        if let Some(size) = messages.iter().find_map(|it| ExcessSize::of(it, max)) {
+        if let Some(size) = messages
+            .iter()
+            .find_map(|it| self.oversized.excess(it, max))
+        {
             return Ok(BatchAppendOutcome::TooLarge(size));
         }
 

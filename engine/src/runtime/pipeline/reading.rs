@@ -15,7 +15,7 @@ use crate::{
     graph::stateful_kind,
     ingest::{
         block_pacer::BlockPacer,
-        oversized::{self, OversizedMessageHandler},
+        oversized::{self, DEAD_LETTER_ROOM, OversizedMessageHandler},
         source_reader::{self, SourceReader, SourceReportTimer},
         stamp::IngestStamper,
     },
@@ -45,6 +45,11 @@ impl Pipeline {
             file_buffer_max: (self.options.log.as_ref())
                 .filter(|_| plan.options.buffer_location == BufferLocation::Cluster)
                 .map(hermod_wal::Log::batch_bytes_max),
+            headroom: if plan.options.replicates_source {
+                DEAD_LETTER_ROOM
+            } else {
+                0
+            },
             latest_warning: None,
         }
     }

@@ -222,6 +222,25 @@ fn i9_a_quota_below_the_size_of_earlier_segments_stalls_no_group() {
 }
 
 #[test]
+fn i13_a_row_that_leaves_no_room_for_its_dead_letter_stops_nothing() {
+    let directory = tempfile::tempdir().unwrap();
+    let platform = start_cluster(directory.path(), &["--data-quota=64MiB"]);
+    // The batch limit of this quota, less what a message adds to its payload.
+    let source = ("generator", json!({"size": 1_814_528 - 1000, "count": 2}));
+    platform.start_bundle(&bundle(
+        "large",
+        3,
+        &source,
+        &("file", json!({"filename": "out"})),
+    ));
+
+    wait_for("both to be refused", || {
+        let page = platform.call("GET", "/api/workflows/large/dead-letters", &Value::Null);
+        page.json()["data"][1]["kind"] == "oversized"
+    });
+}
+
+#[test]
 fn i2_restore_of_a_replicated_source_repeats_no_committed_row() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
