@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{client::ChaosApiClient, deployment::ChaosCluster};
 
-const WORKFLOW: &str = "generated";
+const WORKFLOW: &str = "failing";
 
 /// The message whose index is a multiple of this fails.
 const FAILING_EVERY: u64 = 5;
