@@ -3,7 +3,7 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use hermod_sdk::{Position, Text};
+use hermod_sdk::{ErrorCause, Position, Text};
 use hermod_wal::{Batch, Seq, StreamId};
 use tokio::sync::{Mutex, watch};
 
@@ -16,6 +16,7 @@ use super::{
     retention::BufferRetention,
 };
 use crate::{
+    observe::{fault::Fault, status::WorkflowStatusReporter},
     plan::{AcknowledgmentLevel, ExecutionPlan},
     primitives::stop::StopReason,
     storage::{
@@ -36,6 +37,7 @@ const RETENTION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct Checkpointer {
     log: Option<DataLog>,
     workflow: Text,
+    status: WorkflowStatusReporter,
     scope: Text,
     level: AcknowledgmentLevel,
     epoch: u64,
@@ -67,6 +69,7 @@ pub(crate) struct Checkpointer {
 pub(crate) struct CheckpointSetup<'a> {
     pub(crate) log: Option<DataLog>,
     pub(crate) plan: &'a ExecutionPlan,
+    pub(crate) status: WorkflowStatusReporter,
     pub(crate) scope: Text,
     pub(crate) epoch: u64,
     pub(crate) settled_bytes: usize,
@@ -107,6 +110,7 @@ impl Checkpointer {
         let CheckpointSetup {
             log,
             plan,
+            status,
             scope,
             epoch,
             settled_bytes,
@@ -123,6 +127,7 @@ impl Checkpointer {
         Self {
             log,
             workflow: plan.id.clone(),
+            status,
             scope,
             level: plan.acknowledge,
             epoch,
@@ -145,16 +150,26 @@ impl Checkpointer {
 
     /// Writes a checkpoint whenever a cursor advances, until canceled.
     pub(crate) async fn run(&self) -> Result<(), StopReason> {
+        let mut is_reported = false;
         loop {
             tokio::select! {
                 () = self.progress.wait_for_move() => tokio::time::sleep(COALESCE_INTERVAL).await,
                 () = tokio::time::sleep(RETENTION_CHECK_INTERVAL), if self.retention.is_some() => {}
             }
             match self.write().await {
-                Ok(()) => {}
+                Ok(()) => {
+                    if std::mem::take(&mut is_reported) {
+                        self.status.set_passing_reason(None);
+                    }
+                }
                 Err(StopReason::Full { error }) => {
                     // I8: a stale cursor loses no data; it is written once disk space is available.
                     tracing::warn!(workflow = %self.workflow, %error, "cannot store sink cursors; retrying");
+                    let text = format!("cannot store sink cursors: {error}");
+                    let fault = Fault::new(ErrorCause::NoSpace, text);
+                    self.status.set_passing_reason(Some(fault));
+                    is_reported = true;
+
                     tokio::time::sleep(Duration::from_secs(1)).await;
                     self.progress.notify_moved();
                 }

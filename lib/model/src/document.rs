@@ -51,6 +51,15 @@ view! {
     }
 }
 
+impl BufferRef<'_> {
+    /// Returns the type in the spelling that the documentation uses.
+    pub fn normalized_kind(self) -> Option<String> {
+        let kind = self.kind()?.trim().to_ascii_lowercase();
+        // The Go version's names end in `_buffer`.
+        Some(kind.trim_end_matches("_buffer").to_owned())
+    }
+}
+
 view! {
     /// A step of a workflow, which may stand for a source or sink.
     pub struct StepRef<'a> {

@@ -306,6 +306,10 @@ pub(super) fn restore(
             "the backup has no `store.key`: start the node with the same `store_key` as before",
         );
     }
+    output::line(
+        "a broker does not send again what was acknowledged after the backup: if it still has \
+         those messages, move its consumer group back before you start the node",
+    );
     output::line(format!(
         "restored the backup to {}; you can now start the node. Other cluster members must \
          rejoin with empty data directories",

@@ -8,11 +8,17 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use hermod_api::platform::{PlatformError, PlatformErrorKind};
 use hermod_engine::{
-    ClusterLog, DeadLetterChunk, MigrationError, MigrationSource, WorkflowManifest,
+    ClusterLog, DeadLetterChunk, LogError, MigrationError, MigrationSource, WorkflowManifest,
     internal::RecordDigest,
 };
 use hermod_host::admin::dead_letters::to_json;
-use hermod_storage::{ObjectKind, ReadConsistency};
+use hermod_model::operations::MigrationTarget;
+use hermod_storage::{
+    ObjectKind, ObjectPrecondition, ReadConsistency,
+    internal::AuditKind,
+    registry::{RegistryError, WorkflowWrite},
+};
+use hermod_wal::AppendError;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::timeout;
@@ -24,7 +30,7 @@ use super::{
     tombstones,
 };
 use crate::{
-    cluster_buffer::placement,
+    cluster_buffer::placement::{self, RequestedBuffer},
     context::{PlatformContext, workflow_lease_name},
 };
 
@@ -78,6 +84,18 @@ pub(crate) async fn move_in(
     if imported.is_err() && has_never_run(context, workflow).await {
         imported = log.import(workflow, None).await;
     }
+    if let Err(MigrationError::Log(LogError::Failed(AppendError::TooLarge { bytes, max }))) =
+        imported
+    {
+        let reason = format!(
+            "canceled the move to the cluster buffer: a message or dead letter has {bytes} bytes, \
+             and its limit is {max}. Raise `data_quota`, or deliver or discard that one first"
+        );
+        return Err(match cancel_move(context, workflow, reason).await {
+            Ok(()) => BufferMoveError::Pending,
+            Err(error) => failed(error),
+        });
+    }
     if let Err(error) = imported {
         let node = peers::node_name(context, lease.node).await;
         return Err(failed(format!(
@@ -88,6 +106,33 @@ pub(crate) async fn move_in(
     }
     tracing::info!(workflow, "moved the workflow's data to the cluster buffer");
     Ok(())
+}
+
+/// Saves the workflow with a file buffer, so that it runs again where its data still is.
+async fn cancel_move(
+    context: &PlatformContext,
+    workflow: &str,
+    reason: String,
+) -> Result<(), RegistryError> {
+    let registry = context.registry();
+    let mut entity = registry.get(ObjectKind::Workflow, workflow).await?;
+    if RequestedBuffer::of(&entity.document) == RequestedBuffer::Other {
+        return Ok(());
+    }
+
+    tracing::warn!(workflow, reason, "the workflow stays on its file buffer");
+    let file = MigrationTarget::File;
+    file.write_to(&mut entity.document);
+    let write = WorkflowWrite {
+        document: entity.document,
+        expect: ObjectPrecondition::Version(entity.version),
+        message: reason,
+        ends_draft: false,
+        audit: AuditKind::WorkflowMigrate
+            .of_node()
+            .with("buffer", file.as_str()),
+    };
+    registry.save_workflow(workflow, write).await.map(drop)
 }
 
 /// A workflow's first owner creates its checkpoint, which is deleted with it.

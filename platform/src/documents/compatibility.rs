@@ -22,6 +22,8 @@ use std::{
 use hermod_sdk::internal::Release;
 use tokio::time::{Instant, sleep};
 
+pub(crate) use checks::required_level;
+
 /// How long a new member may take to report its level before it counts as outdated.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -157,11 +159,15 @@ impl ClusterCompatibility {
 
     /// Returns whether a member is known not to support a level.
     pub(crate) fn is_below(&self, name: &str, level: u32) -> bool {
+        self.outdated_member(name)
+            .is_some_and(|member| member.level < level)
+    }
+
+    /// Returns a member, if it is known to be outdated.
+    pub(crate) fn outdated_member(&self, name: &str) -> Option<OutdatedMember> {
         let outdated = self.outdated.read().unwrap_or_else(PoisonError::into_inner);
-        outdated
-            .iter()
-            .flatten()
-            .any(|member| member.name == name && member.level < level)
+        let mut members = outdated.iter().flatten();
+        members.find(|member| member.name == name).cloned()
     }
 
     /// Returns the member with the lowest level, if that is known to be below `level`.

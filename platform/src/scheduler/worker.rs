@@ -10,6 +10,7 @@ mod completion;
 mod deleted;
 mod desired;
 mod limiter;
+mod live_workers;
 mod moved_backlog;
 mod omissions;
 mod orphans;

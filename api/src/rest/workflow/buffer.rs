@@ -8,7 +8,7 @@ use hermod_model::{
 };
 use hermod_storage::internal::AuditKind;
 use hermod_storage::{ObjectKind, ObjectPrecondition, registry::WorkflowWrite};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use super::{checks::validate_and_claim, load_view, strip_read_only};
 use crate::{
@@ -27,10 +27,7 @@ const CLUSTER: &str = MigrationTarget::Cluster.as_str();
 
 /// Returns the buffer type that a document asks for, if it names one.
 fn requested_type(document: &Map<String, Value>) -> Option<String> {
-    let kind = WorkflowRef::from(document).buffer().kind()?;
-    let kind = kind.trim().to_ascii_lowercase();
-    // The Go version's names end in `_buffer`.
-    Some(kind.trim_end_matches("_buffer").to_owned())
+    WorkflowRef::from(document).buffer().normalized_kind()
 }
 
 /// Where the cluster keeps a workflow's data.
@@ -93,14 +90,7 @@ pub(crate) async fn migrate(
             )));
         }
         let mut document = strip_read_only(entity.document);
-        let mut buffer = json!({"type": kind});
-        // The `bytes` of a ring limit memory, and are no disk quota.
-        if matches!(requested.as_deref(), Some(FILE | CLUSTER))
-            && let Some(quota) = WorkflowRef::from(&document).buffer().bytes()
-        {
-            buffer["bytes"] = quota.clone();
-        }
-        document.insert("buffer".to_owned(), buffer);
+        target.write_to(&mut document);
         if is_replicated && target == MigrationTarget::File {
             ensure_empty(&context, id).await?;
             if hermod_engine::has_local_state(&document) {

@@ -157,6 +157,7 @@ fn checkpointer(
     Checkpointer::new(CheckpointSetup {
         log,
         plan,
+        status: shared.status.clone(),
         scope: shared.scope.clone(),
         epoch: shared.epoch,
         settled_bytes: limits.settled_bytes,

@@ -4,6 +4,9 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use crate::document::WorkflowRef;
 
 /// The health of a buffer group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -130,5 +133,19 @@ impl MigrationTarget {
             Self::Cluster => "cluster",
             Self::File => "file",
         }
+    }
+
+    /// Makes this the buffer of a workflow document, and keeps its disk quota.
+    pub fn write_to(self, workflow: &mut Map<String, Value>) {
+        let previous = WorkflowRef::from(&*workflow).buffer();
+        let mut buffer = json!({"type": self.as_str()});
+        // The `bytes` of a ring limit memory, and are no disk quota.
+        let is_on_disk = previous
+            .normalized_kind()
+            .is_some_and(|kind| kind == Self::File.as_str() || kind == Self::Cluster.as_str());
+        if let Some(quota) = previous.bytes().filter(|_| is_on_disk) {
+            buffer["bytes"] = quota.clone();
+        }
+        workflow.insert("buffer".to_owned(), buffer);
     }
 }

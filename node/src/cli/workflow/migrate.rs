@@ -18,7 +18,7 @@ use hermod_host::{
 use hermod_model::{
     document::WorkflowRef,
     operations::{MigrateRequest, MigrationTarget, WorkflowState},
-    resources::WorkflowView,
+    resources::{WorkflowVersionView, WorkflowView},
 };
 use reqwest::Method;
 use serde_json::{Value, from_value};
@@ -108,6 +108,11 @@ impl WorkflowMigrateArgs {
                 return Ok(response);
             }
 
+            let requested = WorkflowRef::from(&response).buffer().kind();
+            if Some(workflow.version) > version && requested != Some(self.buffer.as_str()) {
+                return Err(superseded(client, id, workflow.version)?);
+            }
+
             let problem = if is_current && state == WorkflowState::Failed {
                 "has failed, and is being retried"
             } else if started.elapsed() >= self.timeout {
@@ -132,4 +137,15 @@ impl WorkflowMigrateArgs {
             );
         }
     }
+}
+
+/// Describes the later version that has undone a migration.
+fn superseded(client: &ApiClient, id: &str, version: u64) -> Result<CommandError, CommandError> {
+    let path = ["workflows", id, "versions", &version.to_string()];
+    let saved: WorkflowVersionView = parse(&client.get(&path)?.body)?;
+    let message = format!(
+        "workflow `{id}` has not moved, because of its version {version}: {}",
+        saved.message
+    );
+    Ok(CommandError::new(ErrorCode::Conflict, message))
 }

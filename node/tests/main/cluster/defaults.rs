@@ -279,3 +279,37 @@ fn i2_restore_of_a_replicated_source_repeats_no_committed_row() {
         r#"SELECT count(*) = max("index") + 1 AND count(*) = count(DISTINCT "index") FROM rows"#;
     assert_eq!(query(is_exact), "1");
 }
+
+#[test]
+fn i13_a_move_that_the_cluster_buffer_cannot_hold_cancels_itself() {
+    let directory = tempfile::tempdir().unwrap();
+    let platform = start_cluster(directory.path(), &["--data-quota=64MiB"]);
+    let source = (
+        "webhook",
+        json!({"path": "in", "body_bytes_max": 5_000_000}),
+    );
+    let sink = ("file", json!({"filename": "out"}));
+    let mut large = bundle("large", 3, &source, &sink);
+    large["workflow"]["buffer"] = json!({"type": "file"});
+    large["sources"][0]["decode"] = json!({"format": "json"});
+    platform.run(&large);
+    assert_eq!(post(platform.node.address, "in", &vec![b'x'; 3 << 20]), 200);
+    wait_for("the dead letter", || {
+        status(&platform, "large")["dead_letters"] == 1
+    });
+
+    let migration = json!({"buffer": "cluster"});
+    platform.call("POST", "/api/workflows/large/migrate", &migration);
+    let message = wait_for("the cancellation", || {
+        let version = platform.call("GET", "/api/workflows/large/versions/3", &Value::Null);
+        version.json()["message"].as_str().map(str::to_owned)
+    });
+    assert!(message.contains("Raise `data_quota`"), "{message}");
+
+    wait_for("the workflow runs again", || {
+        post(platform.node.address, "in", b"{}") == 200
+    });
+    let status = status(&platform, "large");
+    assert_eq!(status["buffer"]["type"], "file");
+    assert_eq!(status["dead_letters"], 1);
+}

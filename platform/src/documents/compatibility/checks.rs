@@ -8,14 +8,32 @@ use std::fmt::Display;
 use hermod_alerts::AlertKind;
 use hermod_api::platform::{ConnectorDirection, DocumentDiagnostic};
 use hermod_engine::internal::{Edition, transformation_type};
-use hermod_storage::internal::connection_key;
+use hermod_storage::{ObjectKind, internal::connection_key};
 use serde::Deserialize as _;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::{
-    ClusterCompatibility, NAMED_CONNECTIONS, NEWEST, OIDC_EMAIL_RULES, OutdatedMember, SCHEMAS,
-    comparison::unsupported_parts,
+    ClusterCompatibility, FIRST, NAMED_CONNECTIONS, NEWEST, OIDC_EMAIL_RULES, OutdatedMember,
+    SCHEMAS, comparison::unsupported_parts,
 };
+
+/// The schema's definitions of the documents.
+const BUNDLE: &str = "long_form";
+const SOURCE: &str = "source_typed";
+const SINK: &str = "sink_typed";
+
+/// Returns the lowest level from which all support a stored workflow, source or sink.
+pub(crate) fn required_level(kind: ObjectKind, document: &Map<String, Value>) -> u32 {
+    let (definition, document) = match kind {
+        ObjectKind::Workflow => (BUNDLE, with_step_types(&json!({"workflow": document}))),
+        ObjectKind::Source => (SOURCE, json!(document)),
+        ObjectKind::Sink => (SINK, json!(document)),
+        _ => return FIRST,
+    };
+    (FIRST..NEWEST)
+        .rfind(|level| !unsupported_parts(*level, definition, &document).is_empty())
+        .map_or(FIRST, |level| level + 1)
+}
 
 impl ClusterCompatibility {
     /// Returns the parts of a source or sink that an older member does not support.
@@ -25,8 +43,8 @@ impl ClusterCompatibility {
         document: &Value,
     ) -> Vec<DocumentDiagnostic> {
         let definition = match direction {
-            ConnectorDirection::Source => "source_typed",
-            ConnectorDirection::Sink => "sink_typed",
+            ConnectorDirection::Source => SOURCE,
+            ConnectorDirection::Sink => SINK,
         };
         self.member_below(NEWEST)
             .map(|member| member.check(definition, document))
@@ -36,7 +54,7 @@ impl ClusterCompatibility {
     /// Returns the parts of a bundle that an older member does not support.
     pub(crate) fn check_bundle(&self, bundle: &Value) -> Vec<DocumentDiagnostic> {
         self.member_below(NEWEST)
-            .map(|member| member.check("long_form", &with_step_types(bundle)))
+            .map(|member| member.check(BUNDLE, &with_step_types(bundle)))
             .unwrap_or_default()
     }
 

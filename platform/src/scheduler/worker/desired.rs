@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
 
 use hermod_engine::DeadLetterQueue;
@@ -10,28 +10,25 @@ use hermod_model::document::{ConnectorRef, WorkflowRef};
 use hermod_storage::{
     Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Revision, StoreObject,
     internal::{backlog_update, connection_of, leases_of, list_connections},
-    registry::{self, ConnectorReferences, RegistryEntity, WorkerRecord},
+    registry::{self, ConnectorReferences, RegistryEntity},
 };
 use serde_json::{Map, Value};
 
 use super::{
     completion::{CompletionTracker, RunKind},
+    live_workers::LiveWorkers,
     presentation::strip_presentation,
     report::{InactiveStatus, WorkflowRevision},
 };
 use crate::{
-    base::{
-        assignment::{self, ShardingStrategy},
-        node_id::hex,
-        worker_record,
-    },
-    cluster::{checkpoint::has_saved_state, heartbeat, tombstones},
+    base::assignment::{self, ShardingStrategy},
+    cluster::{checkpoint::has_saved_state, tombstones},
     cluster_buffer::{
         LedGroup,
         placement::{self, RequestedBuffer},
     },
     context::{PlatformContext, workflow_lease_name},
-    documents::paths::EndpointDirectory,
+    documents::{compatibility::required_level, paths::EndpointDirectory},
     scheduler::buffer_choice::{self, BufferCandidate, BufferChooser},
 };
 
@@ -104,6 +101,7 @@ struct CachedWorkflowObject {
     should_drain: bool,
     /// Whether its stateful operators keep state on the owner's disk.
     has_local_state: bool,
+    required_level: OnceLock<u32>,
 }
 
 /// A source, sink or schema, parsed once per revision.
@@ -112,63 +110,7 @@ struct CachedDependency {
     /// The revision of its last functional change.
     last_changed: Revision,
     document: Arc<Map<String, Value>>,
-}
-
-/// The workers that are eligible for workflows.
-struct LiveWorkers {
-    ids: Vec<String>,
-    /// Workers that have been up without interruption for several lease TTLs.
-    settled: HashSet<String>,
-    /// Worker IDs by node ID.
-    by_node: HashMap<String, String>,
-}
-
-impl LiveWorkers {
-    fn new(workers: Vec<WorkerRecord>, context: &PlatformContext, now_ms: u64) -> Self {
-        let mut live = Self {
-            ids: Vec::new(),
-            settled: HashSet::new(),
-            by_node: HashMap::new(),
-        };
-        let mut stragglers = HashSet::new();
-        let mut has_substitute = false;
-        for worker in workers {
-            if !worker_record::is_live(&worker, now_ms, context.ttl) {
-                continue;
-            }
-            if heartbeat::is_known_straggler(context, &worker) {
-                stragglers.insert(worker.id.clone());
-            } else if worker_record::shard(&worker).is_none() {
-                has_substitute = true;
-            }
-            if worker_record::is_settled(&worker, now_ms, context.ttl) {
-                live.settled.insert(worker.id.clone());
-            }
-            if let Some(node) = worker.node {
-                live.by_node.insert(node, worker.id.clone());
-            }
-            live.ids.push(worker.id);
-        }
-        if !live.ids.contains(&context.guid) {
-            live.ids.push(context.guid.clone());
-        }
-
-        // I14: a slow worker is better than none.
-        if has_substitute {
-            live.ids.retain(|id| !stragglers.contains(id));
-        }
-        live
-    }
-
-    fn assign(&self, workflow: &str, owner: Option<&LeaseOwner>) -> Option<&str> {
-        let current_worker = owner.and_then(|owner| self.by_node.get(&hex(owner.node)));
-        assignment::assign(
-            workflow,
-            &self.ids,
-            &self.settled,
-            current_worker.map(String::as_str),
-        )
-    }
+    required_level: OnceLock<u32>,
 }
 
 /// The state of the cluster that all assignments of one reconciliation are based on.
@@ -358,6 +300,24 @@ impl DesiredStateReader {
         (dependencies, documents)
     }
 
+    /// Returns the compatibility level that a worker needs for a workflow and its dependencies.
+    fn required_level<'a>(
+        &self,
+        cached: &CachedWorkflowObject,
+        dependencies: impl Iterator<Item = &'a ObjectKey>,
+    ) -> u32 {
+        let own_level = cached
+            .required_level
+            .get_or_init(|| required_level(ObjectKind::Workflow, &cached.document));
+        dependencies
+            .filter_map(|key| {
+                let dependency = self.dependencies.get(key)?;
+                let level = || required_level(key.kind, &dependency.document);
+                Some(*dependency.required_level.get_or_init(level))
+            })
+            .fold(*own_level, u32::max)
+    }
+
     fn prefers_cluster(&self, cached: &CachedWorkflowObject) -> bool {
         let sources: Vec<_> = cached
             .references
@@ -422,7 +382,8 @@ impl DesiredStateReader {
                 }
                 (ShardingStrategy::Static(shard), _) => shard.contains(id),
                 (ShardingStrategy::Live, _) => {
-                    view.live.assign(id, owner) == Some(self.context.guid.as_str())
+                    let level = || self.required_level(cached, dependencies.keys());
+                    view.live.assign(id, owner, level).as_ref() == Some(&self.context.guid)
                 }
             },
         };
@@ -480,6 +441,7 @@ impl DesiredStateReader {
                 document: Arc::new(strip_presentation(document)),
                 active,
                 should_drain,
+                required_level: OnceLock::new(),
             };
             self.workflows.insert(object.key.id.to_string(), cached);
         }
@@ -503,6 +465,7 @@ impl DesiredStateReader {
                     last_changed: unchanged
                         .map_or(object.version, |dependency| dependency.last_changed),
                     document: Arc::new(document),
+                    required_level: OnceLock::new(),
                 };
                 self.dependencies.insert(object.key.clone(), dependency);
             }

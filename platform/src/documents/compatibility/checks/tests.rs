@@ -41,6 +41,19 @@ fn edition_3_needs_0_6() {
 }
 
 #[test]
+fn a_stored_document_requires_the_level_of_its_newest_part() {
+    let level = |kind, document: Value| required_level(kind, document.as_object().unwrap());
+    let queue = json!({"type": "queue", "config": {"name": "jobs"}});
+
+    assert_eq!(level(ObjectKind::Workflow, json!({"id": "w"})), FIRST);
+    assert_eq!(
+        level(ObjectKind::Workflow, json!({"edition": 3})),
+        Release::V0_6.level()
+    );
+    assert_eq!(level(ObjectKind::Sink, queue), Release::V0_5.level());
+}
+
+#[test]
 fn keys_values_and_syntax_of_0_5() {
     let bundle = json!({
         "workflow": {"edition": 2, "max_tables": 20_000},
