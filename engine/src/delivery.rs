@@ -22,10 +22,9 @@ mod duplicates;
 mod eviction;
 mod flow;
 mod input;
+mod judgment;
 mod keyed;
 mod open;
-mod order;
-mod outcomes;
 mod parked;
 mod pending_batch;
 mod positions;
@@ -41,7 +40,7 @@ mod shutdown;
 mod stop_conditions;
 mod tables;
 mod unconfirmed;
-mod waiting;
+mod write;
 mod writer;
 
 use std::{sync::Arc, time::Duration};
@@ -51,9 +50,7 @@ use tokio::time::Instant;
 
 use crate::{
     buffer::{
-        WorkflowBuffer,
-        ownership::PositionReplica,
-        progress::{DeliveryProgress, ProgressMark},
+        WorkflowBuffer, ownership::PositionReplica, progress::DeliveryProgress,
         table_store::TableStore,
     },
     dead_letter::{DeadLetterQueue, coordinator::ReplayCoordinator, crash_guard::CrashWatch},
@@ -64,13 +61,16 @@ use crate::{
 use dead_letters::SinkDeadLetters;
 use open::SinkTarget;
 use positions::SinkPositions;
+use quarantine::CrashIsolation;
 use rate_limit::SinkRateLimiter;
 use reporter::SinkReporter;
+use stop_conditions::StopConditions;
 use tables::SinkTables;
 
 pub(crate) use consumer::FeedConsumer;
 pub(crate) use flow::FlowControl;
-pub(crate) use keyed::{KeyParking, KeyedSetup, TicketIssuer};
+pub(crate) use keyed::{KeyParking, KeyedDelivery, KeyedSetup, TicketIssuer};
+pub(crate) use read_ahead::FeedReadAhead;
 pub use reauthenticating::OBJECT_SINK_KIND;
 pub(crate) use shutdown::SinkShutdown;
 
@@ -79,6 +79,8 @@ const LEASE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Everything a sink writer needs besides its feed.
 pub(crate) struct DeliverySetup {
     pub(crate) index: usize,
+    /// Whether the sink is written per key.
+    pub(crate) is_keyed: bool,
     /// The workflow ID, or the scope of the orphaned buffer being drained.
     pub(crate) scope: Text,
     pub(crate) plan: SinkPlan,
@@ -110,8 +112,7 @@ pub(crate) struct DeliverySetup {
     pub(crate) steps: Arc<dispatcher::EvaluatorContext>,
 }
 
-/// Everything that writes to one sink. Clones share the sink's state.
-#[derive(Clone)]
+/// What all writers of one sink share.
 pub(crate) struct SinkDelivery {
     index: usize,
     workflow: Text,
@@ -122,29 +123,34 @@ pub(crate) struct SinkDelivery {
     reporter: Arc<SinkReporter>,
     dead_letters: SinkDeadLetters,
     positions: SinkPositions,
-    tables: SinkTables,
+    crashes: CrashIsolation,
+    stops: StopConditions,
+    tables: Arc<SinkTables>,
     steps: Arc<dispatcher::EvaluatorContext>,
     flow: Arc<FlowControl>,
-    rate_limiter: Option<Arc<SinkRateLimiter>>,
+    rate_limiter: Option<SinkRateLimiter>,
     progress: Arc<DeliveryProgress>,
     buffer: WorkflowBuffer,
     shutdown: SinkShutdown,
-    /// Whether this copy writes parked records, which the cursor has passed.
-    is_behind_cursor: bool,
 }
 
 impl SinkDelivery {
     pub(crate) fn new(setup: DeliverySetup) -> Self {
-        let rate_limiter = setup.rate_limit.map(|limit| {
-            let labels = [&*setup.context.workflow, &*setup.plan.id];
-            let wait_counter = setup.metrics.rate_limit_waits.with_label_values(&labels);
-            Arc::new(SinkRateLimiter::new(limit, wait_counter))
-        });
+        let reporter = Arc::new(SinkReporter::new(&setup));
+        let tables = Arc::new(SinkTables::new(&setup));
+        let id = &setup.plan.id;
+        // Per key, the pool keeps the rate, so that no request waits while it holds a slot.
+        let rate_limiter = setup
+            .rate_limit
+            .filter(|_| !setup.is_keyed)
+            .map(|limit| SinkRateLimiter::new(limit, reporter.rate_limit_waits()));
 
         Self {
-            tables: SinkTables::new(&setup),
-            reporter: Arc::new(SinkReporter::new(&setup)),
-            dead_letters: SinkDeadLetters::new(&setup),
+            dead_letters: SinkDeadLetters::new(&setup, tables.clone(), reporter.clone()),
+            crashes: CrashIsolation::new(id.clone(), setup.crash_watch),
+            stops: StopConditions::new(id.clone(), tables.clone(), setup.ignores_table_events),
+            tables,
+            reporter,
             index: setup.index,
             steps: setup.steps,
             workflow: setup.context.workflow.clone(),
@@ -153,8 +159,11 @@ impl SinkDelivery {
             target: SinkTarget {
                 factory: setup.plan.factory,
                 context: setup.context,
-                host: setup.host,
-                ignores_table_events: setup.ignores_table_events,
+                host: if setup.is_keyed {
+                    setup.host.for_writers()
+                } else {
+                    setup.host
+                },
             },
             positions: SinkPositions::new(setup.position_comparer),
             replica: setup.replica,
@@ -163,7 +172,6 @@ impl SinkDelivery {
             progress: setup.progress,
             buffer: setup.buffer,
             shutdown: setup.shutdown,
-            is_behind_cursor: false,
         }
     }
 
@@ -182,13 +190,6 @@ impl SinkDelivery {
         }
     }
 
-    /// Advances the cursor past messages that are written or durably dead-lettered (I3).
-    fn advance(&self, mark: ProgressMark) {
-        if !self.is_behind_cursor {
-            self.progress.advance(self.index, mark);
-        }
-    }
-
     /// Reports a failure and backs off. A non-retryable failure stops the workflow.
     async fn back_off(
         &self,
@@ -197,23 +198,28 @@ impl SinkDelivery {
         started: Instant,
         backoff: &mut Backoff,
     ) -> Result<(), StopReason> {
-        self.reporter.count_failure();
-        self.reporter.mark_unreachable();
-        let fault = Fault::from(error);
-        self.reporter
-            .status
-            .set_sink_error(self.index, Some(fault.clone()));
+        self.reporter.count_failures(1);
         if error.kind().policy() == ErrorPolicy::Stop {
-            let context = format!("sink `{}` cannot {action}", self.id);
-            return Err(StopReason::connector(context, error));
+            return Err(self.stop_for(error, action));
         }
 
-        self.reporter.log_failure(action, &fault);
         let wait = error
             .retry_after()
             .unwrap_or_default()
             .max(backoff.next_delay());
-        self.flow.back_off(started, wait).await;
+        self.wait_after(&error.into(), action, started, wait).await;
         Ok(())
+    }
+
+    async fn wait_after(&self, fault: &Fault, action: &str, started: Instant, wait: Duration) {
+        self.reporter.mark_unreachable();
+        self.reporter.set_error(Some(fault.clone()));
+        self.reporter.log_failure(action, fault);
+        self.flow.back_off(started, wait).await;
+    }
+
+    fn stop_for(&self, error: &ConnectorError, action: &str) -> StopReason {
+        self.reporter.set_error(Some(error.into()));
+        StopReason::connector(format!("sink `{}` cannot {action}", self.id), error)
     }
 }

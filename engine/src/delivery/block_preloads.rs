@@ -48,15 +48,17 @@ pub(super) struct LoadedRun {
     _blocks: PreloadedBlocks,
 }
 
-impl BlockPreloads {
-    pub(super) fn new() -> Self {
+impl Default for BlockPreloads {
+    fn default() -> Self {
         Self {
             running: VecDeque::new(),
             scout: None,
             blocks_max: WINDOW_MAX,
         }
     }
+}
 
+impl BlockPreloads {
     /// Returns where the next preload begins.
     pub(super) fn next_seq(&self) -> Option<u64> {
         self.running.front().map(|preload| preload.first_seq)

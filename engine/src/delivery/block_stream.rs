@@ -10,6 +10,7 @@ use super::{
     SinkDelivery,
     batcher::SinkBatcher,
     block_preloads::LoadedRun,
+    block_writer::needs_rows,
     pending_batch::{BatchBoundary, PendingBatch},
 };
 use crate::{primitives::stop::StopReason, storage::source_position};
@@ -143,7 +144,7 @@ impl BlockStream for BufferedBlockStream<'_> {
         let is_full = self.blocks >= self.blocks_max
             || self.ends_at.is_some_and(|time| now >= time)
             || self.end_seq == Some(seq);
-        if is_full || self.is_interrupted || self.delivery.needs_rows(seq) {
+        if is_full || self.is_interrupted || needs_rows(self.delivery, seq) {
             return None;
         }
 

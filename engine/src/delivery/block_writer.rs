@@ -3,9 +3,7 @@
 //! There is one attempt, which writes all rows or none. Retries, rejections, skipping and dead
 //! letters exist only for rows, so a block that needs any of them is expanded.
 
-use hermod_sdk::{
-    Batch, BlockStream, BlockWriteResult, ConnectorError, ErrorPolicy, Sink, SinkRecord,
-};
+use hermod_sdk::{BlockWriteResult, ErrorPolicy, Sink, SinkRecord};
 use tokio::time::Instant;
 
 use super::{
@@ -15,43 +13,51 @@ use super::{
     block_stream::{BlockWindow, BufferedBlockStream},
     committed::CommittedFilter,
 };
-use crate::{
-    buffer::progress::ProgressMark, dead_letter::crash_guard::CrashEvidence,
-    primitives::stop::StopReason,
-};
+use crate::{buffer::progress::ProgressMark, primitives::stop::StopReason};
 
-impl SinkDelivery {
+#[derive(Default)]
+pub(super) struct BlockWriter {
+    window: BlockWindow,
+    preloads: BlockPreloads,
+}
+
+impl BlockWriter {
     /// Writes blocks from `first` on and advances the cursor, or has the batcher expand `first`.
-    pub(super) async fn offer_blocks(
-        &self,
+    pub(super) async fn offer(
+        &mut self,
+        delivery: &SinkDelivery,
         sink: &mut dyn Sink,
         first: SinkRecord,
         batcher: &mut SinkBatcher,
         committed: &CommittedFilter,
-        window: &mut BlockWindow,
-        preloads: &mut BlockPreloads,
     ) -> Result<(), StopReason> {
+        let Self { window, preloads } = self;
         let oldest_ms = Some(first.message.ingest_time_ms);
-        self.reporter
-            .status
-            .set_oldest_in_flight(self.index, oldest_ms);
+        delivery.reporter.set_oldest_in_flight(oldest_ms);
 
-        let is_probe = self.flow.admit().await.is_some();
-        if is_probe || committed.is_active() || self.needs_rows(first.seq) {
+        let is_probe = delivery.flow.admit().await.is_some();
+        if is_probe || committed.is_active() || needs_rows(delivery, first.seq) {
             preloads.cancel().await;
             window.reset();
             return batcher.expand_block();
         }
 
-        let preloaded = preloads.load(self, sink, &first, window).await;
-        self.await_lease().await;
+        let preloaded = preloads.load(delivery, sink, &first, window).await;
+        delivery.await_lease().await;
         let started = Instant::now();
-        let mut stream = BufferedBlockStream::new(self, batcher, window, preloads.next_seq());
+        let mut stream = BufferedBlockStream::new(delivery, batcher, window, preloads.next_seq());
         if let Some(run) = &preloaded {
             stream.cover(run);
         }
         let batch = stream.add(first);
-        let written = self.write_blocks_guarded(sink, &batch, &mut stream).await;
+        let written = match delivery.crashes.begin_blocks(&batch.records).await {
+            Some(attempt) => {
+                attempt
+                    .execute_async(sink.write_blocks(&batch, &mut stream))
+                    .await
+            }
+            None => sink.write_blocks(&batch, &mut stream).await,
+        };
         let elapsed = preloaded.map_or(started.elapsed(), |run| run.elapsed);
         let BufferedBlockStream {
             blocks,
@@ -63,16 +69,17 @@ impl SinkDelivery {
 
         if matches!(written, Ok(BlockWriteResult::Written)) {
             let rows = (boundary.next - batch.token.first) as usize;
-            tracing::debug!(workflow = %self.workflow, sink = %self.id, rows, "loaded blocks");
-            self.reporter.record_confirmed(rows, oldest_ms);
-            self.reporter.status.set_oldest_in_flight(self.index, None);
+            tracing::debug!(workflow = %delivery.workflow, sink = %delivery.id, rows, "loaded blocks");
+            delivery.reporter.record_confirmed(rows, oldest_ms);
+            delivery.reporter.set_oldest_in_flight(None);
             window.record(blocks, elapsed);
 
             // I3: the sink has confirmed every row.
-            self.advance(ProgressMark {
+            let mark = ProgressMark {
                 next: boundary.next,
                 position: boundary.position.clone(),
-            });
+            };
+            delivery.progress.advance(delivery.index, mark);
             if is_interrupted {
                 batcher.reread_from(boundary.next);
             }
@@ -92,47 +99,19 @@ impl SinkDelivery {
         }
         match written {
             Err(error) if error.kind().policy() != ErrorPolicy::DeadLetter => {
-                self.back_off(&error, "write", started, &mut self.backoff())
+                delivery
+                    .back_off(&error, "write", started, &mut delivery.backoff())
                     .await
             }
             _ => Ok(()),
         }
     }
+}
 
-    /// Returns whether some rows from `first` on may have to be skipped, held back or isolated.
-    pub(super) fn needs_rows(&self, first: u64) -> bool {
-        first < self.flow.skip_until()
-            || self.reporter.is_unreachable()
-            || self
-                .dead_letters
-                .waiting
-                .as_ref()
-                .is_some_and(|waiting| waiting.has_earlier())
-            || self
-                .dead_letters
-                .queue
-                .as_ref()
-                .is_some_and(|queue| !queue.key_queues().is_idle())
-            || self
-                .dead_letters
-                .crash_watch
-                .as_ref()
-                .is_some_and(|watch| watch.covers(first) && watch.has_suspects())
-    }
-
-    /// I13: a crash during the write leaves a suspect, so that the next run writes rows.
-    async fn write_blocks_guarded(
-        &self,
-        sink: &mut dyn Sink,
-        batch: &Batch,
-        more: &mut dyn BlockStream,
-    ) -> Result<BlockWriteResult, ConnectorError> {
-        let Some(watch) = self.crash_watch_for(&batch.records) else {
-            return sink.write_blocks(batch, more).await;
-        };
-        // The key of a batch, because the evidence must not count against the first row.
-        let key = !self.crash_key(watch, &batch.records[0]);
-        let attempt = watch.attempt(CrashEvidence::none(key)).await;
-        attempt.execute_async(sink.write_blocks(batch, more)).await
-    }
+/// Returns whether some rows from `first` on may have to be skipped, held back or isolated.
+pub(super) fn needs_rows(delivery: &SinkDelivery, first: u64) -> bool {
+    first < delivery.flow.skip_until()
+        || delivery.reporter.is_unreachable()
+        || delivery.dead_letters.may_hold_back()
+        || delivery.crashes.has_suspects(first)
 }

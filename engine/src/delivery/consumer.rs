@@ -1,11 +1,16 @@
 //! The ways in which a sink consumes its feed.
 
-use super::{SinkDelivery, dispatcher::SinkFeed, keyed::KeyedDelivery, read_ahead::FeedReadAhead};
+use std::sync::Arc;
+
+use super::{
+    SinkDelivery, dispatcher::SinkFeed, keyed::KeyedDelivery, read_ahead::FeedReadAhead,
+    sequential::SequentialWriter,
+};
 use crate::{buffer::parking::ParkingLot, primitives::stop::StopReason};
 
 pub(crate) enum FeedConsumer {
     /// A single writer, with what earlier runs have parked.
-    Single(Box<SinkDelivery>, Option<Box<ParkingLot>>),
+    Single(Arc<SinkDelivery>, Option<Box<ParkingLot>>),
     /// A queue per key, and a pool of writers.
     Keyed(Box<KeyedDelivery>),
     /// A single writer in a task of its own.
@@ -18,7 +23,7 @@ impl FeedConsumer {
         let delivery = match &self {
             Self::Single(delivery, _) => &**delivery,
             Self::Keyed(keyed) => &*keyed.delivery,
-            Self::ReadAhead(reader) => &reader.delivery,
+            Self::ReadAhead(reader) => &*reader.delivery,
         };
         tokio::select! {
             biased;
@@ -28,7 +33,11 @@ impl FeedConsumer {
         }
 
         match self {
-            Self::Single(delivery, lot) => delivery.run(feed.into(), lot.map(|lot| *lot)).await,
+            Self::Single(delivery, lot) => {
+                SequentialWriter::new(&delivery)
+                    .run(feed.into(), lot.map(|lot| *lot))
+                    .await
+            }
             Self::Keyed(keyed) => keyed.run(feed).await,
             Self::ReadAhead(reader) => reader.run(feed).await,
         }

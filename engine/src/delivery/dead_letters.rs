@@ -1,56 +1,89 @@
 //! Dead-letters the messages that a sink does not receive. Each dead letter is durable before the
 //! cursor passes it (I3).
 
+mod key_order;
+mod waiting;
+
 use std::{ops::Range, sync::Arc};
 
 use hermod_sdk::{ErrorKind, Message, Text};
 use hermod_wal::Batch;
 
 use super::{
-    DeliverySetup, SinkDelivery, order::load_waiting, pending_batch::PendingRecord,
-    waiting::WaitingRecords,
+    DeliverySetup,
+    pending_batch::{PendingBatch, PendingRecord},
+    reporter::SinkReporter,
+    tables::SinkTables,
 };
 use crate::{
-    buffer::{LostRange, progress::ProgressMark},
-    dead_letter::{
-        self, DeadLetterOrigin, DeadLetterQueue, crash_guard::CrashWatch, store_dead_letters_with,
-    },
+    buffer::{LostRange, WorkflowBuffer, progress::DeliveryProgress},
+    dead_letter::{DeadLetterEntry, DeadLetterOrigin, DeadLetterQueue, store_dead_letters_with},
     primitives::{clock, stop::StopReason},
     storage::resend_mark::ResendMark,
 };
+use waiting::WaitingRecords;
 
-/// Where a sink's dead letters go, and which messages must go there without being written.
-#[derive(Clone)]
+/// Where a sink's dead letters go.
 pub(super) struct SinkDeadLetters {
+    index: usize,
+    workflow: Text,
+    id: Text,
     /// `None` if the engine has no log.
-    pub(super) queue: Option<DeadLetterQueue>,
+    queue: Option<DeadLetterQueue>,
     /// `None` with a ring buffer.
-    pub(super) waiting: Option<Arc<WaitingRecords>>,
-    /// Set if the previous process crashed.
-    pub(super) crash_watch: Option<CrashWatch>,
+    waiting: Option<WaitingRecords>,
+    progress: Arc<DeliveryProgress>,
+    buffer: WorkflowBuffer,
+    tables: Arc<SinkTables>,
+    reporter: Arc<SinkReporter>,
 }
 
 impl SinkDeadLetters {
-    pub(super) fn new(setup: &DeliverySetup) -> Self {
+    pub(super) fn new(
+        setup: &DeliverySetup,
+        tables: Arc<SinkTables>,
+        reporter: Arc<SinkReporter>,
+    ) -> Self {
+        let waiting = match &setup.buffer {
+            WorkflowBuffer::File(file) => {
+                let stream = file.name().clone();
+                Some(WaitingRecords::load(
+                    file.log(),
+                    &setup.scope,
+                    &setup.plan.id,
+                    stream,
+                ))
+            }
+            WorkflowBuffer::Ring(_) => None,
+        };
+
         Self {
+            index: setup.index,
+            workflow: setup.context.workflow.clone(),
+            id: setup.plan.id.clone(),
             queue: setup.dead_letters.clone(),
-            waiting: load_waiting(&setup.buffer, &setup.scope, &setup.plan.id),
-            crash_watch: setup.crash_watch.clone(),
+            waiting,
+            progress: setup.progress.clone(),
+            buffer: setup.buffer.clone(),
+            tables,
+            reporter,
         }
     }
-}
 
-impl SinkDelivery {
-    /// Advances the cursor past messages lost to log corruption, once a durable dead letter records
-    /// them.
-    pub(super) async fn skip_lost(&self, range: &LostRange) -> Result<(), StopReason> {
-        self.record_lost(range).await?;
-        // I3, I6: record the loss durably before advancing.
-        self.advance(ProgressMark {
-            next: range.to,
-            position: None,
-        });
-        Ok(())
+    pub(super) fn has_queue(&self) -> bool {
+        self.queue.is_some()
+    }
+
+    pub(super) async fn store_all(
+        &self,
+        batch: &mut PendingBatch,
+        kind: ErrorKind,
+        reason: &str,
+    ) -> Result<(), StopReason> {
+        let entries = batch
+            .drain()
+            .map(|pending| self.entry(pending, kind, reason));
+        self.store(entries.collect()).await
     }
 
     /// Writes a dead letter for messages lost to log corruption.
@@ -69,7 +102,7 @@ impl SinkDelivery {
             "messages were lost to write-ahead log damage; recording a dead letter and continuing after them"
         );
         self.tables.record_lost().await?;
-        self.dead_letter(vec![entry]).await?;
+        self.store(vec![entry]).await?;
         self.reporter
             .metrics
             .lost
@@ -78,16 +111,16 @@ impl SinkDelivery {
         Ok(())
     }
 
-    pub(super) fn dead_letter_entry(
+    pub(super) fn entry(
         &self,
         mut pending: PendingRecord,
         kind: ErrorKind,
         reason: &str,
-    ) -> dead_letter::DeadLetterEntry {
+    ) -> DeadLetterEntry {
         ResendMark::take(&mut pending.record.message);
         let seq = pending.record.seq;
         self.progress.exclude(seq..seq + 1);
-        dead_letter::DeadLetterEntry {
+        DeadLetterEntry {
             replay_of: self.buffer.replay_of(seq),
             message: pending.record.message,
             origin: DeadLetterOrigin::Sink(self.id.clone()),
@@ -101,7 +134,7 @@ impl SinkDelivery {
     }
 
     /// Builds the placeholder dead letter for unreadable messages.
-    fn lost_range_entry(&self, range: &LostRange) -> dead_letter::DeadLetterEntry {
+    fn lost_range_entry(&self, range: &LostRange) -> DeadLetterEntry {
         let LostRange {
             stream,
             from,
@@ -110,7 +143,7 @@ impl SinkDelivery {
             offset,
         } = range;
         let last = to.saturating_sub(1);
-        dead_letter::DeadLetterEntry {
+        DeadLetterEntry {
             message: Message::new(format!("{stream}/{from}-{last}"), Vec::new()),
             origin: DeadLetterOrigin::Log(format!("segment {segment}, offset {offset}").into()),
             sinks: vec![self.id.clone()],
@@ -126,23 +159,20 @@ impl SinkDelivery {
         }
     }
 
-    pub(super) async fn dead_letter(
-        &self,
-        entries: Vec<dead_letter::DeadLetterEntry>,
-    ) -> Result<(), StopReason> {
-        self.dead_letter_with(entries, |_, _| {}).await
+    pub(super) async fn store(&self, entries: Vec<DeadLetterEntry>) -> Result<(), StopReason> {
+        self.store_with(entries, |_, _| {}).await
     }
 
-    /// Like [`Self::dead_letter`], but adds operations to the write of each range of the entries.
-    pub(super) async fn dead_letter_with(
+    /// Like [`Self::store`], but adds operations to the write of each range of the entries.
+    async fn store_with(
         &self,
-        entries: Vec<dead_letter::DeadLetterEntry>,
+        entries: Vec<DeadLetterEntry>,
         add_operations: impl Fn(Range<usize>, &mut Batch),
     ) -> Result<(), StopReason> {
         let Some(first) = entries.first() else {
             return Ok(());
         };
-        let Some(dead_letters) = &self.dead_letters.queue else {
+        let Some(dead_letters) = &self.queue else {
             return Err(StopReason::failed(format!(
                 "sink `{}` rejected a message, and there is no log to store dead letters in: {}",
                 self.id, first.reason

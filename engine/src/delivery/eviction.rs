@@ -8,11 +8,6 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use hermod_sdk::ErrorKind;
-
-use super::{SinkDelivery, pending_batch::PendingBatch, writer::BatchWriteEnd};
-use crate::primitives::stop::StopReason;
-
 #[derive(Debug, Default)]
 pub(super) struct Eviction(Mutex<EvictionState>);
 
@@ -63,40 +58,5 @@ impl Eviction {
 
     fn lock(&self) -> MutexGuard<'_, EvictionState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl SinkDelivery {
-    /// Offers a batch that has just failed. Returns whether an operator has asked for its eviction.
-    pub(super) fn offer_eviction(&self, batch: &PendingBatch) -> bool {
-        let records = batch.records();
-        let Some((first, last)) = records.first().zip(records.last()) else {
-            return false;
-        };
-
-        // I4: later rows must not overtake a table event. With deferred confirmation, a failure is
-        // not that of one batch.
-        let is_evictable = first.message.table_event().is_none()
-            && self.target.factory.terms().confirms_later.is_none();
-        let eviction = &self.flow.eviction;
-        eviction.offer(is_evictable.then_some(first.seq..=last.seq));
-        is_evictable && eviction.is_requested(first.seq)
-    }
-
-    /// Bisects a failing batch, or dead-letters its only message.
-    pub(super) async fn evict(
-        &self,
-        mut batch: PendingBatch,
-        kind: ErrorKind,
-        error: &str,
-    ) -> Result<BatchWriteEnd, StopReason> {
-        if batch.is_divisible() {
-            let (first, second) = batch.bisect();
-            return Ok(BatchWriteEnd::Split(first, second));
-        }
-
-        let reason = self.flow.eviction.complete(error);
-        self.dead_letter_all(&mut batch, kind, &reason).await?;
-        Ok(self.end_batch(&batch))
     }
 }

@@ -99,60 +99,58 @@ enum FeedState {
     Ended(Result<(), StopReason>),
 }
 
-impl SinkDelivery {
-    pub(crate) fn into_keyed(mut self, setup: KeyedSetup, options: &SinkOptions) -> KeyedDelivery {
-        let requests = self.target.factory.terms().requests;
+impl KeyedDelivery {
+    pub(crate) fn new(
+        delivery: Arc<SinkDelivery>,
+        setup: KeyedSetup,
+        options: &SinkOptions,
+    ) -> Self {
+        let requests = delivery.target.factory.terms().requests;
         let scheduling = SchedulerOptions {
-            plan: self.plan.clone(),
+            plan: delivery.plan.clone(),
             limits: setup.parking.limits,
             pool: PoolOptions {
                 requests_max: setup.requests_max,
                 is_adaptive: requests.is_some(),
                 rate_limit: options.rate_limit,
-                pause_max: self.plan.retry.interval_max(),
+                pause_max: delivery.plan.retry.interval_max(),
             },
             sends_each: requests == Some(RequestUnit::Message),
             dead_letter_after: options
                 .dead_letter_after_ms
-                .filter(|_| self.dead_letters.queue.is_some())
+                .filter(|_| delivery.dead_letters.has_queue())
                 .map(Duration::from_millis),
         };
-        self.tables = self.tables.for_lane();
-        self.target.host = self.target.host.for_writers();
 
-        let mut scheduler = KeyScheduler::new(scheduling, self.flow.clone(), Instant::now());
-        scheduler.clocks = self.progress.failure_clocks(self.index);
+        let mut scheduler = KeyScheduler::new(scheduling, delivery.flow.clone(), Instant::now());
+        scheduler.clocks = delivery.progress.failure_clocks(delivery.index);
 
-        KeyedDelivery {
+        Self {
             checkpoint: setup.checkpoint,
             issuer: setup.issuer,
             parking: setup.parking,
             source_awaits_delivery: setup.source_awaits_delivery,
             scheduler,
-            window: DeliveryWindow::new(self.index, self.progress.clone()),
+            window: DeliveryWindow::new(delivery.index, delivery.progress.clone()),
             input: FeedState::Open,
             idle_writers: Vec::new(),
             tasks: JoinSet::new(),
             failing: BTreeMap::new(),
             has_seen_keys: false,
             clocks_saved_at: Instant::now(),
-            // The pool keeps the rate instead, so that no request waits while it holds a slot.
-            rate_limit_waits: self
-                .rate_limiter
-                .take()
-                .map(|limiter| limiter.wait_seconds.clone()),
+            rate_limit_waits: options
+                .rate_limit
+                .map(|_| delivery.reporter.rate_limit_waits()),
             paced_at: None,
             bottleneck_logged_at: None,
-            delivery: Arc::new(self),
+            delivery,
         }
     }
-}
 
-impl KeyedDelivery {
     /// Writes until the feed ends, then flushes and closes the writers.
     pub(super) async fn run(mut self, mut feed: SinkFeed) -> Result<(), StopReason> {
         if let Some(lot) = &mut self.parking.lot {
-            Box::pin(self.delivery.update_parked(lot)).await?;
+            Box::pin(super::backlog_update::update_parked(&self.delivery, lot)).await?;
         }
 
         let writers = if self.is_adaptive() {
@@ -249,7 +247,7 @@ impl KeyedDelivery {
             FeedState::Open => {}
             FeedState::Lost(lost) => {
                 // I3, I6: record the loss durably before advancing.
-                self.delivery.record_lost(&lost).await?;
+                self.delivery.dead_letters.record_lost(&lost).await?;
                 self.window.extend(
                     Vec::new(),
                     &ProgressMark {
@@ -324,7 +322,7 @@ impl KeyedDelivery {
             next: work.next,
             position: work.position,
         };
-        if let Some(reason) = self.delivery.cut_at_stop(&mut records) {
+        if let Some(reason) = self.delivery.stops.cut(&mut records) {
             self.input = FeedState::Ended(Err(reason));
             until = ProgressMark::default();
         }
@@ -364,7 +362,7 @@ impl KeyedDelivery {
                 self.parking.copy(&abandoned.records, now, false),
                 async move {
                     let _memory = fetch.fill(&mut abandoned.records).await?;
-                    delivery.abandon(abandoned).await
+                    attempt::abandon(&delivery, abandoned).await
                 },
             );
         }
@@ -402,7 +400,7 @@ impl KeyedDelivery {
                 } else {
                     now
                 };
-                delivery.attempt(writer, *request, started).await
+                attempt::send(&delivery, writer, *request, started).await
             });
         }
     }
@@ -438,10 +436,7 @@ impl KeyedDelivery {
             lot.publish(&self.delivery.progress, self.delivery.index);
         }
         if was_failing && self.failing.is_empty() {
-            self.delivery
-                .reporter
-                .status
-                .set_sink_error(self.delivery.index, None);
+            self.delivery.reporter.set_error(None);
         }
         self.window.settle(&ids);
 
@@ -470,7 +465,7 @@ impl KeyedDelivery {
             while records.peek().is_some() {
                 let mut chunk: Vec<_> = records.by_ref().take(SKIP_RECORDS).collect();
                 let _memory = self.parking.fetch(&chunk).fill(&mut chunk).await?;
-                let output = self.delivery.skip(chunk).await?;
+                let output = attempt::skip(&self.delivery, chunk).await?;
                 self.apply(output);
             }
             self.load_parked().await?;
@@ -480,8 +475,9 @@ impl KeyedDelivery {
 
     async fn close(&mut self) -> Result<(), StopReason> {
         for mut writer in mem::take(&mut self.idle_writers) {
-            let mut unconfirmed = UnconfirmedWrites::new(None, self.delivery.backoff());
-            self.delivery.finish(&mut *writer, &mut unconfirmed).await?;
+            UnconfirmedWrites::new(&self.delivery)
+                .finish(&mut *writer)
+                .await?;
         }
         Ok(())
     }

@@ -13,13 +13,10 @@ use crate::{
 };
 
 /// The connector that a sink writes through.
-#[derive(Clone)]
 pub(super) struct SinkTarget {
     pub(super) factory: Arc<dyn SinkFactory>,
     pub(super) context: SinkContext,
     pub(super) host: SinkHost,
-    /// Whether table events that the connector cannot apply are skipped.
-    pub(super) ignores_table_events: bool,
 }
 
 impl SinkTarget {
@@ -112,7 +109,7 @@ impl SinkDelivery {
             };
             if let Some(sink) = opened {
                 if has_failed {
-                    self.reporter.status.set_sink_error(self.index, None);
+                    self.reporter.set_error(None);
                 }
                 let values_replaced = self.reporter.values_replaced.clone();
                 return self.tables.track(sink, values_replaced).await.map(Some);

@@ -104,7 +104,7 @@ impl ParkedBacklog {
             match self.lot.load(key, limit).await? {
                 Some(ParkedRead::Records(records)) => self.keep(key, records.into()),
                 Some(ParkedRead::Lost(lost)) => {
-                    delivery.report_lost(&lost).await?;
+                    delivery.dead_letters.report_lost(&lost).await?;
                     self.drained.push(key);
                 }
                 None => {}

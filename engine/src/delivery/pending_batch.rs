@@ -70,6 +70,10 @@ impl PendingBatch {
         &self.records
     }
 
+    pub(super) fn rejections(&self) -> impl Iterator<Item = u32> {
+        self.notes.iter().map(|(rejections, _)| *rejections)
+    }
+
     pub(super) fn has_transactions(&self) -> bool {
         !self.transactions.is_empty()
     }

@@ -7,19 +7,18 @@ use hermod_sdk::{BatchToken, Position, Sink, SinkFactory, SourceFactory};
 use super::committed::CommittedFilter;
 use crate::storage::source_position;
 
-/// How far a sink has come in its source. Clones share their state.
-#[derive(Clone)]
+/// How far a sink has come in its source.
 pub(super) struct SinkPositions {
     comparer: Option<Arc<dyn SourceFactory>>,
     /// The sink's last position in each partition, if the source is partitioned.
-    partitions: Arc<Mutex<Option<Position>>>,
+    partitions: Mutex<Option<Position>>,
 }
 
 impl SinkPositions {
     pub(super) fn new(comparer: Option<Arc<dyn SourceFactory>>) -> Self {
         Self {
             comparer,
-            partitions: Arc::default(),
+            partitions: Mutex::default(),
         }
     }
 

@@ -1,25 +1,41 @@
 //! Isolates and quarantines a record that crashes the process while a sink writes it (I13).
 
-use hermod_sdk::{Batch, ConnectorError, ErrorKind, Sink, SinkRecord, SinkWriteResult, Text};
+use hermod_sdk::{ErrorKind, SinkRecord, Text};
 
-use super::{SinkDelivery, pending_batch::PendingBatch};
+use super::{dead_letters::SinkDeadLetters, pending_batch::PendingBatch};
 use crate::{
     dead_letter::{
         QUARANTINED,
-        crash_guard::{CrashEvidence, CrashWatch},
+        crash_guard::{CrashEvidence, CrashWatch, GuardedAttempt},
     },
     primitives::stop::StopReason,
 };
 
-impl SinkDelivery {
-    pub(super) fn crash_watch_for(&self, records: &[SinkRecord]) -> Option<&CrashWatch> {
-        let first = records.first()?;
-        let watch = self.dead_letters.crash_watch.as_ref();
-        watch.filter(|watch| watch.covers(first.seq))
+pub(super) struct CrashIsolation {
+    sink: Text,
+    /// Set if the previous process crashed.
+    watch: Option<CrashWatch>,
+}
+
+impl CrashIsolation {
+    pub(super) fn new(sink: Text, watch: Option<CrashWatch>) -> Self {
+        Self { sink, watch }
     }
 
-    pub(super) fn crash_key(&self, watch: &CrashWatch, record: &SinkRecord) -> u64 {
-        watch.key(Some(&self.id), record.seq, &record.message)
+    /// Returns whether a record from `first` on may have to be isolated.
+    pub(super) fn has_suspects(&self, first: u64) -> bool {
+        self.watch
+            .as_ref()
+            .is_some_and(|watch| watch.covers(first) && watch.has_suspects())
+    }
+
+    fn crash_watch_for(&self, records: &[SinkRecord]) -> Option<&CrashWatch> {
+        let first = records.first()?;
+        self.watch.as_ref().filter(|watch| watch.covers(first.seq))
+    }
+
+    fn crash_key(&self, watch: &CrashWatch, record: &SinkRecord) -> u64 {
+        watch.key(Some(&self.sink), record.seq, &record.message)
     }
 
     /// Identifies a batch by its first record. Evidence against a multi-record batch never counts
@@ -55,7 +71,11 @@ impl SinkDelivery {
     }
 
     /// Dead-letters a single-record batch that is known to crash the process.
-    pub(super) async fn quarantine(&self, batch: &mut PendingBatch) -> Result<(), StopReason> {
+    pub(super) async fn quarantine(
+        &self,
+        batch: &mut PendingBatch,
+        dead_letters: &SinkDeadLetters,
+    ) -> Result<(), StopReason> {
         let Some(watch) = self
             .crash_watch_for(batch.records())
             .filter(|_| !batch.is_divisible())
@@ -68,33 +88,35 @@ impl SinkDelivery {
         };
         let reason = evidence.reason();
         let entries = batch.drain().map(|pending| {
-            let mut entry = self.dead_letter_entry(pending, ErrorKind::Internal, &reason);
+            let mut entry = dead_letters.entry(pending, ErrorKind::Internal, &reason);
             entry.kind = Text::from_static(QUARANTINED);
             entry.attempts = evidence.crashes().into();
             entry
         });
-        self.dead_letter(entries.collect()).await
+        dead_letters.store(entries.collect()).await
     }
 
-    /// Writes a batch. After a crash, a further crash during the write counts against the batch.
-    pub(super) async fn write_guarded(
+    /// After a crash, returns the attempt in which a further crash counts against the batch.
+    pub(super) async fn begin_write(
         &self,
-        sink: &mut dyn Sink,
-        batch: &Batch,
+        records: &[SinkRecord],
         is_isolated: bool,
-    ) -> Result<SinkWriteResult, ConnectorError> {
-        let Some(watch) = self.crash_watch_for(&batch.records) else {
-            self.await_lease().await;
-            return sink.write(batch).await;
-        };
-        let key = self.batch_key(watch, &batch.records);
+    ) -> Option<GuardedAttempt> {
+        let watch = self.crash_watch_for(records)?;
+        let key = self.batch_key(watch, records);
         let prior = if is_isolated {
             CrashEvidence::from_batch(key)
         } else {
             CrashEvidence::none(key)
         };
-        let attempt = watch.attempt(prior).await;
-        self.await_lease().await;
-        attempt.execute_async(sink.write(batch)).await
+        Some(watch.attempt(prior).await)
+    }
+
+    /// The same for blocks. A crash leaves a suspect, so that the next run writes rows.
+    pub(super) async fn begin_blocks(&self, records: &[SinkRecord]) -> Option<GuardedAttempt> {
+        let watch = self.crash_watch_for(records)?;
+        // The key of a batch, because the evidence must not count against the first row.
+        let key = !self.crash_key(watch, &records[0]);
+        Some(watch.attempt(CrashEvidence::none(key)).await)
     }
 }

@@ -13,7 +13,7 @@ pub(super) struct SinkRateLimiter {
     per_message: Duration,
     /// Earliest time for the next batch.
     next: Mutex<Instant>,
-    pub(super) wait_seconds: Counter,
+    wait_seconds: Counter,
 }
 
 impl SinkRateLimiter {

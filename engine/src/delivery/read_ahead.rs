@@ -3,39 +3,36 @@
 //! A lagging sink decodes the buffer on its own. If its writes need a core too, as those of a
 //! stateful operator do, taking turns would halve its rate just when it has to catch up.
 
+use std::sync::Arc;
+
 use tokio::sync::mpsc;
 
 use super::{
     SinkDelivery,
     dispatcher::{SINK_QUEUE_CAPACITY, SinkFeed, SinkWork},
     input::WriterInput,
+    sequential::SequentialWriter,
 };
 use crate::primitives::stop::StopReason;
 
 /// Forwards a whole feed to one writer.
 pub(crate) struct FeedReadAhead {
-    pub(super) delivery: SinkDelivery,
+    pub(super) delivery: Arc<SinkDelivery>,
     queue: mpsc::Sender<SinkWork>,
 }
 
-impl SinkDelivery {
+impl FeedReadAhead {
     /// Separates reading from writing. The writer cannot rewind, so the sink must
     /// confirm each write at once.
-    pub(crate) fn into_read_ahead(self) -> (FeedReadAhead, ReadAheadWriter) {
+    pub(crate) fn new(delivery: Arc<SinkDelivery>) -> (Self, ReadAheadWriter) {
         let (queue, receiver) = mpsc::channel(SINK_QUEUE_CAPACITY);
         let writer = ReadAheadWriter {
-            delivery: self.clone(),
+            delivery: delivery.clone(),
             queue: receiver,
         };
-        let reader = FeedReadAhead {
-            delivery: self,
-            queue,
-        };
-        (reader, writer)
+        (Self { delivery, queue }, writer)
     }
-}
 
-impl FeedReadAhead {
     /// Runs until the feed ends or the writer stops.
     pub(super) async fn run(self, mut feed: SinkFeed) -> Result<(), StopReason> {
         // The writer starts when it receives this empty item.
@@ -51,7 +48,7 @@ impl FeedReadAhead {
 
 /// Writes what a [`FeedReadAhead`] forwards.
 pub(crate) struct ReadAheadWriter {
-    delivery: SinkDelivery,
+    delivery: Arc<SinkDelivery>,
     queue: mpsc::Receiver<SinkWork>,
 }
 
@@ -61,7 +58,7 @@ impl ReadAheadWriter {
         if self.queue.recv().await.is_none() {
             return Ok(());
         }
-        self.delivery
+        SequentialWriter::new(&self.delivery)
             .run(WriterInput::ReadAhead(self.queue), None)
             .await
     }

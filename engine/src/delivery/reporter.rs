@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use hermod_sdk::{RecordOutcome, Sink, SinkRecord, SinkWriteResult, Text};
-use prometheus::{Histogram, IntCounter};
+use prometheus::{Counter, Histogram, IntCounter};
 use tokio::time::Instant;
 
 use super::{
@@ -70,6 +70,13 @@ impl SinkReporter {
         }
     }
 
+    /// Returns the counter of the seconds that the rate limit has cost.
+    pub(super) fn rate_limit_waits(&self) -> Counter {
+        self.metrics
+            .rate_limit_waits
+            .with_label_values(&[&*self.workflow, &*self.id])
+    }
+
     pub(super) fn is_unreachable(&self) -> bool {
         self.is_unreachable.load(Ordering::Relaxed)
     }
@@ -107,10 +114,18 @@ impl SinkReporter {
         }
     }
 
-    /// Counts a failed write.
-    pub(super) fn count_failure(&self) {
-        self.write_errors.inc();
-        self.errors.inc();
+    pub(super) fn count_failures(&self, count: u64) {
+        self.write_errors.inc_by(count);
+        self.errors.inc_by(count);
+    }
+
+    /// Sets or clears the error in the sink's status.
+    pub(super) fn set_error(&self, fault: Option<Fault>) {
+        self.status.set_sink_error(self.index, fault);
+    }
+
+    pub(super) fn set_oldest_in_flight(&self, ingest_time_ms: Option<i64>) {
+        self.status.set_oldest_in_flight(self.index, ingest_time_ms);
     }
 
     pub(super) fn count_duplicates(&self, sink: &mut dyn Sink, written: &[SinkRecord]) {

@@ -1,14 +1,31 @@
 //! Handles messages that stop the workflow.
 
-use hermod_sdk::{Message, SinkRecord, TableEvent, TableEventKind};
+use std::sync::Arc;
 
-use super::SinkDelivery;
+use hermod_sdk::{Message, SinkRecord, TableEvent, TableEventKind, Text};
+
+use super::tables::SinkTables;
 use crate::{graph::STOP_REASON, primitives::stop::StopReason};
 
-impl SinkDelivery {
+pub(super) struct StopConditions {
+    id: Text,
+    tables: Arc<SinkTables>,
+    /// Whether table events that the connector cannot apply are skipped.
+    ignores_table_events: bool,
+}
+
+impl StopConditions {
+    pub(super) fn new(id: Text, tables: Arc<SinkTables>, ignores_table_events: bool) -> Self {
+        Self {
+            id,
+            tables,
+            ignores_table_events,
+        }
+    }
+
     /// Cuts the records off before the first that must stop the workflow, and returns the reason:
     /// either a schema violation, or an event after which the target would diverge from the source.
-    pub(super) fn cut_at_stop(&self, records: &mut Vec<SinkRecord>) -> Option<StopReason> {
+    pub(super) fn cut(&self, records: &mut Vec<SinkRecord>) -> Option<StopReason> {
         for record in records.iter_mut() {
             self.adapt_truncate(&mut record.message);
         }
@@ -24,7 +41,7 @@ impl SinkDelivery {
     /// Nobody has truncated a table that is only read again, so a sink that cannot truncate must not stop for it.
     fn adapt_truncate(&self, message: &mut Message) {
         if let Some(event @ TableEvent::Truncate { reread: true, .. }) = message.table_event()
-            && !self.target.ignores_table_events
+            && !self.ignores_table_events
             && self.tables.unapplicable_change(message).is_some()
         {
             let mut event = event.clone();
@@ -43,7 +60,7 @@ impl SinkDelivery {
             return Some(schema_violation(message, reason));
         }
         let kind = self.tables.unapplicable_change(message)?;
-        (!self.target.ignores_table_events).then(|| self.unsupported_event(kind, message))
+        (!self.ignores_table_events).then(|| self.unsupported_event(kind, message))
     }
 
     fn unsupported_event(&self, kind: TableEventKind, message: &Message) -> StopReason {

@@ -12,7 +12,7 @@ mod superseded;
 mod tracked_sink;
 mod watched_rows;
 
-use std::sync::{Arc, atomic::AtomicI64};
+use std::sync::Arc;
 
 use hermod_model::operations::DivergenceCause;
 use hermod_sdk::{DeliveryGuarantee, Message, SinkCapabilities, SinkRecord, TableEventKind, Text};
@@ -25,14 +25,14 @@ use crate::{
     primitives::stop::StopReason,
     tables::{SaveUrgency, is_table_change},
 };
-use failed_rows::FailedRows;
 use newer_rows::NewerRowGuard;
+use overtaking::OvertakingGuard;
+use resent_rows::ResendGuard;
 
 const LATE_REPLAY_REASON: &str =
     "a dead letter was replayed after a later change of its row, a truncate or a schema change";
 
-/// The table bookkeeping of one writer. Clones share their state.
-#[derive(Clone)]
+/// The table bookkeeping of one sink.
 pub(super) struct SinkTables {
     workflow: Text,
     scope: Text,
@@ -43,18 +43,16 @@ pub(super) struct SinkTables {
     stores_rows: bool,
     /// Whether its target holds tables together with their committed offset.
     commits_tables: bool,
-    /// Whether the writer is one of several.
+    /// Whether it has concurrent writers, whose offsets say nothing about each other.
     is_lane: bool,
     store: Arc<TableStore>,
     buffer: WorkflowBuffer,
     progress: Arc<DeliveryProgress>,
     dead_letters: Option<DeadLetterQueue>,
-    failed_rows: Arc<tokio::sync::Mutex<FailedRows>>,
-    newer_rows: Arc<NewerRowGuard>,
-    resends: Arc<resent_rows::ResendGuard>,
     steps: Arc<EvaluatorContext>,
-    /// Ingest time of the newest change that the writer has been given in its turn, or 0.
-    newest_ms: Arc<AtomicI64>,
+    overtaking: OvertakingGuard,
+    newer_rows: NewerRowGuard,
+    resends: ResendGuard,
 }
 
 impl SinkTables {
@@ -67,30 +65,20 @@ impl SinkTables {
             sink: setup.plan.id.clone(),
             terms,
             stores_rows: stores_rows(factory),
-            commits_tables: stores_rows(factory)
+            commits_tables: !setup.is_keyed
+                && stores_rows(factory)
                 && factory.repeats() == DeliveryGuarantee::Transactional
                 && terms.events.contains(&TableEventKind::Truncate),
-            is_lane: false,
+            is_lane: setup.is_keyed,
             store: setup.tables.clone(),
             buffer: setup.buffer.clone(),
             progress: setup.progress.clone(),
             dead_letters: setup.dead_letters.clone(),
-            failed_rows: Arc::default(),
-            newer_rows: Arc::default(),
-            resends: Arc::new(resent_rows::ResendGuard::new(setup.limits.resend_rows)),
+            overtaking: OvertakingGuard::default(),
+            newer_rows: NewerRowGuard::default(),
+            resends: ResendGuard::new(setup.limits.resend_rows),
             steps: setup.steps.clone(),
             index: setup.index,
-            newest_ms: Arc::default(),
-        }
-    }
-
-    /// Returns the bookkeeping for concurrent writers, whose offsets say nothing about each other.
-    pub(super) fn for_lane(&self) -> Self {
-        Self {
-            is_lane: true,
-            commits_tables: false,
-            newest_ms: Arc::default(),
-            ..self.clone()
         }
     }
 
@@ -124,6 +112,19 @@ impl SinkTables {
         let reason = "changes may have been lost to damage in the write-ahead log";
         self.store.tracker.doubt_all(&self.sink, reason);
         self.save_marks().await
+    }
+
+    /// Returns whether a record that was just rejected is overtaken, so that it must not be retried.
+    pub(super) fn take_refusal(&self, record: &SinkRecord) -> bool {
+        self.newer_rows.take_refusal(record)
+    }
+
+    /// Indexes dead letters that were just stored.
+    pub(super) async fn index_failed_rows(
+        &self,
+        entries: &[DeadLetterEntry],
+    ) -> Result<(), StopReason> {
+        self.overtaking.index_failed_rows(self, entries).await
     }
 
     /// Makes the tables of new dead letters known, so that those are counted.

@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
-use hermod_sdk::{
-    ConnectorError, ErrorKind, ErrorPolicy, RecordOutcome, RequestFailure, Sink, SinkWriteResult,
-};
-use tokio::time::Instant;
+use hermod_sdk::Sink;
+use tokio::time::sleep;
 
-use super::{SinkDelivery, outcomes::OutcomeTally, pending_batch::PendingBatch};
+use super::{
+    SinkDelivery,
+    judgment::{AttemptVerdict, WriteFailure},
+    pending_batch::PendingBatch,
+    write::JudgedWrite,
+};
 use crate::{
     buffer::progress::ProgressMark,
-    observe::fault::Fault,
     plan::OnOutage,
     primitives::{
         backoff::Backoff,
@@ -32,24 +34,9 @@ pub(super) enum BatchWriteEnd {
     Lost,
 }
 
-/// The outcome of one write attempt.
-enum AttemptOutcome {
-    /// Some messages were written; reset the backoff.
-    Progress,
-    /// Some messages were written; wait at least this long before the rest.
-    Throttled(Duration),
-    /// Nothing was written, but rejected messages were dead-lettered; reset the backoff.
-    DeadLettered,
-    /// Nothing was written because of a rejection; wait at least this long.
-    Wait(Duration),
-    /// The sink is unreachable; wait at least this long.
-    Unreachable(Duration),
-    /// The sink is unreachable, so the messages were dead-lettered.
-    GaveUp,
-}
-
-/// Retry state of a batch.
-pub(super) struct BatchRetryState {
+/// Retries a batch, and the first part of one that it has split.
+pub(super) struct BatchWriter<'a> {
+    delivery: &'a SinkDelivery,
     backoff: Backoff,
     /// Number of consecutive attempts that failed with an outage.
     outages: u32,
@@ -59,59 +46,59 @@ pub(super) struct BatchRetryState {
     /// Whether the service may also have processed it.
     is_uncertain: bool,
     /// Why the latest attempt settled nothing.
-    last_error: Option<(ErrorKind, String)>,
+    last_error: Option<WriteFailure>,
 }
 
-impl BatchRetryState {
-    pub(super) fn new(backoff: Backoff) -> Self {
+impl<'a> BatchWriter<'a> {
+    pub(super) fn new(delivery: &'a SinkDelivery) -> Self {
         Self {
-            backoff,
+            delivery,
+            backoff: delivery.backoff(),
             outages: 0,
             may_have_arrived: false,
             is_uncertain: false,
             last_error: None,
         }
     }
-}
 
-impl SinkDelivery {
-    pub(super) async fn write_batch(
-        &self,
+    pub(super) async fn write(
+        &mut self,
         sink: &mut dyn Sink,
         mut batch: PendingBatch,
-        attempts: &mut BatchRetryState,
         has_unconfirmed: bool,
     ) -> Result<BatchWriteEnd, StopReason> {
+        let delivery = self.delivery;
         let initial_len = batch.len();
-        let confirms_later = self.target.factory.terms().confirms_later.is_some();
-        self.reporter
-            .status
-            .set_oldest_in_flight(self.index, batch.oldest_ms());
-        self.quarantine(&mut batch).await?;
+        let confirms_later = delivery.target.factory.terms().confirms_later.is_some();
+        delivery.reporter.set_oldest_in_flight(batch.oldest_ms());
+        delivery
+            .crashes
+            .quarantine(&mut batch, &delivery.dead_letters)
+            .await?;
 
         loop {
-            if let Some((kind, error)) = attempts.last_error.take()
+            if let Some(error) = self.last_error.take()
                 && self.offer_eviction(&batch)
             {
-                return self.evict(batch, kind, &error).await;
+                return self.evict(batch, &error).await;
             }
-            match self.tables.split_after_truncate(batch) {
+            match delivery.tables.split_after_truncate(batch) {
                 (first, Some(rest)) => return Ok(BatchWriteEnd::Split(first, rest)),
                 (unsplit, None) => batch = unsplit,
             }
-            self.drop_skipped(&mut batch).await?;
-            self.enforce_key_order(&mut batch).await?;
+            delivery.drop_skipped(&mut batch).await?;
+            delivery.dead_letters.enforce_key_order(&mut batch).await?;
             if batch.is_empty() {
-                return Ok(self.end_batch(&batch));
+                return Ok(self.end(&batch));
             }
 
-            let probe = self.flow.admit().await;
+            let probe = delivery.flow.admit().await;
             // Check again, because the sink may have been paused for a long time.
-            if self.drop_skipped(&mut batch).await? > 0 {
+            if delivery.drop_skipped(&mut batch).await? > 0 {
                 continue;
             }
             if let Some((_, probe_size)) = &probe
-                && !attempts.may_have_arrived
+                && !self.may_have_arrived
             {
                 match batch.split_leading(*probe_size) {
                     (first, Some(rest)) => return Ok(BatchWriteEnd::Split(first, rest)),
@@ -119,270 +106,139 @@ impl SinkDelivery {
                 }
             }
 
-            let messages = batch.len();
-            let (result, started) = self.write_once(sink, &mut batch).await;
-            let outcome = match result {
-                Ok(SinkWriteResult::All) => {
-                    self.reporter.record_confirmed(messages, batch.oldest_ms());
-                    batch.clear();
-                    AttemptOutcome::Progress
+            let is_divisible = batch.is_divisible();
+            let gives_up = self.should_give_up(&batch);
+            let write = delivery
+                .write_once(sink, &mut batch, is_divisible, gives_up)
+                .await?;
+            match write.judgment.verdict {
+                AttemptVerdict::RejectedWhole => {
+                    delivery.flow.record_data_error();
+                    return Ok(BatchWriteEnd::Rejected(batch));
                 }
-                Ok(SinkWriteResult::Each(outcomes)) => {
-                    self.settle(&mut batch, outcomes, attempts).await?
+                AttemptVerdict::Failed(failure) if gives_up => {
+                    return self.give_up(batch, write, failure.class).await;
                 }
-                Err(error) => match error.kind().policy() {
-                    ErrorPolicy::DeadLetter if batch.is_divisible() => {
-                        self.flow.record_data_error();
-                        return Ok(BatchWriteEnd::Rejected(batch));
+                AttemptVerdict::Failed(failure) => {
+                    self.await_retry(&batch, write, failure).await;
+                    // I3: the failure may also have lost accepted but unconfirmed messages of this
+                    // batch.
+                    if has_unconfirmed || (confirms_later && batch.len() < initial_len) {
+                        return Ok(BatchWriteEnd::Lost);
                     }
-                    ErrorPolicy::DeadLetter => {
-                        self.handle_rejection(&mut batch, &error, attempts).await?
-                    }
-                    ErrorPolicy::Pause if self.should_give_up(attempts.outages, &batch) => {
-                        return self.give_up(batch, &error, started, attempts).await;
-                    }
-                    ErrorPolicy::Pause | ErrorPolicy::Stop => {
-                        self.await_retry(&batch, &error, started, attempts).await?;
-                        // I3: the failure may also have lost accepted but unconfirmed messages of
-                        // this batch.
-                        if has_unconfirmed || (confirms_later && batch.len() < initial_len) {
-                            return Ok(BatchWriteEnd::Lost);
-                        }
-                        continue;
-                    }
-                },
-            };
-            self.finish_attempt(outcome, messages, started, &batch, attempts)
-                .await;
+                }
+                _ => self.settle(&mut batch, write, gives_up).await?,
+            }
         }
     }
 
-    pub(super) fn end_batch(&self, batch: &PendingBatch) -> BatchWriteEnd {
-        self.flow.eviction.offer(None);
-        self.reporter.status.set_sink_error(self.index, None);
-        self.reporter.status.set_oldest_in_flight(self.index, None);
+    fn end(&self, batch: &PendingBatch) -> BatchWriteEnd {
+        self.delivery.flow.eviction.offer(None);
+        self.delivery.reporter.set_error(None);
+        self.delivery.reporter.set_oldest_in_flight(None);
         BatchWriteEnd::Done(batch.mark())
     }
 
     /// Backs off after the failure of a whole batch, unless an operator wants it evicted.
     async fn await_retry(
-        &self,
+        &mut self,
         batch: &PendingBatch,
-        error: &ConnectorError,
-        started: Instant,
-        attempts: &mut BatchRetryState,
-    ) -> Result<(), StopReason> {
-        attempts.outages += 1;
-        attempts.is_uncertain |= matches!(
-            TransientFailure::from(error).class,
-            FailureClass::TimedOut | FailureClass::Uncertain
-        );
-        attempts.may_have_arrived |= !matches!(
-            error.request_failure(),
-            None | Some(RequestFailure::NotSent)
-        );
-        attempts.last_error = Some((error.kind(), error.report()));
+        write: JudgedWrite,
+        failure: TransientFailure,
+    ) {
+        self.outages += 1;
+        self.is_uncertain |= failure.class.is_uncertain();
+        self.may_have_arrived |= write.may_have_arrived;
+        self.last_error = write.judgment.failure;
 
-        if error.kind().policy() == ErrorPolicy::Pause && self.offer_eviction(batch) {
+        if let Some(error) = &self.last_error
+            && !self.offer_eviction(batch)
+        {
+            let wait = failure.retry_after.max(self.backoff.next_delay());
+            self.delivery
+                .wait_after(&error.fault, "write", write.started, wait)
+                .await;
+        }
+    }
+
+    /// Carries out the judgment of a write that the sink has answered, and waits before the rest.
+    async fn settle(
+        &mut self,
+        batch: &mut PendingBatch,
+        write: JudgedWrite,
+        gives_up: bool,
+    ) -> Result<(), StopReason> {
+        let JudgedWrite {
+            judgment,
+            started,
+            may_have_arrived,
+        } = write;
+        let reporter = &self.delivery.reporter;
+        if judgment.is_outage {
+            reporter.mark_unreachable();
+        }
+        if !judgment.fates.is_empty() {
+            if gives_up {
+                reporter.record_retries_exhausted();
+            }
+            reporter.set_error(judgment.failure.clone().map(|failure| failure.fault));
+        }
+
+        let messages = batch.len();
+        self.delivery.carry_out(batch, &judgment).await?;
+        let has_progressed = batch.len() < messages;
+        self.may_have_arrived |= may_have_arrived;
+        self.last_error = judgment.failure.filter(|_| !has_progressed);
+        if has_progressed {
+            self.outages = 0;
+        } else if let Some(error) = self.last_error.as_ref().filter(|_| judgment.is_outage) {
+            self.outages += 1;
+            reporter.log_refusal(&error.fault.text);
+        }
+        if self.last_error.is_some() && self.offer_eviction(batch) {
             return Ok(());
         }
-        self.back_off(error, "write", started, &mut attempts.backoff)
-            .await
-    }
 
-    /// Makes one write attempt within the rate limit. Returns its result and when it started.
-    pub(super) async fn write_once(
-        &self,
-        sink: &mut dyn Sink,
-        pending: &mut PendingBatch,
-    ) -> (Result<SinkWriteResult, ConnectorError>, Instant) {
-        if let Some(limiter) = &self.rate_limiter {
-            limiter.wait(pending.len()).await;
-        }
-        let mut batch =
-            pending.take_as_sink_batch(&self.target.context.stream, self.target.context.epoch);
-        self.positions.fill_partitions(&mut batch.token);
-        let started = Instant::now();
-        let result = self
-            .write_guarded(sink, &batch, pending.is_isolated())
-            .await;
-        pending.restore(batch);
-        if let Ok(outcomes) = &result {
-            self.reporter.record_outcomes(pending, outcomes, started);
-        }
-        self.reporter.count_duplicates(sink, pending.records());
-        (result, started)
-    }
-
-    /// Removes the messages that a user chose to skip for this sink, and returns their count (I3:
-    /// deliberate and counted).
-    pub(super) async fn drop_skipped(&self, batch: &mut PendingBatch) -> Result<usize, StopReason> {
-        let skip_until = self.flow.skip_until();
-        let records = batch.records();
-        let records = &records[..records.partition_point(|record| record.seq < skip_until)];
-        if !records.is_empty() {
-            self.progress
-                .outcomes()
-                .begin_skip(&self.id, skip_until)
-                .await
-                .map_err(|error| StopReason::failed(error.to_string()))?;
-        }
-        for record in records {
-            self.progress.exclude(record.seq..record.seq + 1);
-            self.progress
-                .outcomes()
-                .record_skipped(&self.id, record.seq);
-        }
-        if !records.is_empty() {
-            self.tables.record_skipped(records).await?;
-        }
-        let skipped = batch.remove_below(skip_until);
-        if skipped > 0 {
-            self.reporter.skipped.inc_by(skipped as u64);
-            tracing::info!(
-                name: "skipped messages as requested",
-                workflow = %self.workflow, sink = %self.id, messages = skipped,
-                "skipped messages as requested"
-            );
-        }
-        Ok(skipped)
-    }
-
-    /// Updates flow control with the outcome of a write, and backs off if it made no progress.
-    async fn finish_attempt(
-        &self,
-        outcome: AttemptOutcome,
-        messages: usize,
-        started: Instant,
-        rest: &PendingBatch,
-        attempts: &mut BatchRetryState,
-    ) {
-        if attempts.last_error.is_some() && self.offer_eviction(rest) {
-            return;
-        }
-
-        match outcome {
-            AttemptOutcome::Progress => {
-                self.flow.record_success(messages, started);
-                attempts.backoff.reset();
+        let flow = &self.delivery.flow;
+        let pause = match judgment.verdict {
+            AttemptVerdict::Accepted(Duration::ZERO) => {
+                flow.record_success(messages, started);
+                None
             }
-            AttemptOutcome::GaveUp => {
-                self.flow.back_off(started, Duration::ZERO).await;
-                attempts.backoff.reset();
+            AttemptVerdict::Accepted(pause) => {
+                flow.record_throttling(started);
+                Some(pause)
             }
-            AttemptOutcome::DeadLettered => {
-                self.flow.record_data_error();
-                attempts.backoff.reset();
+            AttemptVerdict::Rejected(pause) => {
+                flow.record_data_error();
+                Some(pause).filter(|pause| !has_progressed || !pause.is_zero())
             }
-            AttemptOutcome::Throttled(min_wait) => {
-                self.flow.record_throttling(started);
-                if !rest.is_empty() {
-                    tokio::time::sleep(min_wait.max(attempts.backoff.next_delay())).await;
-                }
+            AttemptVerdict::Deferred(pause) if !gives_up => {
+                flow.back_off(started, pause.max(self.backoff.next_delay()))
+                    .await;
+                return Ok(());
             }
-            AttemptOutcome::Wait(min_wait) => {
-                self.flow.record_data_error();
-                if !rest.is_empty() {
-                    tokio::time::sleep(min_wait.max(attempts.backoff.next_delay())).await;
-                }
+            _ => {
+                flow.back_off(started, Duration::ZERO).await;
+                None
             }
-            AttemptOutcome::Unreachable(min_wait) => {
-                let wait = min_wait.max(attempts.backoff.next_delay());
-                self.flow.back_off(started, wait).await;
-            }
+        };
+        match pause.filter(|_| !batch.is_empty()) {
+            Some(pause) => sleep(pause.max(self.backoff.next_delay())).await,
+            None => self.backoff.reset(),
         }
+        Ok(())
     }
 
     /// I4: an outage never turns a table event into a dead letter, because later rows would overtake
     /// it.
-    fn should_give_up(&self, outages: u32, batch: &PendingBatch) -> bool {
-        self.plan.on_outage == OnOutage::DeadLetter
-            && outages >= self.plan.retry.outage_retries()
+    fn should_give_up(&self, batch: &PendingBatch) -> bool {
+        let plan = &self.delivery.plan;
+        plan.on_outage == OnOutage::DeadLetter
+            && self.outages >= plan.retry.outage_retries()
             && batch
                 .messages()
                 .all(|message| message.table_event().is_none())
-    }
-
-    /// Applies per-message outcomes. Records left in the batch must be retried.
-    async fn settle(
-        &self,
-        batch: &mut PendingBatch,
-        outcomes: Vec<RecordOutcome>,
-        attempts: &mut BatchRetryState,
-    ) -> Result<AttemptOutcome, StopReason> {
-        let oldest_ms = batch.oldest_ms();
-        let give_up = self.should_give_up(attempts.outages, batch);
-        let OutcomeTally {
-            written,
-            wait,
-            blocked_reason,
-            retried,
-            rejected,
-            dead_letters,
-        } = self.tally(batch, outcomes, give_up)?;
-        let made_progress = written > 0 || !dead_letters.is_empty();
-        let is_outage = retried && !rejected;
-        let kind = if rejected {
-            ErrorKind::Rejected
-        } else {
-            ErrorKind::Unavailable
-        };
-        attempts.last_error = blocked_reason
-            .clone()
-            .filter(|_| !made_progress)
-            .map(|reason| (kind, reason));
-        attempts.may_have_arrived |= self.target.factory.terms().requests.is_some();
-
-        if is_outage {
-            self.reporter.mark_unreachable();
-        }
-        if give_up {
-            self.reporter.record_retries_exhausted();
-        }
-        attempts.outages = if made_progress {
-            0
-        } else {
-            attempts.outages + u32::from(is_outage)
-        };
-        if is_outage && let Some((_, reason)) = &attempts.last_error {
-            self.reporter.log_refusal(reason);
-        }
-        if written > 0 {
-            self.reporter.record_confirmed(written, oldest_ms);
-        }
-        let fault = blocked_reason.map(|reason| Fault::of_record(kind, reason));
-        self.reporter.status.set_sink_error(self.index, fault);
-        self.dead_letter(dead_letters).await?;
-        Ok(if give_up && written == 0 && !rejected {
-            AttemptOutcome::GaveUp
-        } else if written > 0 && wait.is_zero() {
-            AttemptOutcome::Progress
-        } else if written > 0 {
-            AttemptOutcome::Throttled(wait)
-        } else if made_progress && wait.is_zero() {
-            AttemptOutcome::DeadLettered
-        } else if is_outage && !made_progress {
-            AttemptOutcome::Unreachable(wait)
-        } else {
-            AttemptOutcome::Wait(wait)
-        })
-    }
-
-    /// Handles the rejection of a single-message batch.
-    async fn handle_rejection(
-        &self,
-        batch: &mut PendingBatch,
-        error: &ConnectorError,
-        attempts: &mut BatchRetryState,
-    ) -> Result<AttemptOutcome, StopReason> {
-        attempts.last_error = Some((error.kind(), error.report()));
-        self.reporter
-            .status
-            .set_sink_error(self.index, Some(error.into()));
-        self.reject_all(batch, error).await?;
-        Ok(AttemptOutcome::Wait(
-            error.retry_after().unwrap_or_default(),
-        ))
     }
 
     /// Dead-letters a batch that has no retries left. If the service has refused it, one message may
@@ -390,23 +246,66 @@ impl SinkDelivery {
     async fn give_up(
         &self,
         mut batch: PendingBatch,
-        error: &ConnectorError,
-        started: Instant,
-        attempts: &BatchRetryState,
+        write: JudgedWrite,
+        class: FailureClass,
     ) -> Result<BatchWriteEnd, StopReason> {
-        let is_refused =
-            !attempts.is_uncertain && TransientFailure::from(error).class == FailureClass::Refused;
-        if is_refused && batch.is_divisible() && !self.flow.keeps_giving_up() {
+        let delivery = self.delivery;
+        let is_refused = !self.is_uncertain && class == FailureClass::Refused;
+        if is_refused && batch.is_divisible() && !delivery.flow.keeps_giving_up() {
             let (first, second) = batch.bisect();
             return Ok(BatchWriteEnd::Split(first, second));
         }
 
-        self.flow.record_giving_up();
-        self.reporter.mark_unreachable();
-        self.reporter.record_retries_exhausted();
-        self.dead_letter_all(&mut batch, error.kind(), &error.report())
+        delivery.flow.record_giving_up();
+        delivery.reporter.mark_unreachable();
+        delivery.reporter.record_retries_exhausted();
+        let error = write.judgment.failure.expect("a failed write has an error");
+        delivery
+            .dead_letters
+            .store_all(&mut batch, error.kind, &error.fault.text)
             .await?;
-        self.flow.back_off(started, Duration::ZERO).await;
-        Ok(self.end_batch(&batch))
+        delivery.flow.back_off(write.started, Duration::ZERO).await;
+        Ok(self.end(&batch))
+    }
+
+    /// Offers a batch that has just failed. Returns whether an operator has asked for its eviction.
+    fn offer_eviction(&self, batch: &PendingBatch) -> bool {
+        let records = batch.records();
+        let Some((first, last)) = records.first().zip(records.last()) else {
+            return false;
+        };
+
+        // I4: later rows must not overtake a table event. With deferred confirmation, a failure is
+        // not that of one batch.
+        let is_evictable = first.message.table_event().is_none()
+            && self
+                .delivery
+                .target
+                .factory
+                .terms()
+                .confirms_later
+                .is_none();
+        let eviction = &self.delivery.flow.eviction;
+        eviction.offer(is_evictable.then_some(first.seq..=last.seq));
+        is_evictable && eviction.is_requested(first.seq)
+    }
+
+    /// Bisects a failing batch, or dead-letters its only message.
+    async fn evict(
+        &self,
+        mut batch: PendingBatch,
+        error: &WriteFailure,
+    ) -> Result<BatchWriteEnd, StopReason> {
+        if batch.is_divisible() {
+            let (first, second) = batch.bisect();
+            return Ok(BatchWriteEnd::Split(first, second));
+        }
+
+        let reason = self.delivery.flow.eviction.complete(&error.fault.text);
+        self.delivery
+            .dead_letters
+            .store_all(&mut batch, error.kind, &reason)
+            .await?;
+        Ok(self.end(&batch))
     }
 }

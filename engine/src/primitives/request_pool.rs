@@ -66,8 +66,15 @@ pub(crate) enum FailureClass {
     Refused,
 }
 
+impl FailureClass {
+    /// Returns whether the destination may have processed the request.
+    pub(crate) fn is_uncertain(self) -> bool {
+        matches!(self, Self::TimedOut | Self::Uncertain)
+    }
+}
+
 /// A failure that a retry may overcome.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TransientFailure {
     pub(crate) class: FailureClass,
     /// The pause that the destination asked for, or zero.

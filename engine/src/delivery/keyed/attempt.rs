@@ -2,22 +2,21 @@
 
 use std::{mem, time::Duration};
 
-use hermod_sdk::{ConnectorError, ErrorKind, ErrorPolicy, RecordOutcome, Sink, SinkWriteResult};
+use hermod_sdk::Sink;
 use tokio::time::Instant;
 
 use super::{
     queues::{QueuedRecord, RecordTicket},
-    request::{AbandonedRecords, AttemptVerdict, KeyedRequest, WriteFailure},
+    request::{AbandonedRecords, AttemptEnd, KeyedRequest},
 };
 use crate::{
     delivery::{
         SinkDelivery,
+        judgment::{AttemptVerdict, WriteFailure},
         pending_batch::{BatchBoundary, PendingBatch, PendingRecord},
+        write::JudgedWrite,
     },
-    primitives::{
-        request_pool::{FailureClass, TransientFailure},
-        stop::StopReason,
-    },
+    primitives::stop::StopReason,
 };
 
 /// The result of a task.
@@ -30,213 +29,159 @@ pub(super) struct TaskOutput {
 pub(super) struct FinishedAttempt {
     pub(super) writer: Box<dyn Sink>,
     pub(super) request: KeyedRequest,
-    pub(super) verdict: AttemptVerdict,
+    pub(super) verdict: AttemptEnd,
     pub(super) started: Instant,
 }
 
-/// A verdict, with the error if the attempt settled nothing.
-type AttemptResult = Result<(AttemptVerdict, Option<WriteFailure>), StopReason>;
-
-impl SinkDelivery {
-    /// Sends a request once, through an idle writer or a new one.
-    pub(super) async fn attempt(
-        &self,
-        writer: Option<Box<dyn Sink>>,
-        mut request: KeyedRequest,
-        started: Instant,
-    ) -> Result<TaskOutput, StopReason> {
-        let mut writer = match writer {
-            Some(writer) => writer,
-            None => self.open().await?.ok_or(StopReason::Cancelled)?,
-        };
-
-        let (batch, tickets) = into_batch(mem::take(&mut request.records));
-        let mut batches = if tickets[0].is_isolated {
-            batch.into_isolated()
-        } else {
-            self.isolate(batch)
-        };
-        let (verdict, error) = match batches.as_mut_slice() {
-            [batch] => self.send(&mut *writer, batch).await?,
-            _ => (AttemptVerdict::Crashing, None),
-        };
-        request.error = error;
-
-        let mut tickets: Vec<_> = tickets.into_iter().map(Some).collect();
-        for pending in batches.iter_mut().rev().flat_map(PendingBatch::drain) {
-            request.records.push(QueuedRecord {
-                ticket: tickets[pending.tag as usize]
-                    .take()
-                    .expect("each record has its own tag"),
-                record: pending.record,
-                rejections: pending.rejections,
-            });
-        }
-        Ok(TaskOutput {
-            settled: tickets.into_iter().flatten().collect(),
-            attempt: Some(FinishedAttempt {
-                writer,
-                request,
-                verdict,
-                started,
-            }),
-        })
-    }
-
-    pub(super) async fn abandon(
-        &self,
-        abandoned: AbandonedRecords,
-    ) -> Result<TaskOutput, StopReason> {
-        let AbandonedRecords {
-            records,
-            error,
-            is_outage,
-        } = abandoned;
-        let (mut batch, settled) = into_batch(records);
-        self.drop_skipped(&mut batch).await?;
-        self.enforce_key_order(&mut batch).await?;
-        self.dead_letter_all(&mut batch, error.kind, &error.fault.text)
-            .await?;
-
-        // Only now, or another key's success could start the replay before these are stored.
-        if is_outage {
-            self.reporter.record_retries_exhausted();
-        }
-        Ok(TaskOutput {
+impl From<Vec<RecordTicket>> for TaskOutput {
+    fn from(settled: Vec<RecordTicket>) -> Self {
+        Self {
             settled,
             attempt: None,
-        })
-    }
-
-    /// Passes the records that consumers have deleted to the sink, so that they count as any others do.
-    pub(super) async fn confirm(
-        &self,
-        writer: &mut dyn Sink,
-        records: Vec<QueuedRecord>,
-    ) -> Result<TaskOutput, StopReason> {
-        let (mut batch, settled) = into_batch(records);
-        let (result, _) = self.write_once(writer, &mut batch).await;
-        result.map_err(|error| {
-            StopReason::connector(format!("sink `{}` cannot write", self.id), &error)
-        })?;
-
-        self.reporter
-            .record_confirmed(batch.len(), batch.oldest_ms());
-        Ok(TaskOutput {
-            settled,
-            attempt: None,
-        })
-    }
-
-    /// I4: makes a dead letter of a record that must wait behind one.
-    pub(super) async fn divert(
-        &self,
-        record: &QueuedRecord,
-    ) -> Result<Option<TaskOutput>, StopReason> {
-        let (mut batch, settled) = into_batch(vec![record.clone()]);
-        self.enforce_key_order(&mut batch).await?;
-        Ok(batch.is_empty().then_some(TaskOutput {
-            settled,
-            attempt: None,
-        }))
-    }
-
-    /// Passes over records that a user chose to skip.
-    pub(super) async fn skip(&self, records: Vec<QueuedRecord>) -> Result<TaskOutput, StopReason> {
-        let (mut batch, settled) = into_batch(records);
-        self.drop_skipped(&mut batch).await?;
-        Ok(TaskOutput {
-            settled,
-            attempt: None,
-        })
-    }
-
-    async fn send(&self, writer: &mut dyn Sink, batch: &mut PendingBatch) -> AttemptResult {
-        self.drop_skipped(batch).await?;
-        self.quarantine(batch).await?;
-        self.enforce_key_order(batch).await?;
-        if batch.is_empty() {
-            return Ok((AttemptVerdict::Rejected(Duration::ZERO), None));
         }
-
-        let messages = batch.len();
-        let (result, started) = self.write_once(writer, batch).await;
-        let (verdict, error) = match result {
-            Ok(SinkWriteResult::All) => {
-                self.reporter.record_confirmed(messages, batch.oldest_ms());
-                batch.clear();
-                (AttemptVerdict::Accepted(Duration::ZERO), None)
-            }
-            Ok(SinkWriteResult::Each(outcomes)) => self.judge_outcomes(batch, outcomes).await?,
-            Err(error) => (
-                self.judge_error(batch, &error).await?,
-                Some(WriteFailure::from(&error)),
-            ),
-        };
-
-        if matches!(verdict, AttemptVerdict::Accepted(_)) {
-            self.flow.record_success(messages, started);
-        }
-        Ok((verdict, error.filter(|_| batch.len() == messages)))
     }
+}
 
-    async fn judge_outcomes(
-        &self,
-        batch: &mut PendingBatch,
-        outcomes: Vec<RecordOutcome>,
-    ) -> AttemptResult {
-        let oldest_ms = batch.oldest_ms();
-        let tally = self.tally(batch, outcomes, false)?;
-        self.dead_letter(tally.dead_letters).await?;
+/// Sends a request once, through an idle writer or a new one.
+pub(super) async fn send(
+    delivery: &SinkDelivery,
+    writer: Option<Box<dyn Sink>>,
+    mut request: KeyedRequest,
+    started: Instant,
+) -> Result<TaskOutput, StopReason> {
+    let mut writer = match writer {
+        Some(writer) => writer,
+        None => delivery.open().await?.ok_or(StopReason::Cancelled)?,
+    };
 
-        if tally.written > 0 {
-            self.reporter.record_confirmed(tally.written, oldest_ms);
-            return Ok((AttemptVerdict::Accepted(tally.wait), None));
-        }
-        let (verdict, kind) = if tally.rejected {
-            (AttemptVerdict::Rejected(tally.wait), ErrorKind::Rejected)
-        } else {
-            let failure = TransientFailure {
-                class: FailureClass::Refused,
-                retry_after: tally.wait,
-            };
-            (AttemptVerdict::Failed(failure), ErrorKind::Unavailable)
-        };
-        Ok((
+    let (batch, tickets) = into_batch(mem::take(&mut request.records));
+    let mut batches = if tickets[0].is_isolated {
+        batch.into_isolated()
+    } else {
+        delivery.crashes.isolate(batch)
+    };
+    let (verdict, error) = match batches.as_mut_slice() {
+        [batch] => write(delivery, &mut *writer, batch).await?,
+        _ => (AttemptEnd::Crashing, None),
+    };
+    request.error = error;
+
+    let mut tickets: Vec<_> = tickets.into_iter().map(Some).collect();
+    for pending in batches.iter_mut().rev().flat_map(PendingBatch::drain) {
+        request.records.push(QueuedRecord {
+            ticket: tickets[pending.tag as usize]
+                .take()
+                .expect("each record has its own tag"),
+            record: pending.record,
+            rejections: pending.rejections,
+        });
+    }
+    Ok(TaskOutput {
+        settled: tickets.into_iter().flatten().collect(),
+        attempt: Some(FinishedAttempt {
+            writer,
+            request,
             verdict,
-            tally
-                .blocked_reason
-                .map(|reason| WriteFailure::new(kind, reason)),
-        ))
+            started,
+        }),
+    })
+}
+
+pub(super) async fn abandon(
+    delivery: &SinkDelivery,
+    abandoned: AbandonedRecords,
+) -> Result<TaskOutput, StopReason> {
+    let AbandonedRecords {
+        records,
+        error,
+        is_outage,
+    } = abandoned;
+    let (mut batch, settled) = into_batch(records);
+    delivery.drop_skipped(&mut batch).await?;
+    delivery.dead_letters.enforce_key_order(&mut batch).await?;
+    delivery
+        .dead_letters
+        .store_all(&mut batch, error.kind, &error.fault.text)
+        .await?;
+
+    // Only now, or another key's success could start the replay before these are stored.
+    if is_outage {
+        delivery.reporter.record_retries_exhausted();
+    }
+    Ok(settled.into())
+}
+
+/// Passes the records that consumers have deleted to the sink, so that they count as any others do.
+pub(super) async fn confirm(
+    delivery: &SinkDelivery,
+    writer: &mut dyn Sink,
+    records: Vec<QueuedRecord>,
+) -> Result<TaskOutput, StopReason> {
+    let (mut batch, settled) = into_batch(records);
+    let write = delivery
+        .write_once(writer, &mut batch, false, false)
+        .await?;
+    if let Some(error) = write.judgment.failure {
+        let reason = format!("sink `{}` cannot write: {}", delivery.id, error.fault.text);
+        return Err(StopReason::failed(reason));
     }
 
-    async fn judge_error(
-        &self,
-        batch: &mut PendingBatch,
-        error: &ConnectorError,
-    ) -> Result<AttemptVerdict, StopReason> {
-        match error.kind().policy() {
-            ErrorPolicy::DeadLetter if batch.len() > 1 => Ok(AttemptVerdict::RejectedWhole),
-            ErrorPolicy::DeadLetter => {
-                self.reject_all(batch, error).await?;
-                Ok(AttemptVerdict::Rejected(
-                    error.retry_after().unwrap_or_default(),
-                ))
-            }
-            ErrorPolicy::Pause => {
-                self.reporter.count_failure();
-                Ok(AttemptVerdict::Failed(error.into()))
-            }
-            ErrorPolicy::Stop => {
-                self.reporter.count_failure();
-                self.reporter
-                    .status
-                    .set_sink_error(self.index, Some(error.into()));
-                let context = format!("sink `{}` cannot write", self.id);
-                Err(StopReason::connector(context, error))
-            }
-        }
+    delivery.carry_out(&mut batch, &write.judgment).await?;
+    Ok(settled.into())
+}
+
+/// I4: makes a dead letter of a record that must wait behind one.
+pub(super) async fn divert(
+    delivery: &SinkDelivery,
+    record: &QueuedRecord,
+) -> Result<Option<TaskOutput>, StopReason> {
+    let (mut batch, settled) = into_batch(vec![record.clone()]);
+    delivery.dead_letters.enforce_key_order(&mut batch).await?;
+    Ok(batch.is_empty().then(|| settled.into()))
+}
+
+/// Passes over records that a user chose to skip.
+pub(super) async fn skip(
+    delivery: &SinkDelivery,
+    records: Vec<QueuedRecord>,
+) -> Result<TaskOutput, StopReason> {
+    let (mut batch, settled) = into_batch(records);
+    delivery.drop_skipped(&mut batch).await?;
+    Ok(settled.into())
+}
+
+/// Returns the error too if the attempt settled nothing.
+async fn write(
+    delivery: &SinkDelivery,
+    writer: &mut dyn Sink,
+    batch: &mut PendingBatch,
+) -> Result<(AttemptEnd, Option<WriteFailure>), StopReason> {
+    delivery.drop_skipped(batch).await?;
+    delivery
+        .crashes
+        .quarantine(batch, &delivery.dead_letters)
+        .await?;
+    delivery.dead_letters.enforce_key_order(batch).await?;
+    if batch.is_empty() {
+        return Ok((
+            AttemptEnd::Judged(AttemptVerdict::Rejected(Duration::ZERO)),
+            None,
+        ));
     }
+
+    let messages = batch.len();
+    let JudgedWrite {
+        judgment, started, ..
+    } = delivery
+        .write_once(writer, batch, messages > 1, false)
+        .await?;
+    delivery.carry_out(batch, &judgment).await?;
+    if matches!(judgment.verdict, AttemptVerdict::Accepted(_)) {
+        delivery.flow.record_success(messages, started);
+    }
+
+    let error = judgment.failure.filter(|_| batch.len() == messages);
+    Ok((AttemptEnd::Judged(judgment.verdict), error))
 }
 
 /// Separates records from their tickets. A record's tag is the index of its ticket.

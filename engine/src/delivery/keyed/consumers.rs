@@ -291,8 +291,7 @@ impl ConsumerQueue {
     fn publish_status(&self, now: Instant) {
         let delivery = &self.keyed.delivery;
         let parked_ms = delivery.progress.oldest_parked_ms(delivery.index);
-        delivery.reporter.status.set_oldest_in_flight(
-            delivery.index,
+        delivery.reporter.set_oldest_in_flight(
             self.keyed
                 .window
                 .oldest_ms()

@@ -221,7 +221,7 @@ impl KeyedDelivery {
                 let records = match lot.load(key, limit).await? {
                     Some(ParkedRead::Records(records)) => records,
                     Some(ParkedRead::Lost(range)) => {
-                        self.delivery.report_lost(&range).await?;
+                        self.delivery.dead_letters.report_lost(&range).await?;
                         continue;
                     }
                     None => break,

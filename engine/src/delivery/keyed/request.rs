@@ -1,16 +1,13 @@
 //! A request to a sink, and the result of one attempt at it.
 
-use std::time::Duration;
-
-use hermod_sdk::{ConnectorError, ErrorKind};
 use tokio::time::Instant;
 
 use super::queues::{QueuedRecord, RecordTicket};
 use crate::{
-    observe::fault::Fault,
+    delivery::judgment::{AttemptVerdict, WriteFailure},
     primitives::{
         backoff::Backoff,
-        request_pool::{FailureClass, RetryHistory, TransientFailure},
+        request_pool::{FailureClass, RetryHistory},
     },
 };
 
@@ -57,7 +54,7 @@ impl KeyedRequest {
     }
 
     pub(super) fn record_failure(&mut self, class: FailureClass, now: Instant) {
-        self.is_uncertain |= matches!(class, FailureClass::TimedOut | FailureClass::Uncertain);
+        self.is_uncertain |= class.is_uncertain();
         if class == FailureClass::Refused {
             self.refusals = self.refusals.saturating_add(1);
             self.refused_since.get_or_insert(now);
@@ -73,41 +70,10 @@ impl KeyedRequest {
     }
 }
 
-/// An error, as the status and dead letters show it.
-#[derive(Clone, Debug)]
-pub(super) struct WriteFailure {
-    pub(super) kind: ErrorKind,
-    pub(super) fault: Fault,
-}
-
-impl WriteFailure {
-    pub(super) fn new(kind: ErrorKind, report: String) -> Self {
-        Self {
-            kind,
-            fault: Fault::of_record(kind, report),
-        }
-    }
-}
-
-impl From<&ConnectorError> for WriteFailure {
-    fn from(error: &ConnectorError) -> Self {
-        Self {
-            kind: error.kind(),
-            fault: error.into(),
-        }
-    }
-}
-
 /// How an attempt ended. The request keeps the records that are not settled.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum AttemptVerdict {
-    /// The sink wrote some or all records, and may have asked for a pause.
-    Accepted(Duration),
-    /// The sink rejected particular records and wrote none, or nothing was left to send.
-    Rejected(Duration),
-    /// The sink rejected the batch without naming a record.
-    RejectedWhole,
-    Failed(TransientFailure),
+pub(super) enum AttemptEnd {
+    Judged(AttemptVerdict),
     /// The batch keeps crashing the process, so it was not sent (I13).
     Crashing,
 }

@@ -7,9 +7,13 @@ use tokio::time::Instant;
 use super::{
     KeyedDelivery,
     queues::{KEYLESS, QueueBlockage},
-    request::{AttemptVerdict, KeyedRequest},
+    request::{AttemptEnd, KeyedRequest},
 };
-use crate::{delivery::flow::KeyedFlow, observe::flow::BreakerState, plan::LaneKey};
+use crate::{
+    delivery::{flow::KeyedFlow, judgment::AttemptVerdict},
+    observe::flow::BreakerState,
+    plan::LaneKey,
+};
 
 /// While other requests are in flight, one is reported once it has failed this often before.
 const FAILURES_BEFORE_REPORT: u32 = 2;
@@ -34,7 +38,7 @@ pub(super) struct FailingRequest {
 
 impl KeyedDelivery {
     /// Reports an attempt's error, unless it may be one of a few scattered ones.
-    pub(super) fn report_failure(&mut self, request: &KeyedRequest, verdict: AttemptVerdict) {
+    pub(super) fn report_failure(&mut self, request: &KeyedRequest, end: AttemptEnd) {
         let (Some(error), Some(first), Some(last)) = (
             &request.error,
             request.records.first(),
@@ -43,7 +47,13 @@ impl KeyedDelivery {
             return;
         };
         let pool = &self.scheduler.pool;
-        let pauses_all = matches!(verdict, AttemptVerdict::Failed(failure) if failure.retry_after > SILENT_PAUSE_MAX);
+        let pauses_all = match end {
+            AttemptEnd::Judged(AttemptVerdict::Failed(failure)) => {
+                failure.retry_after > SILENT_PAUSE_MAX
+            }
+            AttemptEnd::Judged(AttemptVerdict::Deferred(pause)) => pause > SILENT_PAUSE_MAX,
+            _ => false,
+        };
         if !pauses_all
             && request.failures + first.rejections < FAILURES_BEFORE_REPORT
             && pool.in_flight() > 1
@@ -59,9 +69,7 @@ impl KeyedDelivery {
                 reporter.mark_unreachable();
             }
         }
-        reporter
-            .status
-            .set_sink_error(self.delivery.index, Some(error.fault.clone()));
+        reporter.set_error(Some(error.fault.clone()));
 
         let key = self.issuer.key.lanes.value_of(&first.record.message);
         let failing = FailingRequest {
@@ -82,10 +90,9 @@ impl KeyedDelivery {
         let pool = &self.scheduler.pool;
         let oldest = self.failing.values().next();
         let parked_ms = delivery.progress.oldest_parked_ms(delivery.index);
-        delivery.reporter.status.set_oldest_in_flight(
-            delivery.index,
-            self.window.oldest_ms().into_iter().chain(parked_ms).min(),
-        );
+        delivery
+            .reporter
+            .set_oldest_in_flight(self.window.oldest_ms().into_iter().chain(parked_ms).min());
         delivery
             .flow
             .eviction

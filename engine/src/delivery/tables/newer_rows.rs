@@ -38,12 +38,6 @@ pub(super) struct NewerRowGuard {
     refused: Mutex<HashSet<(u64, Text)>>,
 }
 
-impl NewerRowGuard {
-    fn refused(&self) -> MutexGuard<'_, HashSet<(u64, Text)>> {
-        self.refused.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// What a batch does to the rows that have dead letters.
 #[derive(Default)]
 struct BatchConflicts {
@@ -52,27 +46,31 @@ struct BatchConflicts {
     refused: Vec<usize>,
 }
 
-impl SinkTables {
+impl NewerRowGuard {
+    fn refused(&self) -> MutexGuard<'_, HashSet<(u64, Text)>> {
+        self.refused.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Returns whether a record that was just rejected is overtaken, so that it must not be retried.
-    pub(in crate::delivery) fn take_refusal(&self, record: &SinkRecord) -> bool {
-        self.newer_rows
-            .refused()
+    pub(super) fn take_refusal(&self, record: &SinkRecord) -> bool {
+        self.refused()
             .remove(&(record.seq, record.message.id.clone()))
     }
 
     /// Writes a batch, and notes the rejected records that a later one of the batch has overtaken.
     pub(super) async fn write_keeping_newer_rows(
         &self,
+        tables: &SinkTables,
         sink: &mut dyn Sink,
         batch: &Batch,
     ) -> Result<SinkWriteResult, ConnectorError> {
-        let outdated = Box::pin(self.find_outdated_resends(sink, batch)).await?;
+        let outdated = Box::pin(tables.resends.find_outdated_resends(tables, sink, batch)).await?;
         if !outdated.is_empty() {
             return Ok(self.refuse(batch, &outdated));
         }
 
         let batch = &*without_resend_marks(batch);
-        let result = self.write_unless_overtaken(sink, batch).await?;
+        let result = self.write_unless_overtaken(tables, sink, batch).await?;
         if let SinkWriteResult::Each(outcomes) = &result
             && has_write_after_rejection(outcomes)
         {
@@ -86,8 +84,7 @@ impl SinkTables {
                 } else if matches!(outcome, RecordOutcome::Rejected { .. })
                     && written.contains(&row)
                 {
-                    self.newer_rows
-                        .refused()
+                    self.refused()
                         .insert((record.seq, record.message.id.clone()));
                 }
             }
@@ -98,10 +95,11 @@ impl SinkTables {
     /// Writes a batch, unless it has overtaken replays. Those are then rejected first.
     async fn write_unless_overtaken(
         &self,
+        tables: &SinkTables,
         sink: &mut dyn Sink,
         batch: &Batch,
     ) -> Result<SinkWriteResult, ConnectorError> {
-        let Some(queue) = self
+        let Some(queue) = tables
             .dead_letters
             .as_ref()
             .filter(|queue| queue.bounds().1 > 0)
@@ -111,7 +109,7 @@ impl SinkTables {
 
         let marked: Vec<_> = (0..batch.records.len())
             .filter(|index| {
-                NewerRowPolicy::of(&batch.records[*index].message, &self.sink)
+                NewerRowPolicy::of(&batch.records[*index].message, &tables.sink)
                     == Some(NewerRowPolicy::Keep)
             })
             .collect();
@@ -120,7 +118,7 @@ impl SinkTables {
         }
 
         let unmarked = without_marks(batch);
-        if self.newer_rows.watched.lock().await.is_idle(queue) {
+        if self.watched.lock().await.is_idle(queue) {
             return sink.write(&unmarked).await;
         }
         let rows = identify(sink, &unmarked.records).await?;
@@ -128,18 +126,18 @@ impl SinkTables {
             return sink.write(&unmarked).await;
         }
 
-        let mut watched = self.newer_rows.watched.lock().await;
-        self.update_watched(&mut watched, queue, sink).await?;
+        let mut watched = self.watched.lock().await;
+        watched.update(tables, queue, sink).await?;
         let BatchConflicts {
             mut overtaken,
             refused,
-        } = self.find_conflicts(&mut watched, queue, batch, &rows);
+        } = Self::find_conflicts(tables, &mut watched, queue, batch, &rows);
         if !refused.is_empty() {
             watched.restore(overtaken);
             return Ok(self.refuse(batch, &refused));
         }
         if let Err(error) = queue
-            .set_overtaken(&self.sink, &numbers(&overtaken), true)
+            .set_overtaken(&tables.sink, &numbers(&overtaken), true)
             .await
         {
             watched.restore(overtaken);
@@ -152,10 +150,10 @@ impl SinkTables {
         let result = sink.write(&unmarked).await;
         retain_unwritten(&mut overtaken, &rows, &result);
         // Another lane may have written the same row in the meantime.
-        if !overtaken.is_empty() && !self.is_lane {
-            let mut watched = self.newer_rows.watched.lock().await;
+        if !overtaken.is_empty() && !tables.is_lane {
+            let mut watched = self.watched.lock().await;
             if queue
-                .set_overtaken(&self.sink, &numbers(&overtaken), false)
+                .set_overtaken(&tables.sink, &numbers(&overtaken), false)
                 .await
                 .is_ok()
             {
@@ -166,7 +164,7 @@ impl SinkTables {
     }
 
     fn find_conflicts(
-        &self,
+        tables: &SinkTables,
         watched: &mut WatchedRows,
         queue: &DeadLetterQueue,
         batch: &Batch,
@@ -180,13 +178,13 @@ impl SinkTables {
             // Recognizing a replay reads the log.
             let replay_of = watched
                 .may_be_replay(row, message)
-                .then(|| self.buffer.replay_of(*seq))
+                .then(|| tables.buffer.replay_of(*seq))
                 .flatten();
-            let is_refused = NewerRowPolicy::of(message, &self.sink)
+            let is_refused = NewerRowPolicy::of(message, &tables.sink)
                 != Some(NewerRowPolicy::Overwrite)
                 && replay_of.is_some_and(|origin| {
                     overtaken_here.contains(&origin.seq)
-                        || queue.is_overtaken(&self.sink, origin.seq)
+                        || queue.is_overtaken(&tables.sink, origin.seq)
                 });
             if is_refused {
                 conflicts.refused.push(index);
@@ -210,7 +208,7 @@ impl SinkTables {
         };
         let mut outcomes = vec![retry; batch.records.len()];
 
-        let mut refused = self.newer_rows.refused();
+        let mut refused = self.refused();
         for index in indexes {
             let record = &batch.records[*index];
             refused.insert((record.seq, record.message.id.clone()));

@@ -3,10 +3,14 @@
 //! A later change that replaces the whole row supersedes the dead letter, which is discarded. After
 //! any other, its replay marks the table as diverged.
 
-use std::{collections::HashMap, sync::atomic::Ordering};
+use std::{
+    collections::HashMap,
+    sync::atomic::{AtomicI64, Ordering},
+};
 
 use hermod_model::operations::DivergenceCause;
 use hermod_sdk::{Message, RecordOutcome, SinkOrdering, SinkRecord};
+use tokio::sync::Mutex;
 
 use super::{
     LATE_REPLAY_REASON, SinkTables,
@@ -18,30 +22,42 @@ use crate::{
     storage::envelope::ReplayTarget,
 };
 
-impl SinkTables {
+/// The state that all writers of one sink share.
+#[derive(Default)]
+pub(super) struct OvertakingGuard {
+    failed_rows: Mutex<FailedRows>,
+    /// Ingest time of the newest change that the sink has been given in its turn, or 0.
+    newest_ms: AtomicI64,
+}
+
+impl OvertakingGuard {
+    pub(super) fn record_newest(&self, ingest_time_ms: i64) {
+        self.newest_ms.store(ingest_time_ms, Ordering::Relaxed);
+    }
+
     /// Returns the dead-letter queue, if later changes can overtake its rows in this sink.
-    fn overtaken_queue(&self) -> Option<&DeadLetterQueue> {
-        let queue = self.dead_letters.as_ref()?;
+    fn overtaken_queue(tables: &SinkTables) -> Option<&DeadLetterQueue> {
+        let queue = tables.dead_letters.as_ref()?;
         (queue.bounds().1 > 0
             && !queue.key_queues().is_started()
-            && self.stores_rows
-            && self.terms.order == SinkOrdering::Key)
+            && tables.stores_rows
+            && tables.terms.order == SinkOrdering::Key)
             .then_some(queue)
     }
 
     async fn update_failed_rows(
-        &self,
+        tables: &SinkTables,
         rows: &mut FailedRows,
         queue: &DeadLetterQueue,
     ) -> Result<(), StopReason> {
         if rows.is_loaded() {
-            rows.read_new(queue, &self.sink).await;
+            rows.read_new(queue, &tables.sink).await;
             return Ok(());
         }
         // Until a replay is durable, it is in neither the queue nor the buffer.
         let _guard = queue.lock_for_sink().await;
-        rows.read_new(queue, &self.sink).await;
-        let (queue, scope, sink) = (queue.clone(), self.scope.clone(), self.sink.clone());
+        rows.read_new(queue, &tables.sink).await;
+        let (queue, scope, sink) = (queue.clone(), tables.scope.clone(), tables.sink.clone());
         let mut loaded = std::mem::take(rows);
         let task = tokio::task::spawn_blocking(move || {
             let result = queue.visit_pending_replays(&scope, |origin, _, target, message| {
@@ -57,26 +73,27 @@ impl SinkTables {
     }
 
     /// Returns whether any row could overtake a dead letter, so that its key must be looked at.
-    pub(super) async fn has_failed_rows(&self) -> Result<bool, StopReason> {
-        let Some(queue) = self.overtaken_queue() else {
+    pub(super) async fn has_failed_rows(&self, tables: &SinkTables) -> Result<bool, StopReason> {
+        let Some(queue) = Self::overtaken_queue(tables) else {
             return Ok(false);
         };
         let mut rows = self.failed_rows.lock().await;
-        self.update_failed_rows(&mut rows, queue).await?;
+        Self::update_failed_rows(tables, &mut rows, queue).await?;
         Ok(!rows.is_empty())
     }
 
     /// Indexes dead letters that were just stored.
-    pub(in crate::delivery) async fn index_failed_rows(
+    pub(super) async fn index_failed_rows(
         &self,
+        tables: &SinkTables,
         entries: &[DeadLetterEntry],
     ) -> Result<(), StopReason> {
         let has_rows = entries.iter().any(|entry| entry.message.row().is_some());
-        let Some(queue) = self.overtaken_queue().filter(|_| has_rows) else {
+        let Some(queue) = Self::overtaken_queue(tables).filter(|_| has_rows) else {
             return Ok(());
         };
         let mut rows = self.failed_rows.lock().await;
-        self.update_failed_rows(&mut rows, queue).await?;
+        Self::update_failed_rows(tables, &mut rows, queue).await?;
         for entry in entries.iter().filter(|entry| entry.replay_of.is_none()) {
             if let Some(seq) = entry.buffer_seq {
                 rows.set_buffer_seq(&entry.message, seq);
@@ -90,9 +107,10 @@ impl SinkTables {
     /// was replayed before the index was loaded.
     pub(super) async fn check_unindexed_replays(
         &self,
+        tables: &SinkTables,
         records: &[SinkRecord],
     ) -> Result<(), StopReason> {
-        let Some(queue) = self.overtaken_queue() else {
+        let Some(queue) = Self::overtaken_queue(tables) else {
             return Ok(());
         };
         for SinkRecord { seq, message } in records {
@@ -102,18 +120,18 @@ impl SinkTables {
             // Recognizing a replay reads the log. One that can do harm is older than its predecessor.
             let newest_ms = self.newest_ms.load(Ordering::Relaxed);
             let may_be_late = newest_ms == 0 || message.ingest_time_ms < newest_ms;
-            if !may_be_late || self.buffer.replay_of(*seq).is_none() {
-                self.newest_ms
-                    .store(message.ingest_time_ms, Ordering::Relaxed);
+            if !may_be_late || tables.buffer.replay_of(*seq).is_none() {
+                self.record_newest(message.ingest_time_ms);
                 continue;
             }
 
             let mut rows = self.failed_rows.lock().await;
-            self.update_failed_rows(&mut rows, queue).await?;
+            Self::update_failed_rows(tables, &mut rows, queue).await?;
             if rows.find(message).is_none() {
-                self.store
+                tables
+                    .store
                     .tracker
-                    .record_unordered_replay(message, &self.sink);
+                    .record_unordered_replay(message, &tables.sink);
             }
         }
         Ok(())
@@ -123,71 +141,75 @@ impl SinkTables {
     /// because a committed record is not delivered again after a crash.
     ///
     /// Returns the sequence numbers of the replays that have themselves been overtaken.
-    pub(super) async fn overtake(&self, records: &[SinkRecord]) -> Result<Vec<u64>, StopReason> {
+    pub(super) async fn overtake(
+        &self,
+        tables: &SinkTables,
+        records: &[SinkRecord],
+    ) -> Result<Vec<u64>, StopReason> {
         let has_rows = || records.iter().any(|record| record.message.row().is_some());
-        let Some(queue) = self.overtaken_queue().filter(|_| has_rows()) else {
+        let Some(queue) = Self::overtaken_queue(tables).filter(|_| has_rows()) else {
             return Ok(Vec::new());
         };
         let mut rows = self.failed_rows.lock().await;
-        self.update_failed_rows(&mut rows, queue).await?;
+        Self::update_failed_rows(tables, &mut rows, queue).await?;
         if rows.is_empty() {
             return Ok(Vec::new());
         }
         let mut late_replays = Vec::new();
-        let superseded = self.find_superseded(&mut rows, records, &mut late_replays);
+        let superseded = Self::find_superseded(tables, &mut rows, records, &mut late_replays);
         let seqs: Vec<u64> = superseded.iter().map(|(seq, ..)| *seq).collect();
         let closed = queue.discard_superseded(&seqs).await;
         let closed = closed.map_err(|error| StopReason::failed(error.to_string()))?;
         for (seq, row, message) in superseded {
             if closed.binary_search(&seq).is_ok() {
                 // Its replay may be on its way.
-                self.store.tracker.record_rewrite(message);
+                tables.store.tracker.record_rewrite(message);
                 rows.keep(row, seq);
             } else {
                 rows.remove(row, seq);
                 tracing::info!(
-                    workflow = %self.workflow, sink = %self.sink, dead_letter = seq,
+                    workflow = %tables.workflow, sink = %tables.sink, dead_letter = seq,
                     table = %message.qualified_table(),
                     "discarded a dead letter, because a later change replaces its row"
                 );
             }
         }
         let (first, next) = queue.bounds();
-        let is_caught_up = |last: &SinkRecord| last.seq + 1 >= self.buffer.bounds().1;
-        if first == next && !self.is_lane && records.last().is_some_and(is_caught_up) {
+        let is_caught_up = |last: &SinkRecord| last.seq + 1 >= tables.buffer.bounds().1;
+        if first == next && !tables.is_lane && records.last().is_some_and(is_caught_up) {
             rows.clear();
         }
         drop(rows);
-        self.save_marks().await?;
+        tables.save_marks().await?;
         Ok(late_replays)
     }
 
     /// Returns the dead letters that the records replace, each with its row and the replacement.
     fn find_superseded<'a>(
-        &self,
+        tables: &SinkTables,
         rows: &mut FailedRows,
         records: &'a [SinkRecord],
         late_replays: &mut Vec<u64>,
     ) -> Vec<(u64, u64, &'a Message)> {
-        let replaces_rows = self.terms.replaces_rows;
+        let replaces_rows = tables.terms.replaces_rows;
         let mut superseded = Vec::new();
         for record @ SinkRecord { seq, message } in records {
             let Some(row) = rows.find(message) else {
                 continue;
             };
             // This reads the log.
-            let replay_of = self.buffer.replay_of(*seq).map(|origin| origin.seq);
+            let replay_of = tables.buffer.replay_of(*seq).map(|origin| origin.seq);
             let own = replay_of.and_then(|seq| rows.remove(row, seq));
             if own.is_some_and(|change| change.is_overtaken) {
                 late_replays.push(*seq);
-                self.diverge(message, DivergenceCause::Replay, LATE_REPLAY_REASON);
+                tables.diverge(message, DivergenceCause::Replay, LATE_REPLAY_REASON);
             }
             for change in rows.earlier(row, record, replay_of) {
                 let is_known = std::mem::replace(&mut change.is_overtaken, true);
                 if replaces_rows && change.is_replaced_by(record, replay_of.is_some()) {
                     superseded.push((change.seq, row, message));
                 } else if !is_known {
-                    self.store.tracker.record_rewrite(message);
+                    tables.store.tracker.record_rewrite(message);
                 }
             }
         }
@@ -197,9 +219,13 @@ impl SinkTables {
     }
 
     /// Handles the rejections that a written record of the same batch has overtaken.
-    pub(super) fn overtake_in_batch(&self, records: &[SinkRecord], outcomes: &mut [RecordOutcome]) {
-        let terms = self.terms;
-        if !self.stores_rows || terms.order != SinkOrdering::Key {
+    pub(super) fn overtake_in_batch(
+        tables: &SinkTables,
+        records: &[SinkRecord],
+        outcomes: &mut [RecordOutcome],
+    ) {
+        let terms = tables.terms;
+        if !tables.stores_rows || terms.order != SinkOrdering::Key {
             return;
         }
         let (rows, mut written) = (FailedRows::default(), HashMap::new());
@@ -216,8 +242,8 @@ impl SinkTables {
                         *outcome = RecordOutcome::Written;
                     } else {
                         // First, so that the rewrite is stored before the cursor advances.
-                        self.store.tracker.track_dead_letter(message);
-                        self.store.tracker.record_rewrite(later);
+                        tables.store.tracker.track_dead_letter(message);
+                        tables.store.tracker.record_rewrite(later);
                     }
                 }
                 _ => {}

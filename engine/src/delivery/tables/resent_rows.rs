@@ -166,26 +166,27 @@ impl CapturedRow {
     }
 }
 
-impl SinkTables {
+impl ResendGuard {
     /// Removes the resent changes of captured tables that newer ones have made obsolete.
     pub(super) async fn drop_outdated_changes(
         &self,
+        tables: &SinkTables,
         records: &mut Vec<SinkRecord>,
     ) -> Result<(), StopReason> {
         let captured = records
             .iter()
             .filter(|record| !is_keyed_by_target(&record.message));
         let Some(seqs) = newer_seqs(captured).filter(|_| {
-            self.stores_rows || self.terms.overwrites_rows || follows_row_exits(&self.terms)
+            tables.stores_rows || tables.terms.overwrites_rows || follows_row_exits(&tables.terms)
         }) else {
-            NewestMessages::release_if_idle(&self.resends.captured);
+            NewestMessages::release_if_idle(&self.captured);
             return Ok(());
         };
 
-        let mut index = self.resends.captured.lock().await;
+        let mut index = self.captured.lock().await;
         index.start_at(seqs.start);
         while index.scanned.end < seqs.end {
-            let (newer, next) = self.rehearse_next(&mut index, seqs.end).await?;
+            let (newer, next) = Self::rehearse_next(tables, &mut index, seqs.end).await?;
             for SinkRecord { seq, message } in newer {
                 for entry in CapturedRow::entries_of(&message) {
                     index.insert(entry, first_seq(seq, &message));
@@ -211,19 +212,22 @@ impl SinkTables {
                 .any(|entry| index.has_newer(entry, mark));
 
             if is_outdated {
-                self.progress.outcomes().record_skipped(&self.sink, *seq);
+                tables
+                    .progress
+                    .outcomes()
+                    .record_skipped(&tables.sink, *seq);
                 if entries
                     .partial_update()
                     .is_some_and(|entry| index.has_newer(&entry, mark))
                 {
-                    self.diverge(
+                    tables.diverge(
                         message,
                         DivergenceCause::Replay,
                         "a resent change gave way to a newer one that lacks some columns",
                     );
                 }
             } else if index.may_have_newer(mark) {
-                self.diverge(
+                tables.diverge(
                     message,
                     DivergenceCause::Replay,
                     "changes were resent, and not all newer ones could be compared with them",
@@ -237,11 +241,12 @@ impl SinkTables {
     /// Returns the indexes of the resent records whose rows in the target have or may have newer messages.
     pub(super) async fn find_outdated_resends(
         &self,
+        tables: &SinkTables,
         sink: &mut dyn Sink,
         batch: &Batch,
     ) -> Result<Vec<usize>, ConnectorError> {
         let Some(seqs) = newer_seqs(batch.records.iter()) else {
-            NewestMessages::release_if_idle(&self.resends.keyed_by_target);
+            NewestMessages::release_if_idle(&self.keyed_by_target);
             return Ok(Vec::new());
         };
         let rows = identify(sink, &batch.records).await?;
@@ -249,11 +254,10 @@ impl SinkTables {
             return Ok(Vec::new());
         }
 
-        let mut index = self.resends.keyed_by_target.lock().await;
+        let mut index = self.keyed_by_target.lock().await;
         index.start_at(seqs.start);
         while index.scanned.end < seqs.end {
-            let (newer, next) = self
-                .rehearse_next(&mut index, seqs.end)
+            let (newer, next) = Self::rehearse_next(tables, &mut index, seqs.end)
                 .await
                 .map_err(fatal)?;
             for (record, row) in newer.iter().zip(identify(sink, &newer).await?) {
@@ -277,13 +281,13 @@ impl SinkTables {
 
     /// Returns the sink's records for the next messages that an index lacks, and where they end.
     async fn rehearse_next<Row>(
-        &self,
+        tables: &SinkTables,
         index: &mut NewestMessages<Row>,
         until: u64,
     ) -> Result<(Vec<SinkRecord>, u64), StopReason> {
         let from = index.scanned.end;
-        let read = self.buffer.reader(from, None).read(CHUNK_LIMIT).await;
-        let (first_retained, _) = self.buffer.bounds();
+        let read = tables.buffer.reader(from, None).read(CHUNK_LIMIT).await;
+        let (first_retained, _) = tables.buffer.bounds();
         let gone_until = match read {
             Ok(BufferRead::Entries(mut entries)) => {
                 let end = entries.last().map_or(until, |last| until.min(last.seq + 1));
@@ -291,12 +295,12 @@ impl SinkTables {
                     entry.seq < end && first_seq(entry.seq, &entry.message) >= index.scanned.start
                 });
 
-                let mut evaluator = ChunkEvaluator::new(self.steps.out_of_turn());
+                let mut evaluator = ChunkEvaluator::new(tables.steps.out_of_turn());
                 let later = entries.split_off(evaluator.chunk_len(&entries));
                 let deadline = index.used_at + REHEARSAL_TIMEOUT;
                 let Ok(chunk) = timeout_at(
                     deadline,
-                    evaluator.rehearse(entries, SinkSet::of(self.index)),
+                    evaluator.rehearse(entries, SinkSet::of(tables.index)),
                 )
                 .await
                 else {
@@ -310,7 +314,7 @@ impl SinkTables {
                     .first()
                     .or(later.first())
                     .map_or(end, |entry| entry.seq);
-                return Ok((chunk.records.swap_remove(self.index), next));
+                return Ok((chunk.records.swap_remove(tables.index), next));
             }
             Ok(BufferRead::Lost(lost)) => lost.to,
             Err(_) if first_retained > from => first_retained,

@@ -21,7 +21,7 @@ impl SinkTables {
             return Ok(());
         }
 
-        Box::pin(self.drop_outdated_changes(records)).await?;
+        Box::pin(self.resends.drop_outdated_changes(self, records)).await?;
         records.retain(|record| {
             let is_supported = self.unsupported_event(&record.message).is_none();
             if !is_supported {
@@ -35,7 +35,9 @@ impl SinkTables {
         self.record_unfollowed(records, TableEventKind::SchemaChange);
         self.take_row_notices(records);
         self.check_replay_order(records);
-        self.check_unindexed_replays(records).await?;
+        self.overtaking
+            .check_unindexed_replays(self, records)
+            .await?;
         self.save_marks().await
     }
 

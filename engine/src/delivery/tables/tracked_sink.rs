@@ -1,6 +1,6 @@
 //! Wraps a sink, so that each write is recorded in the state of its tables (I12).
 
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
@@ -10,20 +10,20 @@ use hermod_sdk::{
 };
 use prometheus::IntCounter;
 
-use super::SinkTables;
+use super::{SinkTables, overtaking::OvertakingGuard};
 use crate::{primitives::stop::StopReason, tables::is_table_change};
 
 /// A sink whose writes return only once the marks that they cause are durable.
 struct TrackedSink {
     inner: Box<dyn Sink>,
-    tables: SinkTables,
+    tables: Arc<SinkTables>,
     values_replaced: IntCounter,
 }
 
 impl SinkTables {
     /// Wraps a sink that was just opened. Marks all tables if it has lost what it had committed.
     pub(in crate::delivery) async fn track(
-        &self,
+        self: &Arc<Self>,
         sink: Box<dyn Sink>,
         values_replaced: IntCounter,
     ) -> Result<Box<dyn Sink>, StopReason> {
@@ -52,7 +52,7 @@ impl SinkTables {
         if self.commits_tables {
             tracker.record_committed(&self.sink, &first.token.stream, tally.last_seq);
         }
-        self.newest_ms.store(tally.newest_ms, Ordering::Relaxed);
+        self.overtaking.record_newest(tally.newest_ms);
     }
 
     /// Records the outcome of a write, and withdraws the rejections that it has made obsolete.
@@ -77,7 +77,9 @@ impl SinkTables {
 
         self.supersede(&batch.records, result, notices).await;
         match result {
-            SinkWriteResult::Each(outcomes) => self.overtake_in_batch(&batch.records, outcomes),
+            SinkWriteResult::Each(outcomes) => {
+                OvertakingGuard::overtake_in_batch(self, &batch.records, outcomes);
+            }
             SinkWriteResult::All => {
                 if let Some(last) = batch.records.last().filter(|_| self.commits_tables) {
                     tracker.record_committed(&self.sink, &batch.token.stream, last.seq);
@@ -126,6 +128,15 @@ impl BlockStream for TalliedBlocks<'_> {
 }
 
 impl TrackedSink {
+    async fn has_failed_rows(&mut self) -> Result<bool, ConnectorError> {
+        let tables = &*self.tables;
+        tables
+            .overtaking
+            .has_failed_rows(tables)
+            .await
+            .map_err(fatal)
+    }
+
     fn apply_notices(&mut self) -> Vec<TableNotice> {
         let notices = self.inner.take_notices();
         self.values_replaced
@@ -145,17 +156,22 @@ impl Sink for TrackedSink {
             .records
             .iter()
             .any(|record| is_table_change(&record.message));
+        let tables = &*self.tables;
         let mut marked = None;
         if has_tables {
-            let late_replays = self.tables.overtake(&batch.records).await.map_err(fatal)?;
+            let late_replays = tables
+                .overtaking
+                .overtake(tables, &batch.records)
+                .await
+                .map_err(fatal)?;
             if self.tables.terms.keeps_history && !late_replays.is_empty() {
                 marked = Some(mark_overtaken(batch, &late_replays));
             }
         }
 
-        let mut result = self
-            .tables
-            .write_keeping_newer_rows(&mut *self.inner, marked.as_ref().unwrap_or(batch))
+        let mut result = tables
+            .newer_rows
+            .write_keeping_newer_rows(tables, &mut *self.inner, marked.as_ref().unwrap_or(batch))
             .await;
         let notices = self.apply_notices();
         if !has_tables && notices.is_empty() {
@@ -177,7 +193,7 @@ impl Sink for TrackedSink {
         batch: &Batch,
         more: &mut dyn BlockStream,
     ) -> Result<BlockWriteResult, ConnectorError> {
-        if self.tables.has_failed_rows().await.map_err(fatal)? {
+        if self.has_failed_rows().await? {
             return Ok(BlockWriteResult::Declined);
         }
 
@@ -196,7 +212,7 @@ impl Sink for TrackedSink {
         batch: &Batch,
         more: Box<dyn BlockStream>,
     ) -> Result<Option<BlockPreload>, ConnectorError> {
-        if self.tables.has_failed_rows().await.map_err(fatal)? {
+        if self.has_failed_rows().await? {
             return Ok(None);
         }
         self.inner.preload_blocks(batch, more).await

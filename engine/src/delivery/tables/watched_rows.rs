@@ -140,33 +140,33 @@ fn payload_hash(message: &Message) -> u64 {
     fingerprint(&message.payload.bytes()) ^ message.operation as u64
 }
 
-impl SinkTables {
+impl WatchedRows {
     /// Adds the dead letters that were stored since the last call, or empties the index if none is left.
-    pub(super) async fn update_watched(
-        &self,
-        watched: &mut WatchedRows,
+    pub(super) async fn update(
+        &mut self,
+        tables: &SinkTables,
         queue: &DeadLetterQueue,
         sink: &mut dyn Sink,
     ) -> Result<(), ConnectorError> {
         let end = queue.bounds().1;
-        if queue.is_settled(&self.scope) {
-            self.wait_for_replay(queue).await;
-            if queue.is_settled(&self.scope) {
-                *watched = WatchedRows {
+        if queue.is_settled(&tables.scope) {
+            wait_for_replay(tables, queue).await;
+            if queue.is_settled(&tables.scope) {
+                *self = Self {
                     end,
-                    ..WatchedRows::default()
+                    ..Self::default()
                 };
                 // They are only left over if this fails.
-                drop(queue.clear_overtaken(&self.sink).await);
+                drop(queue.clear_overtaken(&tables.sink).await);
                 return Ok(());
             }
         }
 
-        if watched.ranks.len() > 2 * watched.built_len + GROWTH_MIN {
-            *watched = WatchedRows::default();
+        if self.ranks.len() > 2 * self.built_len + GROWTH_MIN {
+            *self = Self::default();
         }
 
-        let mut from = watched.end;
+        let mut from = self.end;
         let mut open = 0;
         while from < end {
             let mut dead_letters = match queue.list(from, SCAN_CHUNK) {
@@ -184,7 +184,7 @@ impl SinkTables {
 
             let failed = dead_letters
                 .into_iter()
-                .filter(|one| one.sinks.contains(&self.sink) && !one.is_lost())
+                .filter(|one| one.sinks.contains(&tables.sink) && !one.is_lost())
                 .map(|one| FailedMessage {
                     seq: one.seq,
                     rank: ArrivalRank {
@@ -194,40 +194,33 @@ impl SinkTables {
                     message: one.message,
                 })
                 .collect();
-            self.watch(watched, queue, sink, failed).await?;
+            self.watch(tables, queue, sink, failed).await?;
             task::yield_now().await;
         }
 
         // The closed ones may be replays that are still in the buffer, behind newer messages.
-        if watched.end + open < end {
-            self.watch_pending_replays(watched, queue, sink).await?;
+        if self.end + open < end {
+            self.watch_pending_replays(tables, queue, sink).await?;
         }
-        if watched.end == 0 {
-            watched.built_len = watched.ranks.len();
+        if self.end == 0 {
+            self.built_len = self.ranks.len();
         }
-        watched.end = end;
+        self.end = end;
         Ok(())
     }
 
-    /// Until a replay is durable, it is in neither the queue nor a file buffer.
-    async fn wait_for_replay(&self, queue: &DeadLetterQueue) {
-        if matches!(self.buffer, WorkflowBuffer::File(_)) {
-            drop(queue.lock_for_sink().await);
-        }
-    }
-
     async fn watch_pending_replays(
-        &self,
-        watched: &mut WatchedRows,
+        &mut self,
+        tables: &SinkTables,
         queue: &DeadLetterQueue,
         sink: &mut dyn Sink,
     ) -> Result<(), ConnectorError> {
-        self.wait_for_replay(queue).await;
+        wait_for_replay(tables, queue).await;
 
         let (sender, mut receiver) = mpsc::channel(SCAN_CHUNK);
         let source = queue.clone();
-        let scope = self.scope.clone();
-        let sink_id = self.sink.clone();
+        let scope = tables.scope.clone();
+        let sink_id = tables.sink.clone();
         let reader = task::spawn_blocking(move || {
             source.visit_pending_replays(&scope, |origin, _, target, message| {
                 let (ReplayTarget::Sinks(sinks)
@@ -245,7 +238,7 @@ impl SinkTables {
 
         let mut failed = Vec::new();
         while receiver.recv_many(&mut failed, SCAN_CHUNK).await > 0 {
-            self.watch(watched, queue, sink, std::mem::take(&mut failed))
+            self.watch(tables, queue, sink, std::mem::take(&mut failed))
                 .await?;
         }
         reader
@@ -255,26 +248,24 @@ impl SinkTables {
     }
 
     async fn watch(
-        &self,
-        watched: &mut WatchedRows,
+        &mut self,
+        tables: &SinkTables,
         queue: &DeadLetterQueue,
         sink: &mut dyn Sink,
         mut failed: Vec<FailedMessage>,
     ) -> Result<(), ConnectorError> {
-        failed.retain(|one| {
-            is_keyed_by_target(&one.message) && !watched.ranks.contains_key(&one.seq)
-        });
+        failed.retain(|one| is_keyed_by_target(&one.message) && !self.ranks.contains_key(&one.seq));
         let messages: Vec<_> = failed.iter().map(|one| &one.message).collect();
         let rows = sink.identify_rows(&messages).await?;
 
         for (FailedMessage { seq, rank, message }, row) in failed.into_iter().zip(rows) {
             let Some(row) = row else { continue };
 
-            let entry = watched.rows.entry(row).or_default();
+            let entry = self.rows.entry(row).or_default();
             entry.newest_ms = entry.newest_ms.max(rank.ingest_ms);
-            watched.ranks.insert(seq, rank);
-            if !queue.is_overtaken(&self.sink, seq) {
-                watched.insert(WatchedDeadLetter {
+            self.ranks.insert(seq, rank);
+            if !queue.is_overtaken(&tables.sink, seq) {
+                self.insert(WatchedDeadLetter {
                     row,
                     seq,
                     rank,
@@ -283,5 +274,12 @@ impl SinkTables {
             }
         }
         Ok(())
+    }
+}
+
+/// Until a replay is durable, it is in neither the queue nor a file buffer.
+async fn wait_for_replay(tables: &SinkTables, queue: &DeadLetterQueue) {
+    if matches!(tables.buffer, WorkflowBuffer::File(_)) {
+        drop(queue.lock_for_sink().await);
     }
 }

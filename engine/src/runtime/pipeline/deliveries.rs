@@ -8,7 +8,8 @@ use tokio::sync::{mpsc, watch};
 use super::{Pipeline, PipelineShared, gates::GatedFormat};
 use crate::{
     delivery::{
-        self, FeedConsumer, KeyParking, KeyedSetup, SinkDelivery, SinkShutdown, TicketIssuer,
+        self, FeedConsumer, FeedReadAhead, KeyParking, KeyedDelivery, KeyedSetup, SinkDelivery,
+        SinkShutdown, TicketIssuer,
         dispatcher::{
             ChunkEvaluator, ChunkPrefetcher, Dispatcher, DispatcherMembership, ParallelEvaluator,
             SINK_QUEUE_CAPACITY, SinkFeed,
@@ -107,11 +108,12 @@ impl Pipeline {
         index: usize,
         shutdown: SinkShutdown,
     ) -> FeedConsumer {
-        let delivery = self.delivery(index, shutdown);
+        let delivery = Arc::new(self.delivery(index, shutdown));
         let plan = &self.shared.plan;
         let sink = &plan.sinks[index];
         if let Some(lanes) = plan.lanes_of(sink) {
-            let keyed = delivery.into_keyed(
+            let keyed = KeyedDelivery::new(
+                delivery,
                 self.keyed_setup(index, lanes.count),
                 &plan.options_of(&sink.id),
             );
@@ -119,11 +121,11 @@ impl Pipeline {
         }
         if self.operator_at(index).is_none() {
             let lot = self.parked.get(index).filter(|lot| lot.keys() > 0);
-            return FeedConsumer::Single(Box::new(delivery), lot.cloned().map(Box::new));
+            return FeedConsumer::Single(delivery, lot.cloned().map(Box::new));
         }
 
         let description = format!("sink `{}`", sink.id);
-        let (reader, writer) = delivery.into_read_ahead();
+        let (reader, writer) = FeedReadAhead::new(delivery);
         self.spawn_component(tasks, "writer", failure_tx, async move {
             panics::supervise(&description, writer.run()).await
         });
@@ -186,6 +188,7 @@ impl Pipeline {
         }
         SinkDelivery::new(delivery::DeliverySetup {
             index,
+            is_keyed: plan.lanes_of(&plan.sinks[index]).is_some(),
             scope: self.shared.scope.clone(),
             ignores_table_events: plan.options_of(&sink.id).ignores_table_events,
             rate_limit: plan.options_of(&sink.id).rate_limit,

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::{ConsumerAttempt, ConsumerQueue};
 use crate::{
     delivery::{
-        keyed::request::KeyedRequest,
+        keyed::{attempt::divert, request::KeyedRequest},
         queue_calls::{
             QueueError, QueueReply, QueueResponse, ReceiveOptions, ReceivedMessage, VISIBILITY_MAX,
         },
@@ -142,7 +142,7 @@ impl ConsumerQueue {
         }
 
         self.fill(&mut request.records).await?;
-        if let Some(output) = self.keyed.delivery.divert(&request.records[0]).await? {
+        if let Some(output) = divert(&self.keyed.delivery, &request.records[0]).await? {
             self.settle(output).await?;
             return Ok(None);
         }

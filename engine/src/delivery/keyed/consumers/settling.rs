@@ -8,10 +8,11 @@ use tokio::time::Instant;
 use super::{ConsumerQueue, receipt::Receipt};
 use crate::{
     delivery::{
+        judgment::WriteFailure,
         keyed::{
-            attempt::TaskOutput,
+            attempt::{self, TaskOutput},
             queues::QueuedRecord,
-            request::{AbandonedRecords, KeyedRequest, WriteFailure},
+            request::{AbandonedRecords, KeyedRequest},
         },
         queue_calls::{
             QueueReply, QueueResponse, ReceiptError, ReceiptUpdate, ReceivedMessage, VISIBILITY_MAX,
@@ -221,13 +222,15 @@ impl ConsumerQueue {
 
             self.keyed.spawn(copy, async move {
                 let _memory = fetch.fill(&mut records).await?;
-                delivery
-                    .abandon(AbandonedRecords {
+                attempt::abandon(
+                    &delivery,
+                    AbandonedRecords {
                         records,
                         error,
                         is_outage: false,
-                    })
-                    .await
+                    },
+                )
+                .await
             });
         }
     }
@@ -249,11 +252,12 @@ impl ConsumerQueue {
     async fn confirm(&mut self, records: Vec<QueuedRecord>) -> Result<(), StopReason> {
         for mut records in into_groups(records) {
             self.fill(&mut records).await?;
-            let output = self
-                .keyed
-                .delivery
-                .confirm(&mut *self.keyed.idle_writers[0], records)
-                .await?;
+            let output = attempt::confirm(
+                &self.keyed.delivery,
+                &mut *self.keyed.idle_writers[0],
+                records,
+            )
+            .await?;
             self.settle(output).await?;
         }
         Ok(())

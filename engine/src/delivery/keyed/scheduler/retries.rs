@@ -8,9 +8,10 @@ use super::KeyScheduler;
 use crate::{
     delivery::{
         flow::EXHAUSTED_BEFORE_OUTAGE,
+        judgment::AttemptVerdict,
         keyed::{
             queues::{KEYLESS, QueuedRecord},
-            request::{AbandonedRecords, AttemptVerdict, KeyedRequest},
+            request::{AbandonedRecords, AttemptEnd, KeyedRequest},
         },
     },
     primitives::request_pool::{FailureClass, TransientFailure},
@@ -31,12 +32,19 @@ impl KeyScheduler {
     pub(in crate::delivery::keyed) fn finish(
         &mut self,
         mut request: KeyedRequest,
-        verdict: AttemptVerdict,
+        end: AttemptEnd,
         started: Instant,
         now: Instant,
     ) {
         self.pool.release();
         self.suspects_in_flight -= usize::from(request.history.failures_among_successes() > 0);
+
+        let AttemptEnd::Judged(verdict) = end else {
+            for record in &mut request.records {
+                record.ticket.is_isolated = true;
+            }
+            return self.queues.put_back(request.records);
+        };
 
         match verdict {
             AttemptVerdict::Accepted(pause) => {
@@ -71,12 +79,16 @@ impl KeyScheduler {
                 self.split(request, now);
             }
             AttemptVerdict::Failed(failure) => self.handle_failure(request, failure, started, now),
-            AttemptVerdict::Crashing => {
-                for record in &mut request.records {
-                    record.ticket.is_isolated = true;
-                }
-                self.queues.put_back(request.records);
+            AttemptVerdict::Deferred(retry_after) => {
+                let class = FailureClass::Refused;
+                self.handle_failure(
+                    request,
+                    TransientFailure { class, retry_after },
+                    started,
+                    now,
+                );
             }
+            AttemptVerdict::Fatal => unreachable!("it has stopped the workflow"),
         }
     }
 

@@ -1,36 +1,18 @@
 //! Holds back messages that follow a dead letter with the same key.
 
-use std::{collections::HashSet, mem, sync::Arc};
+use std::{collections::HashSet, mem};
 
 use hermod_sdk::{ErrorKind, Text};
 
 use super::{
-    SinkDelivery,
-    pending_batch::PendingBatch,
+    SinkDeadLetters,
     waiting::{WaitingId, WaitingRecords},
 };
 use crate::{
-    buffer::WorkflowBuffer,
     dead_letter::{DeadLetterEntry, DeadLetterQueue, WAITS},
+    delivery::pending_batch::PendingBatch,
     primitives::stop::StopReason,
 };
-
-pub(super) fn load_waiting(
-    buffer: &WorkflowBuffer,
-    scope: &str,
-    sink: &str,
-) -> Option<Arc<WaitingRecords>> {
-    let WorkflowBuffer::File(file) = buffer else {
-        return None;
-    };
-    let stream = buffer.stream().clone();
-    Some(Arc::new(WaitingRecords::load(
-        file.log(),
-        scope,
-        sink,
-        stream,
-    )))
-}
 
 /// Messages that must wait, and are not in their key's queue until they are stored.
 #[derive(Default)]
@@ -40,19 +22,26 @@ struct WaitingMessages {
     keys: HashSet<Option<u64>>,
 }
 
-impl SinkDelivery {
+impl SinkDeadLetters {
+    /// Returns whether [`Self::enforce_key_order`] may remove a record.
+    pub(in crate::delivery) fn may_hold_back(&self) -> bool {
+        self.waiting
+            .as_ref()
+            .is_some_and(WaitingRecords::has_earlier)
+            || self
+                .queue
+                .as_ref()
+                .is_some_and(|queue| !queue.key_queues().is_idle())
+    }
+
     /// Dead-letters messages whose key has an earlier open dead letter, if automatic replay is
     /// enabled. Otherwise the replay would overwrite them with an older value.
-    pub(super) async fn enforce_key_order(
+    pub(in crate::delivery) async fn enforce_key_order(
         &self,
         batch: &mut PendingBatch,
     ) -> Result<(), StopReason> {
         self.drop_waiting(batch);
-        let queues = self
-            .dead_letters
-            .queue
-            .as_ref()
-            .map(DeadLetterQueue::key_queues);
+        let queues = self.queue.as_ref().map(DeadLetterQueue::key_queues);
         let Some(queues) = queues.filter(|queues| !queues.is_idle()) else {
             return Ok(());
         };
@@ -75,9 +64,9 @@ impl SinkDelivery {
                 "waiting for dead letter {}, which has the same key",
                 blocker.seq
             );
-            let records = self.dead_letters.waiting.as_ref();
+            let records = self.waiting.as_ref();
             let id = records.map(|records| records.id_of(&pending.record));
-            let mut entry = self.dead_letter_entry(pending, ErrorKind::Rejected, &reason);
+            let mut entry = self.entry(pending, ErrorKind::Rejected, &reason);
             entry.kind = Text::from_static(WAITS);
             entry.time_ms = entry.time_ms.max(blocker.since_ms);
             waiting.entries.push(entry);
@@ -89,8 +78,8 @@ impl SinkDelivery {
 
     async fn store_waiting(&self, waiting: WaitingMessages) -> Result<(), StopReason> {
         let WaitingMessages { entries, ids, .. } = waiting;
-        let stored = self.dead_letter_with(entries, |chunk, batch| {
-            if let Some(records) = &self.dead_letters.waiting {
+        let stored = self.store_with(entries, |chunk, batch| {
+            if let Some(records) = &self.waiting {
                 records.record(&ids[chunk], batch);
             }
         });
@@ -100,7 +89,6 @@ impl SinkDelivery {
     /// Removes the records that an earlier run has already dead-lettered.
     fn drop_waiting(&self, batch: &mut PendingBatch) {
         let Some(records) = self
-            .dead_letters
             .waiting
             .as_ref()
             .filter(|records| records.has_earlier())
