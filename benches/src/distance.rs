@@ -80,6 +80,9 @@ pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::R
     if options.is_selected("sink-parking") {
         parking::run(&binary, options, report)?;
     }
+    if options.is_selected("sink-parking-edit") {
+        parking::run_with_edit(&binary, options, report)?;
+    }
     Ok(())
 }
 
@@ -98,7 +101,7 @@ impl DistanceWorkload {
             .filter(|n| self.behavior != ServiceBehavior::Failing || n % KEYS != FAILING_KEY)
             .count();
         let mut node = self.start_node(binary, dir, &input, proxy.port())?;
-        let elapsed = service.wait_for(expected, |_| {});
+        let elapsed = service.wait_for(expected, false, |_| {});
         node.kill()?;
         node.wait()?;
 

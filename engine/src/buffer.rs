@@ -33,7 +33,10 @@ use hermod_sdk::{Message, Text};
 
 use crate::{
     primitives::stop::StopReason,
-    storage::envelope::{ReplayInfo, ReplayOf},
+    storage::{
+        envelope::{MessageEnvelope, ReplayInfo, ReplayOf},
+        parked::ParkedRecord,
+    },
 };
 
 pub(crate) use file::FileBuffer;
@@ -48,6 +51,16 @@ pub(crate) struct BufferEntry {
 }
 
 impl BufferEntry {
+    /// Returns the entry that a parked record was made of, if it is kept.
+    pub(crate) fn of_parked(record: &ParkedRecord) -> Option<Self> {
+        let MessageEnvelope { message, replay } = record.input.clone()?;
+        Some(Self {
+            seq: record.seq,
+            message,
+            replay,
+        })
+    }
+
     /// Returns the first sequence number that the entry covers. It differs from `seq` for a block.
     pub(crate) fn first_seq(&self) -> u64 {
         self.seq + 1 - self.message.row_count() as u64

@@ -2,10 +2,33 @@
 //!
 //! The [`dispatcher`] evaluates the graph and feeds each sink, after [`probes`] has tested the
 //! connections. A sink is written either [`sequential`]ly, one batch after the other, or [`keyed`],
-//! with many requests at once. Both share the dead letters, the reporting and the sink cursor.
-//! [`tables`] wraps them for database tables.
+//! with many requests at once. Both share a [`SinkDelivery`], [`write`] through it, and follow the
+//! same [`judgment`] of the answer. [`tables`] wraps the sink for database tables.
+//!
+//! # The states of a message
+//!
+//! For each sink, a message is in one of these states:
+//!
+//! | State | Where it is | After a crash |
+//! |---|---|---|
+//! | Unread | In the buffer | The same |
+//! | Waiting | In the buffer. Memory has its records, or references to them | It is read again |
+//! | In a write | The same, and the target may have it | It is written again |
+//! | Parked | In its key's stream, and the cursor may pass it | The same, once a checkpoint covers it |
+//! | Settled | Confirmed, filtered out, skipped or a dead letter | The same, once a checkpoint covers it |
+//!
+//! Only a sink that is written per key has references and parks. It [`reload`]s such messages by
+//! running the steps again.
+//!
+//! # The order of writes
+//!
+//! 1. The sink confirms the message, or its dead letter or parked record is synced (I3).
+//! 2. The cursor passes it, or it joins the ranges that are settled ahead of the cursor.
+//! 3. A checkpoint stores that, and trims the buffer and the parked streams.
+//! 4. With `acknowledge: delivered`, the source is acknowledged up to the oldest unsettled message.
+//!
+//! So a crash repeats, for each key, a suffix of its messages in their order (I4), and loses none.
 
-mod backlog_update;
 mod batch_size;
 mod batcher;
 mod block_preloads;
@@ -34,6 +57,7 @@ pub(crate) mod queue_calls;
 mod rate_limit;
 mod read_ahead;
 mod reauthenticating;
+mod reload;
 mod reporter;
 mod sequential;
 mod shutdown;
@@ -45,7 +69,9 @@ mod writer;
 
 use std::{sync::Arc, time::Duration};
 
-use hermod_sdk::{ConnectorError, ErrorPolicy, SinkContext, SinkHost, SourceFactory, Text};
+use hermod_sdk::{
+    ConnectorError, ErrorPolicy, Message, SinkContext, SinkHost, SourceFactory, Text,
+};
 use tokio::time::Instant;
 
 use crate::{
@@ -55,8 +81,9 @@ use crate::{
     },
     dead_letter::{DeadLetterQueue, coordinator::ReplayCoordinator, crash_guard::CrashWatch},
     observe::{fault::Fault, metrics::EngineMetrics, status::WorkflowStatusReporter},
-    plan::{DeliveryPlan, SinkPlan},
+    plan::{DeliveryPlan, LaneRoute, OrderingKey, SinkPlan},
     primitives::{backoff::Backoff, limits::EngineLimits, stop::StopReason},
+    storage::settled::RecordId,
 };
 use dead_letters::SinkDeadLetters;
 use open::SinkTarget;
@@ -69,7 +96,7 @@ use tables::SinkTables;
 
 pub(crate) use consumer::FeedConsumer;
 pub(crate) use flow::FlowControl;
-pub(crate) use keyed::{KeyParking, KeyedDelivery, KeyedSetup, TicketIssuer};
+pub(crate) use keyed::{KeyedDelivery, KeyedSetup};
 pub(crate) use read_ahead::FeedReadAhead;
 pub use reauthenticating::OBJECT_SINK_KIND;
 pub(crate) use shutdown::SinkShutdown;
@@ -84,6 +111,7 @@ pub(crate) struct DeliverySetup {
     /// The workflow ID, or the scope of the orphaned buffer being drained.
     pub(crate) scope: Text,
     pub(crate) plan: SinkPlan,
+    pub(crate) ordering: OrderingKey,
     pub(crate) context: SinkContext,
     pub(crate) host: SinkHost,
     pub(crate) replica: Option<Arc<dyn PositionReplica>>,
@@ -118,6 +146,7 @@ pub(crate) struct SinkDelivery {
     workflow: Text,
     id: Text,
     plan: DeliveryPlan,
+    ordering: OrderingKey,
     target: SinkTarget,
     replica: Option<Arc<dyn PositionReplica>>,
     reporter: Arc<SinkReporter>,
@@ -156,6 +185,7 @@ impl SinkDelivery {
             workflow: setup.context.workflow.clone(),
             id: setup.plan.id,
             plan: setup.plan.delivery,
+            ordering: setup.ordering,
             target: SinkTarget {
                 factory: setup.plan.factory,
                 context: setup.context,
@@ -177,6 +207,22 @@ impl SinkDelivery {
 
     fn backoff(&self) -> Backoff {
         Backoff::new(self.plan.retry.interval(), self.plan.retry.interval_max())
+    }
+
+    /// Returns the queue in which a record is ordered.
+    fn queue_of(&self, id: RecordId, message: &Message) -> u64 {
+        match self.ordering.route(message, &*self.target.factory) {
+            LaneRoute::Key(hash) => hash,
+            LaneRoute::Keyless => keyed::KEYLESS,
+            LaneRoute::Barrier => keyed::BARRIERS,
+            LaneRoute::Free => keyed::own_queue(id),
+        }
+    }
+
+    /// Returns whether the steps make the same outputs of a message each time.
+    fn is_reproducible(&self, seq: u64) -> bool {
+        let version = self.steps.versions.for_seq(seq);
+        version.is_some_and(|version| version.is_reproducible)
     }
 
     /// I5: waits while the lease is overdue. It is then either renewed, or the workflow is aborted.

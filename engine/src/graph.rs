@@ -291,6 +291,19 @@ impl CompiledGraph {
         self.has_lookups() || kinds.any(|kind| matches!(kind, "log" | "lua"))
     }
 
+    /// Returns whether evaluating a message again gives the same output, and does nothing else.
+    pub(crate) fn is_reproducible(&self) -> bool {
+        let is_volatile = |step: &CompiledStep| match &step.action {
+            StepAction::Transform(step) | StepAction::Reshape(step) => step.volatile_reads() > 0,
+            // A registry's schema may change.
+            StepAction::Sink(_, encoder) => encoder.is_some(),
+            _ => false,
+        };
+        !self.has_ordered_effects()
+            && self.schema_gate.is_none()
+            && !self.steps.iter().any(is_volatile)
+    }
+
     /// Returns whether messages enter at a step.
     pub(crate) fn is_source(&self, step: usize) -> bool {
         self.sources.contains(&step)

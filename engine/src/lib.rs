@@ -110,6 +110,7 @@ pub use validation::{TestOutcome, WorkflowTestResults, run_tests};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::buffer::orphaned::orphan_scope;
+    pub use crate::buffer::ownership::BacklogKeys;
     pub use crate::buffer::tombstone::{WorkflowDeletion, WorkflowTombstone};
     pub use crate::dead_letter::replay_tally::{AutomaticReplay, ReplayTrigger};
     pub use crate::delivery::queue_calls::{
@@ -117,10 +118,8 @@ pub mod internal {
         ReceivedMessage, VISIBILITY_MAX,
     };
     pub use crate::graph::{BacklogObstacle, transformation_type};
+    pub use crate::primitives::gates::GatedFormat;
     pub use crate::primitives::limits::EngineLimits;
-    pub use crate::runtime::engine::allow_deferred_truncates;
-    pub use crate::runtime::engine::allow_position_pages;
-    pub use crate::runtime::engine::dead_letter_compaction::allow_dead_letter_compaction;
     pub use crate::runtime::engine::deletion::{
         apply_deletion, begin_incarnation, discard_workflow_data,
     };
@@ -129,9 +128,7 @@ pub mod internal {
     pub use crate::runtime::engine::salvage::{RecordDigest, SurvivingLog, salvage};
     pub use crate::runtime::engine::take_automatic_replays;
     pub use crate::runtime::engine::unreplicated::unreplicated_data;
-    pub use crate::runtime::engine::{
-        allow_blocks, allow_packed_keys, allow_parking, engine_with_limits,
-    };
+    pub use crate::runtime::engine::{allow_formats, engine_with_limits};
     pub use crate::runtime::engine::{halt_if_superseded, request_backlog_update};
     pub use crate::runtime::outcomes::{run_outcomes, set_run_version, stored_outcomes};
     pub use crate::runtime::pipeline::{

@@ -5,6 +5,7 @@ pub(crate) mod backoff;
 pub(crate) mod clock;
 pub(crate) mod compute;
 pub(crate) mod directory;
+pub(crate) mod gates;
 pub(crate) mod limits;
 pub(crate) mod panics;
 pub(crate) mod request_pool;

@@ -9,7 +9,7 @@ use std::{
 
 use hermod_engine::{
     AcknowledgmentLevel, BrowseFilter, ResendRequest, Workflow, WorkflowPlan, browse,
-    internal::allow_blocks,
+    internal::{GatedFormat, allow_formats},
 };
 use hermod_formats::internal::{
     block::{self, RowLocation},
@@ -185,7 +185,7 @@ async fn whatever_cannot_take_blocks_gets_the_same_rows() {
                 copy.buffer = RING;
                 copy.acknowledge = AcknowledgmentLevel::Delivered;
             }
-            "cluster member" => allow_blocks(&engine, false),
+            "cluster member" => allow_formats(&engine, |format| format != GatedFormat::Blocks),
             _ => {}
         }
 

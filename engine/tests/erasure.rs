@@ -5,7 +5,7 @@ use std::{error::Error, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use hermod_engine::{
     AcknowledgmentLevel, Engine, Workflow, WorkflowPlan,
-    internal::{ErasureTrimmer, WorkflowDefinitions, allow_dead_letter_compaction},
+    internal::{ErasureTrimmer, GatedFormat, WorkflowDefinitions, allow_formats},
 };
 use hermod_sdk::Message;
 use hermod_wal::Log;
@@ -187,7 +187,9 @@ async fn i15_round_is_complete_only_once_discarded_dead_letters_are_gone() {
     queue.discard(&[1]).await.unwrap();
 
     for is_allowed in [false, true] {
-        allow_dead_letter_compaction(&scenario.engine, is_allowed);
+        allow_formats(&scenario.engine, |format| {
+            format != GatedFormat::KeptDeadLetters || is_allowed
+        });
         let mut trimmer = scenario.trimmer(None);
         assert_eq!(scenario.erase(&mut trimmer).await, is_allowed);
         assert_eq!(scenario.is_on_disk("discarded"), !is_allowed);

@@ -9,6 +9,10 @@ use std::{
 };
 
 use hermod_engine::WorkflowPlan;
+use hermod_engine::{
+    EngineOptions,
+    internal::{EngineLimits, GatedFormat, allow_formats, engine_with_limits},
+};
 use hermod_sdk::{
     DeliveryGuarantee, ErrorKind, Message, SinkCapabilities, TableEvent, TableEventKind,
 };
@@ -172,8 +176,16 @@ async fn i9_stuck_key_that_cannot_be_parked_blocks_others_once_it_fills_the_wind
         WriteAction::Write
     });
     let plan = sharded_plan(&source, &sink, "key", 8);
-    let engine = engine(Some(&log));
-    hermod_engine::internal::allow_parking(&engine, false);
+    let options = EngineOptions {
+        log: Some(log.clone()),
+        ..EngineOptions::default()
+    };
+    let limits = EngineLimits {
+        lookahead_records: WINDOW,
+        ..EngineLimits::default()
+    };
+    let engine = engine_with_limits(options, limits);
+    allow_formats(&engine, |format| format != GatedFormat::Parking);
     let workflow = engine.start(plan).await.unwrap();
     wait_until("the status names the key", || {
         let bottleneck = workflow.flows().remove(0).bottleneck.unwrap_or_default();

@@ -7,19 +7,23 @@ mod compare;
 mod consumers;
 mod decimal;
 mod document;
+mod edits;
 mod expected;
 mod generate;
 mod graph;
+mod handover;
 mod join;
 mod json;
 mod limits;
 mod parking;
 mod per_key;
+mod references;
 mod run;
 mod service;
 mod sink;
 mod stateful;
 mod stateless;
+mod waits;
 mod windows;
 
 use std::{

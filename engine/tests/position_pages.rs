@@ -2,7 +2,10 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use hermod_engine::{AcknowledgmentLevel, internal::allow_position_pages};
+use hermod_engine::{
+    AcknowledgmentLevel,
+    internal::{GatedFormat, allow_formats},
+};
 use hermod_sdk::{Message, Payload};
 use hermod_wal::{Log, LogOptions};
 
@@ -15,7 +18,7 @@ async fn i14_source_waits_visibly_for_an_older_member_and_then_continues() {
     options.segment_bytes = 8 << 20;
     let log = Log::open(options).unwrap();
     let engine = engine(Some(&log));
-    allow_position_pages(&engine, false);
+    allow_formats(&engine, |format| format != GatedFormat::PositionPages);
 
     let source = MemorySource::new([Message::new("before", Payload::absent())]);
     let sink = MemorySink::new();
@@ -38,7 +41,7 @@ async fn i14_source_waits_visibly_for_an_older_member_and_then_continues() {
     .await;
     assert_eq!(source.acknowledged(), 1);
 
-    allow_position_pages(&engine, true);
+    allow_formats(&engine, |_| true);
     wait_until("the batch is delivered", || sink.count() == 2).await;
     assert_eq!(workflow.status().reason, None);
     workflow.drain(Duration::from_mins(1)).await;

@@ -5,11 +5,14 @@ use std::{
     fs::{self, File},
     io::{BufWriter, Write as _},
     path::Path,
+    process::{Command, Stdio},
 };
 
 use anyhow::Context as _;
 use hermod_testkit::DelayingProxy;
 use rand::distr::{Alphanumeric, SampleString as _};
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::json;
 
 use super::{
     DistanceWorkload, KEYS, ROUND_TRIP, ServiceCaller,
@@ -58,6 +61,83 @@ pub(super) fn run(
     report.add(&memory)
 }
 
+/// Halfway through, the workflow gets a new version of a step that reads the key.
+pub(super) fn run_with_edit(
+    binary: &Path,
+    options: &BenchOptions,
+    report: &mut BenchReport,
+) -> anyhow::Result<()> {
+    let healthy_messages = options.pick(10_000, 100_000) * 2 / 3;
+    let mut rate = BenchCase::new("sink-parking-edit", "messages/s", USUAL);
+    for _ in 0..options.runs {
+        for (subject, behavior) in [
+            (USUAL, ServiceBehavior::Healthy),
+            ("hermod", ServiceBehavior::FailingOneKey),
+        ] {
+            let dir = report.fresh_dir()?;
+            rate.sample(
+                subject,
+                measure_edit(binary, dir.path(), healthy_messages, behavior)?,
+            );
+        }
+    }
+    report.add(&rate)
+}
+
+fn measure_edit(
+    binary: &Path,
+    dir: &Path,
+    messages: usize,
+    behavior: ServiceBehavior,
+) -> anyhow::Result<f64> {
+    let input = std::path::absolute(dir.join("in.ndjson"))?;
+    write_input(&input, messages, behavior)?;
+    let service = DistantService::start(behavior);
+    let proxy = DelayingProxy::to(service.port(), ROUND_TRIP);
+    let mut workflow = sink_workload(messages, behavior).workflow(&input, proxy.port());
+    let mut save = |greeting: &str| {
+        workflow["steps"] =
+            json!([{"mapping": format!(".title = \"{greeting} \" + to_string!(.customer)")}]);
+        fs::write(dir.join("workflows/distance.json"), workflow.to_string())
+    };
+
+    fs::create_dir(dir.join("workflows"))?;
+    save("Dear")?;
+    let mut node = Command::new(binary)
+        .current_dir(dir)
+        .args([
+            "serve",
+            "--workflows=workflows",
+            "--port=0",
+            "--grpc-port=off",
+            "--data-dir=data",
+        ])
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()?;
+    let mut edited = Ok(());
+    let elapsed = service.wait_for(messages, true, |count| {
+        if count == messages / 2 {
+            edited =
+                save("Hello").and_then(|()| Ok(kill_process(Pid::from_child(&node), Signal::HUP)?));
+        }
+    });
+    node.kill()?;
+    node.wait()?;
+
+    edited?;
+    Ok(messages as f64 / (elapsed? + ROUND_TRIP).as_secs_f64())
+}
+
+fn sink_workload(messages: usize, behavior: ServiceBehavior) -> DistanceWorkload {
+    DistanceWorkload {
+        caller: ServiceCaller::Sink,
+        behavior,
+        rate_limit: None,
+        messages: messages as u64,
+    }
+}
+
 fn measure(
     binary: &Path,
     dir: &Path,
@@ -68,16 +148,11 @@ fn measure(
     write_input(&input, messages, behavior)?;
     let service = DistantService::start(behavior);
     let proxy = DelayingProxy::to(service.port(), ROUND_TRIP);
-    let workload = DistanceWorkload {
-        caller: ServiceCaller::Sink,
-        behavior,
-        rate_limit: None,
-        messages: messages as u64,
-    };
+    let workload = sink_workload(messages, behavior);
 
     let mut node = workload.start_node(binary, dir, &input, proxy.port())?;
     let mut peaks = [None; 2];
-    let elapsed = service.wait_for(messages, |count| {
+    let elapsed = service.wait_for(messages, false, |count| {
         if count.is_multiple_of(200) {
             let peak = &mut peaks[2 * count / messages];
             *peak = heap_kib(node.id()).max(*peak);

@@ -73,24 +73,30 @@ impl DistantService {
         self.server.port()
     }
 
-    /// Waits for this many messages, and returns the time from the first to the last.
+    /// Waits for this many messages, and returns the time from the first to the last. With
+    /// `may_repeat`, a message that is not its key's newest does not count.
     pub(super) fn wait_for(
         &self,
         messages: usize,
+        may_repeat: bool,
         mut on_arrival: impl FnMut(usize),
     ) -> anyhow::Result<Duration> {
         let mut latest = HashMap::new();
         let mut first = None;
         let mut elapsed = Duration::ZERO;
-        for count in 0..messages {
+        let mut count = 0;
+        while count < messages {
             let (n, time) = self.accepted.recv_timeout(STALL_TIMEOUT).with_context(|| {
                 format!("delivery stalled after {count} of {messages} messages")
             })?;
-            ensure!(
-                latest.insert(n % KEYS, n) < Some(n),
-                "message {n} arrived twice or out of order"
-            );
+            if latest.get(&(n % KEYS)) >= Some(&n) {
+                ensure!(may_repeat, "message {n} arrived twice or out of order");
+                continue;
+            }
+
+            latest.insert(n % KEYS, n);
             on_arrival(count);
+            count += 1;
             elapsed = time - *first.get_or_insert(time);
         }
         Ok(elapsed)

@@ -1,6 +1,12 @@
 //! Persists sink cursors and trims the messages that all sinks have passed.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+mod handover;
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use hermod_sdk::{ErrorCause, Position, Text};
@@ -27,6 +33,8 @@ use crate::{
     },
 };
 
+pub(crate) use handover::HandoverTerms;
+
 /// Cursor updates within this interval are written together.
 const COALESCE_INTERVAL: Duration = Duration::from_millis(25);
 
@@ -38,6 +46,7 @@ pub(crate) struct Checkpointer {
     log: Option<DataLog>,
     workflow: Text,
     status: WorkflowStatusReporter,
+    handover: HandoverTerms,
     scope: Text,
     level: AcknowledgmentLevel,
     epoch: u64,
@@ -70,6 +79,7 @@ pub(crate) struct CheckpointSetup<'a> {
     pub(crate) log: Option<DataLog>,
     pub(crate) plan: &'a ExecutionPlan,
     pub(crate) status: WorkflowStatusReporter,
+    pub(crate) handover: HandoverTerms,
     pub(crate) scope: Text,
     pub(crate) epoch: u64,
     pub(crate) settled_bytes: usize,
@@ -98,6 +108,7 @@ struct ResumePoint {
 struct LastCheckpoint {
     cursors: Vec<u64>,
     trims: HashMap<StreamId, u64>,
+    parked_keys: Vec<Option<BTreeSet<u64>>>,
     position: Option<Position>,
     /// First sequence number retained in the buffer.
     first_retained: u64,
@@ -111,6 +122,7 @@ impl Checkpointer {
             log,
             plan,
             status,
+            handover,
             scope,
             epoch,
             settled_bytes,
@@ -128,6 +140,7 @@ impl Checkpointer {
             log,
             workflow: plan.id.clone(),
             status,
+            handover,
             scope,
             level: plan.acknowledge,
             epoch,
@@ -234,6 +247,7 @@ impl Checkpointer {
             self.record_position(low_mark.position.as_ref());
         }
         last_checkpoint.cursors = snapshot.cursors;
+        last_checkpoint.parked_keys = snapshot.parked_keys;
         last_checkpoint.trims.extend(snapshot.trims);
         last_checkpoint.position = low_mark.position;
         last_checkpoint.first_retained = first_retained;
@@ -292,8 +306,7 @@ impl Checkpointer {
     pub(crate) async fn replicate(&self) -> Result<(), StopReason> {
         let unblock = async {
             if let Some(replica) = &self.replica {
-                replica.wait_for_previous_owners(self.buffer.stream()).await;
-                self.progress.set_blocked(false);
+                self.wait_for_previous_owners(&**replica).await;
             }
             Ok(())
         };

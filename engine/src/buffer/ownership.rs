@@ -4,11 +4,16 @@
 //! as a [`WorkflowOwnership`], and stores the source position where other nodes can find it
 //! ([`PositionReplica`]).
 
-use std::{fmt, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
+};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_sdk::{Position, Text};
+use serde::{Deserialize, Serialize};
 
 /// The right to run a workflow, derived from a lease in the metadata store.
 #[derive(Clone)]
@@ -117,5 +122,34 @@ pub trait PositionReplica: Send + Sync + 'static {
     /// buffer `stream` (I4). Until then, the workflow ingests but writes to no sink.
     async fn wait_for_previous_owners(&self, stream: &str) {
         let _ = stream;
+    }
+
+    /// Returns the keys of the messages that previous owners still have, if those are known. Other
+    /// keys are delivered during [the wait](Self::wait_for_previous_owners). No release promises this.
+    #[doc(hidden)]
+    async fn keys_of_previous_owners(&self, stream: &str) -> Option<BacklogKeys> {
+        let _ = stream;
+        None
+    }
+}
+
+/// The keys of all messages that a buffer has yet to deliver, even after a crash.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BacklogKeys {
+    /// Identifies the steps and settings that the keys were computed with.
+    pub(crate) definition: u64,
+    /// The hashes of the keys. A sink that is missing may have any.
+    pub(crate) sinks: BTreeMap<String, BTreeSet<u64>>,
+}
+
+impl BacklogKeys {
+    /// Returns the keys of two backlogs together, if they can be compared.
+    pub fn union(mut self, other: &Self) -> Option<Self> {
+        self.sinks.retain(|sink, keys| {
+            let more = other.sinks.get(sink);
+            keys.extend(more.into_iter().flatten());
+            more.is_some()
+        });
+        (self.definition == other.definition).then_some(self)
     }
 }

@@ -6,15 +6,13 @@
 //! record that it does not cover, so after a restart each record is either parked or in the buffer.
 //! Checkpoints also trim the streams, together with the progress of their keys (I4).
 
-mod input;
 mod queue;
 pub(crate) mod recovery;
-mod rewrite;
 mod stream;
 mod write;
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeSet, HashMap},
     sync::Arc,
 };
 
@@ -27,7 +25,6 @@ use super::{
 use crate::storage::{parked::ParkedRecord, settled::RecordId};
 use queue::ParkedQueue;
 
-pub(crate) use input::input_of;
 pub(crate) use stream::{ParkedReadError, ParkedStream};
 pub(crate) use write::ParkingRefusal;
 
@@ -55,9 +52,9 @@ pub(crate) enum ParkedRead {
     Lost(LostRange),
 }
 
-/// Where loaded records are stored: by stream and position, with each record's index in a request.
+/// Where loaded records are stored: the positions in the stream of each key.
 #[derive(Default)]
-pub(crate) struct ParkedLocations(HashMap<u64, (ParkedStream, BTreeMap<u64, usize>)>);
+pub(crate) struct ParkedLocations(HashMap<u64, (ParkedStream, BTreeSet<u64>)>);
 
 impl ParkingLot {
     pub(crate) fn keys(&self) -> usize {
@@ -91,11 +88,24 @@ impl ParkingLot {
         self.queues.get(&key).map(|queue| queue.last.seq)
     }
 
+    /// Returns the sequence number of a key's oldest record, or of an earlier one while none is loaded.
+    pub(crate) fn oldest_seq(&self, key: u64) -> Option<u64> {
+        self.queues.get(&key).map(|queue| queue.oldest_seq)
+    }
+
     /// Returns whether a key has parked a later record.
-    pub(crate) fn has_passed(&self, key: u64, definition: u64, id: RecordId) -> bool {
-        self.queues
-            .get(&key)
-            .is_some_and(|queue| queue.definition == definition && id < queue.last)
+    pub(crate) fn has_passed(&self, key: u64, id: RecordId) -> bool {
+        self.queues.get(&key).is_some_and(|queue| id < queue.last)
+    }
+
+    /// Returns whether a record is to be delivered.
+    pub(crate) fn wants(&self, record: &ParkedRecord) -> bool {
+        !self.only_replays || record.replay_of.is_some()
+    }
+
+    /// Returns the stream of each key.
+    pub(crate) fn streams(&self) -> impl Iterator<Item = ParkedStream> {
+        self.queues.values().map(|queue| queue.stream.clone())
     }
 
     /// Returns whether a key is parked, and none of its records are loaded.
@@ -105,9 +115,9 @@ impl ParkingLot {
             .is_some_and(|queue| queue.loaded.is_empty())
     }
 
-    /// Loads a key's next records, which stay parked until they are [released](Self::release).
+    /// Reads a key's next records, each of which the caller must [`load`](Self::load) in turn.
     /// Returns `None` at the end of its stream.
-    pub(crate) async fn load(
+    pub(crate) async fn read(
         &mut self,
         key: u64,
         limit: LogReadLimit,
@@ -122,56 +132,75 @@ impl ParkingLot {
 
         let stream = queue.stream.clone();
         let from = queue.unread.start;
-        let read = match tokio::task::spawn_blocking(move || stream.read(from, limit)).await? {
-            Ok(mut records) => {
-                records.retain(|record| {
-                    let is_wanted = !self.only_replays || record.replay_of.is_some();
-                    queue.pass(is_wanted.then_some(record), &self.buffer);
-                    is_wanted
-                });
-                ParkedRead::Records(records)
-            }
+        match tokio::task::spawn_blocking(move || stream.read(from, limit)).await? {
+            Ok(records) => Ok(Some(ParkedRead::Records(records))),
             Err(ParkedReadError::Damaged(lost)) => {
                 queue.unread.start = lost.to.min(queue.unread.end);
-                ParkedRead::Lost(lost)
+                self.trim(key);
+                Ok(Some(ParkedRead::Lost(lost)))
             }
-            Err(error) => return Err(error),
-        };
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Notes the outputs of a key's next record. It stays parked until all are [released](Self::release).
+    pub(crate) fn load(
+        &mut self,
+        key: u64,
+        record: &ParkedRecord,
+        ids: impl Iterator<Item = RecordId>,
+    ) {
+        let queue = self.queues.get_mut(&key).expect("the key is parked");
+        let has_outputs = queue.pass(record, ids);
+        if let Some(origin) = record.replay_of {
+            self.buffer.remember_parked_replay(record.seq, origin);
+        }
+        if !has_outputs {
+            self.finish(record.seq);
+        }
         self.trim(key);
-        Ok(Some(read))
     }
 
     /// Returns where those of the records are stored that are parked.
     pub(crate) fn locate(&self, records: impl Iterator<Item = (u64, RecordId)>) -> ParkedLocations {
         let mut locations = ParkedLocations::default();
-        for (index, (key, id)) in records.enumerate() {
+        for (key, id) in records {
             if let Some(queue) = self.queues.get(&key)
                 && let Some(loaded) = queue.loaded.get(&id)
             {
                 let (_, positions) = locations
                     .0
                     .entry(key)
-                    .or_insert_with(|| (queue.stream.clone(), BTreeMap::new()));
-                positions.insert(loaded.position, index);
+                    .or_insert_with(|| (queue.stream.clone(), BTreeSet::new()));
+                positions.insert(loaded.position);
             }
         }
         locations
     }
 
-    /// Removes a record that is confirmed, durably dead-lettered or skipped. Returns whether it was
+    /// Removes an output that is confirmed, durably dead-lettered or skipped. Returns whether it was
     /// parked.
     pub(crate) fn release(&mut self, key: u64, id: RecordId) -> bool {
-        let queue = self.queues.get_mut(&key);
-        if queue.and_then(|queue| queue.loaded.remove(&id)).is_none() {
+        let Some(was_last) = self
+            .queues
+            .get_mut(&key)
+            .and_then(|queue| queue.release(id))
+        else {
             return false;
-        }
+        };
 
-        if self.buffer.forget_parked_replay(id.seq) {
-            self.unpublished.finished_replays.push(id.seq);
+        if was_last {
+            self.finish(id.seq);
         }
-        self.unpublished.released.push(id.seq);
         self.trim(key);
         true
+    }
+
+    fn finish(&mut self, seq: u64) {
+        if self.buffer.forget_parked_replay(seq) {
+            self.unpublished.finished_replays.push(seq);
+        }
+        self.unpublished.released.push(seq);
     }
 
     /// Hands the changes to the next checkpoint. This must precede the progress that follows from
@@ -211,22 +240,21 @@ impl ParkingLot {
 }
 
 impl ParkedLocations {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
+    pub(crate) async fn read(self) -> Result<Vec<ParkedRecord>, ParkedReadError> {
+        if self.0.is_empty() {
+            return Ok(Vec::new());
+        }
 
-    /// Reads the records, and returns each with its index.
-    pub(crate) async fn read(self) -> Result<Vec<(usize, ParkedRecord)>, ParkedReadError> {
         tokio::task::spawn_blocking(move || {
             let mut found = Vec::new();
             for (stream, mut positions) in self.0.into_values() {
-                while let Some((&from, _)) = positions.first_key_value() {
+                while let Some(&from) = positions.first() {
                     let limit = LogReadLimit {
                         records: positions.len(),
                         bytes: 1 << 20,
                     };
                     for (position, record) in (from..).zip(stream.read(from, limit)?) {
-                        found.extend(positions.remove(&position).map(|index| (index, record)));
+                        found.extend(positions.remove(&position).then_some(record));
                     }
                 }
             }

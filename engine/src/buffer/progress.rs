@@ -5,7 +5,7 @@ mod sink;
 mod successes;
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     ops::Range,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
@@ -17,10 +17,7 @@ use tokio::sync::{Notify, watch};
 
 use super::{RingBuffer, outcomes::OutcomeLedger};
 use crate::storage::{
-    failure_clocks::{self, FailureClocks},
-    keys,
-    settled::SettledRanges,
-    source_position,
+    failure_clocks::FailureClocks, keys, settled::SettledRanges, source_position,
 };
 use sink::SinkProgress;
 use successes::SuccessCounter;
@@ -56,6 +53,8 @@ pub(crate) struct DeliveryProgress {
     advanced: Notify,
     /// Set while previous owners may still have to deliver older messages (I4).
     is_blocked: watch::Sender<bool>,
+    /// For each sink, the keys that those messages have, or `None` if they may have any.
+    earlier_keys: Vec<watch::Sender<Option<BTreeSet<u64>>>>,
     // Trimmed inline rather than by a task, because ingest may be waiting for the space.
     ring: Option<Arc<RingBuffer>>,
     outcomes: OutcomeLedger,
@@ -81,6 +80,8 @@ pub(super) struct ProgressSnapshot {
     pub(super) registers: Vec<(String, Option<Vec<u8>>)>,
     /// The first position that each stream of parked records still needs.
     pub(super) trims: HashMap<StreamId, u64>,
+    /// For each sink, the keys of its parked records, if they are known.
+    pub(super) parked_keys: Vec<Option<BTreeSet<u64>>>,
 }
 
 impl ProgressState {
@@ -131,6 +132,10 @@ impl DeliveryProgress {
             moved: Notify::new(),
             advanced: Notify::new(),
             is_blocked: watch::Sender::new(false),
+            earlier_keys: cursors
+                .iter()
+                .map(|_| watch::Sender::new(Some(BTreeSet::new())))
+                .collect(),
             ring,
             outcomes: OutcomeLedger::default(),
         }
@@ -150,6 +155,27 @@ impl DeliveryProgress {
     /// Keeps the sinks from starting, or lets them start.
     pub(crate) fn set_blocked(&self, is_blocked: bool) {
         self.is_blocked.send_replace(is_blocked);
+        for keys in &self.earlier_keys {
+            keys.send_replace((!is_blocked).then(BTreeSet::new));
+        }
+    }
+
+    /// Lets a sink start with all keys but these.
+    pub(super) fn set_earlier_keys(&self, sink: usize, keys: BTreeSet<u64>) {
+        self.earlier_keys[sink].send_replace(Some(keys));
+    }
+
+    pub(crate) fn earlier_keys(&self, sink: usize) -> watch::Receiver<Option<BTreeSet<u64>>> {
+        self.earlier_keys[sink].subscribe()
+    }
+
+    /// Sets the keys that a next owner must hold for a sink's parked records, or `None` for all.
+    pub(crate) fn set_parked_keys(&self, sink: usize, keys: Option<BTreeSet<u64>>) {
+        let mut state = self.lock();
+        if state.sinks[sink].parked_keys != keys {
+            state.sinks[sink].parked_keys = keys;
+            self.moved.notify_one();
+        }
     }
 
     /// Returns whether previous owners may still have older messages to deliver.
@@ -279,9 +305,9 @@ impl DeliveryProgress {
         self.lock().sinks[sink].failure_clocks.clone()
     }
 
-    /// Sets the times that the next checkpoint stores.
-    pub(crate) fn set_failure_clocks(&self, sink: usize, clocks: FailureClocks) {
-        self.lock().sinks[sink].failure_clocks = clocks;
+    /// Sets the times that the next checkpoint stores, and returns the previous ones.
+    pub(crate) fn set_failure_clocks(&self, sink: usize, clocks: FailureClocks) -> FailureClocks {
+        std::mem::replace(&mut self.lock().sinks[sink].failure_clocks, clocks)
     }
 
     pub(crate) fn receipts(&self, sink: usize) -> Option<Vec<u8>> {
@@ -319,6 +345,10 @@ impl DeliveryProgress {
         for (id, sink) in sinks.iter().zip(&self.lock().sinks) {
             snapshot.cursors.push(sink.cursor);
             snapshot.trims.extend(&sink.trims);
+            snapshot.parked_keys.push(match sink.parked_records {
+                0 => Some(BTreeSet::new()),
+                _ => sink.parked_keys.clone(),
+            });
             snapshot.registers.extend([
                 (keys::receipts(scope, id), sink.receipts.clone()),
                 (
@@ -331,7 +361,7 @@ impl DeliveryProgress {
                 ),
                 (
                     keys::failure_clocks(scope, id),
-                    failure_clocks::encode(&sink.failure_clocks),
+                    sink.failure_clocks.encode(),
                 ),
             ]);
         }

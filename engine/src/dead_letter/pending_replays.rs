@@ -80,12 +80,14 @@ impl DeadLetterQueue {
             let parked = ParkedStream::new(log, &info);
             let mut next = parked.partition_point(|seq| seq < range.start)?;
             while let Some((position, records)) = parked.read_undamaged(next, READ_LIMIT)?
-                && records[0].id.seq < range.end
+                && records[0].seq < range.end
             {
                 next = position + records.len() as u64;
                 for record in records {
                     if let Some(origin) = record.replay_of {
-                        visit(origin, record.id.seq, &target, &record.message);
+                        for output in &record.outputs {
+                            visit(origin, record.seq, &target, output);
+                        }
                     }
                 }
             }

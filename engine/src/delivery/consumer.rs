@@ -1,6 +1,6 @@
 //! The ways in which a sink consumes its feed.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use super::{
     SinkDelivery, dispatcher::SinkFeed, keyed::KeyedDelivery, read_ahead::FeedReadAhead,
@@ -25,10 +25,16 @@ impl FeedConsumer {
             Self::Keyed(keyed) => &*keyed.delivery,
             Self::ReadAhead(reader) => &*reader.delivery,
         };
+        let is_keyed = matches!(self, Self::Keyed(_));
+        let mut earlier_keys = delivery.progress.earlier_keys(delivery.index);
+        let may_start = |keys: &Option<BTreeSet<u64>>| {
+            keys.as_ref()
+                .is_some_and(|keys| is_keyed || keys.is_empty())
+        };
         tokio::select! {
             biased;
             // I4: the backlogs of previous owners go first.
-            () = delivery.progress.wait_until_unblocked() => {}
+            _ = earlier_keys.wait_for(may_start) => {}
             () = delivery.shutdown.wait_until_drained() => return Ok(()),
         }
 

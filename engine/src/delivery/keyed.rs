@@ -1,70 +1,102 @@
 //! Delivery per key: many requests at once, in log order for each key (I4).
 //!
-//! Records wait in the [`queues`] of their keys. The [`scheduler`] takes them out as the request
-//! pool allows, and each [`attempt`] runs in a task of its own. A request that fails backs off with
-//! its keys, and holds no slot meanwhile (I14). The [`window`] moves the cursor behind the oldest
-//! unsettled message, and records what is settled ahead of it. [`parking`] moves a key that holds up
-//! others to disk. In a queue, [`consumers`] take the place of the requests.
+//! One loop owns four parts, each with its own state:
+//!
+//! - The [`scheduler`] keeps [`record`]s in the [`queues`] of their keys, and takes them out as the
+//!   request pool allows. A request that fails backs off with its keys, and holds no slot (I14).
+//! - The [`tasks`] make one [`attempt`] each, after they [`fetch`] the messages that have left memory.
+//! - The [`window`] moves the cursor behind the oldest unsettled message, and records what is settled
+//!   ahead of it.
+//! - [`parking`] moves a key out of the buffer, so that the cursor can pass it.
+//!
+//! A key that fails first loses its messages from memory, so that the sink can read on. It is parked
+//! once it fills the queues or keeps delivered messages in the buffer.
+//!
+//! Later messages wait for it only where order demands that: all behind a barrier, and after an edit or
+//! a handover those that have its key. The scheduler ends a wait of all by giving up a blamed key.
+//!
+//! In a queue, [`consumers`] take the place of the requests.
 
 mod attempt;
 mod consumers;
+mod feed;
+mod fetch;
 mod parking;
 mod queues;
+mod record;
 mod request;
 mod scheduler;
 mod status;
+mod tasks;
 mod tickets;
 mod window;
 
-use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, mem, sync::Arc, time::Duration};
 
-use hermod_sdk::{RequestUnit, Sink};
-use prometheus::Counter;
+use hermod_sdk::{MessageMetadata, RequestUnit, Sink};
 use tokio::{
-    sync::mpsc,
-    task::JoinSet,
+    sync::watch,
     time::{Instant, sleep_until},
 };
 
 use super::{
     SinkDelivery,
-    dispatcher::{SinkFeed, SinkWork},
+    dispatcher::{SINK_QUEUE_CAPACITY, SinkFeed, SinkWork},
+    judgment::AttemptVerdict,
     unconfirmed::UnconfirmedWrites,
 };
 use crate::{
-    buffer::{LostRange, checkpoint::Checkpointer, progress::ProgressMark},
+    buffer::{LostRange, checkpoint::Checkpointer, parking::ParkingLot, progress::ProgressMark},
     plan::SinkOptions,
     primitives::{
-        panics,
+        gates::FormatGates,
+        limits::EngineLimits,
         request_pool::{FailureClass, PoolOptions},
         stop::StopReason,
     },
-    storage::settled::RecordId,
+    storage::key_history::KeyHistory,
 };
 use attempt::TaskOutput;
-use parking::InFlightRecords;
-use queues::{BARRIERS, KEYLESS, QueueBlockage};
-use scheduler::{KeyScheduler, SchedulerOptions, SchedulerStep};
-use status::FailingRequest;
-use window::DeliveryWindow;
+use feed::FeedRequests;
+use fetch::MessageFetch;
+use parking::{KeyParking, ParkingSubjects};
+use queues::QueueBlockage;
+use record::{QueuedRecord, Reload};
+use request::AttemptEnd;
+use scheduler::{KeyScheduler, SchedulerOptions, SchedulerStep, SinkWait};
+use status::KeyedStatus;
+use tasks::RequestTasks;
+use tickets::TicketIssuer;
+use window::{DeliveryWindow, UnsettledRecord};
 
-pub(crate) use parking::KeyParking;
-pub(crate) use tickets::TicketIssuer;
+pub(super) use record::{BARRIERS, KEYLESS, own_queue};
 
-/// How many records are skipped at a time. Parked ones are read for that.
+/// How many records are skipped at a time. Their messages are loaded for that.
 const SKIP_RECORDS: usize = 256;
 
 /// How often per `dead_letter_after` a checkpoint is prompted for the times of failing messages.
 const CLOCK_SAVES_PER_PERIOD: u32 = 20;
 
-/// The share of the quota from which a source's next batch may not fit.
-const FULL_QUOTA_SHARE: f64 = 0.9;
+/// The records of a message with more parts stay in memory, because each would run the steps on all.
+const RELOAD_PARTS_MAX: usize = 64;
+
+/// By then, the dispatcher has stopped feeding a sink that takes nothing.
+const ABSORB_DELAY: Duration = Duration::from_secs(2);
+
+/// A drain that may take longer than this is meant to deliver everything.
+const STOP_TIME_MAX: Duration = Duration::from_hours(24);
 
 /// What delivery per key needs besides the sink.
 pub(crate) struct KeyedSetup {
     pub(crate) requests_max: usize,
-    pub(crate) issuer: TicketIssuer,
-    pub(crate) parking: KeyParking,
+    pub(crate) key_settings: u64,
+    pub(crate) key_history: KeyHistory,
+    pub(crate) lot: Option<ParkingLot>,
+    /// Whether the buffer is a log on this node, from which messages can be loaded again and parked.
+    pub(crate) may_reread: bool,
+    pub(crate) gates: FormatGates,
+    pub(crate) limits: EngineLimits,
+    pub(crate) isolates_keys: bool,
     pub(crate) checkpoint: Arc<Checkpointer>,
     /// Whether the source stops sending while too many of its messages are undelivered.
     pub(crate) source_awaits_delivery: bool,
@@ -73,23 +105,21 @@ pub(crate) struct KeyedSetup {
 /// Writes one sink per key.
 pub(crate) struct KeyedDelivery {
     pub(super) delivery: Arc<SinkDelivery>,
-    checkpoint: Arc<Checkpointer>,
-    issuer: TicketIssuer,
-    parking: KeyParking,
-    source_awaits_delivery: bool,
+    setup: KeyedSetup,
+    issuer: Arc<TicketIssuer>,
     scheduler: KeyScheduler,
+    tasks: RequestTasks,
     window: DeliveryWindow,
+    parking: KeyParking,
+    status: KeyedStatus,
     input: FeedState,
+    earlier_keys: watch::Receiver<Option<BTreeSet<u64>>>,
     idle_writers: Vec<Box<dyn Sink>>,
-    tasks: JoinSet<Result<TaskOutput, StopReason>>,
-    failing: BTreeMap<RecordId, FailingRequest>,
     /// Whether any record of this run had a key.
     has_seen_keys: bool,
+    /// How many units of work were taken in the current outage.
+    absorbed: usize,
     clocks_saved_at: Instant,
-    rate_limit_waits: Option<Counter>,
-    /// When the rate limit or a pause last held back a record.
-    paced_at: Option<Instant>,
-    bottleneck_logged_at: Option<Instant>,
 }
 
 /// What follows the records that have been read. It takes effect once they are settled.
@@ -102,13 +132,13 @@ enum FeedState {
 impl KeyedDelivery {
     pub(crate) fn new(
         delivery: Arc<SinkDelivery>,
-        setup: KeyedSetup,
+        mut setup: KeyedSetup,
         options: &SinkOptions,
     ) -> Self {
         let requests = delivery.target.factory.terms().requests;
         let scheduling = SchedulerOptions {
             plan: delivery.plan.clone(),
-            limits: setup.parking.limits,
+            limits: setup.limits,
             pool: PoolOptions {
                 requests_max: setup.requests_max,
                 is_adaptive: requests.is_some(),
@@ -116,47 +146,55 @@ impl KeyedDelivery {
                 pause_max: delivery.plan.retry.interval_max(),
             },
             sends_each: requests == Some(RequestUnit::Message),
+            isolates_keys: setup.isolates_keys,
             dead_letter_after: options
                 .dead_letter_after_ms
                 .filter(|_| delivery.dead_letters.has_queue())
                 .map(Duration::from_millis),
         };
 
-        let mut scheduler = KeyScheduler::new(scheduling, delivery.flow.clone(), Instant::now());
-        scheduler.clocks = delivery.progress.failure_clocks(delivery.index);
+        let clocks = delivery.progress.failure_clocks(delivery.index);
+        let issuer = Arc::new(TicketIssuer::new(
+            delivery.clone(),
+            mem::take(&mut setup.key_history),
+            setup.key_settings,
+        ));
+        let gates = setup.may_reread.then(|| setup.gates.clone());
 
         Self {
-            checkpoint: setup.checkpoint,
-            issuer: setup.issuer,
-            parking: setup.parking,
-            source_awaits_delivery: setup.source_awaits_delivery,
-            scheduler,
+            scheduler: KeyScheduler::new(scheduling, delivery.flow.clone(), clocks, Instant::now()),
+            tasks: RequestTasks::new(delivery.clone(), setup.limits.window_bytes),
             window: DeliveryWindow::new(delivery.index, delivery.progress.clone()),
+            parking: KeyParking::new(
+                delivery.clone(),
+                issuer.clone(),
+                setup.lot.take(),
+                gates,
+                setup.limits.parked_keys,
+            ),
+            status: KeyedStatus::new(delivery.clone(), options.rate_limit.is_some()),
             input: FeedState::Open,
+            earlier_keys: delivery.progress.earlier_keys(delivery.index),
             idle_writers: Vec::new(),
-            tasks: JoinSet::new(),
-            failing: BTreeMap::new(),
             has_seen_keys: false,
+            absorbed: 0,
             clocks_saved_at: Instant::now(),
-            rate_limit_waits: options
-                .rate_limit
-                .map(|_| delivery.reporter.rate_limit_waits()),
-            paced_at: None,
-            bottleneck_logged_at: None,
+            issuer,
+            setup,
             delivery,
         }
     }
 
     /// Writes until the feed ends, then flushes and closes the writers.
-    pub(super) async fn run(mut self, mut feed: SinkFeed) -> Result<(), StopReason> {
-        if let Some(lot) = &mut self.parking.lot {
-            Box::pin(super::backlog_update::update_parked(&self.delivery, lot)).await?;
-        }
+    pub(super) async fn run(mut self, feed: SinkFeed) -> Result<(), StopReason> {
+        self.hold_earlier_keys();
+        Box::pin(self.parking.restore(self.scheduler.queues_mut())).await?;
 
-        let writers = if self.is_adaptive() {
+        let is_adaptive = self.delivery.target.factory.terms().requests.is_some();
+        let writers = if is_adaptive {
             1
         } else {
-            self.scheduler.pool.limit()
+            self.scheduler.pool().limit()
         };
         for _ in 0..writers {
             let Some(writer) = self.delivery.open().await? else {
@@ -165,67 +203,54 @@ impl KeyedDelivery {
             self.idle_writers.push(writer);
         }
 
-        // Reading the feed is not cancel-safe, and receiving from a channel is.
-        let (sender, receiver) = mpsc::channel(1);
-        let read = async move {
-            while let Ok(permit) = sender.reserve().await
-                && let Some(work) = feed.next().await?
-            {
-                permit.send(work);
-            }
-            Ok::<(), StopReason>(())
-        };
+        let (feed, read) = FeedRequests::new(feed);
         match self.delivery.target.factory.queue() {
             Some(settings) => {
                 let queue = consumers::ConsumerQueue::new(self, settings)?;
-                tokio::try_join!(Box::pin(read), Box::pin(queue.serve(receiver))).map(drop)
+                tokio::try_join!(read, Box::pin(queue.serve(feed))).map(drop)
             }
-            None => tokio::try_join!(Box::pin(read), Box::pin(self.write(receiver))).map(drop),
+            None => tokio::try_join!(read, Box::pin(self.write(feed))).map(drop),
         }
     }
 
-    fn is_adaptive(&self) -> bool {
-        self.delivery.target.factory.terms().requests.is_some()
-    }
-
-    async fn write(&mut self, mut feed: mpsc::Receiver<SinkWork>) -> Result<(), StopReason> {
+    async fn write(&mut self, mut feed: FeedRequests) -> Result<(), StopReason> {
         let mut controls = self.delivery.flow.watch_controls();
         let mut retry_requests = *controls.borrow();
-        self.restore_parked();
         loop {
-            self.scheduler.queues.resize(self.is_stalled());
-            self.load_parked().await?;
+            let is_stalled = self.is_stalled();
+            self.scheduler.queues_mut().resize(is_stalled);
+            self.parking.load(&mut self.scheduler).await?;
             self.skip_requested().await?;
             let mut send_at = self.dispatch(Instant::now());
-            if self.next_review().is_some_and(|due| due <= Instant::now()) {
-                self.review(Instant::now()).await?;
+            if self.review(Instant::now()).await? {
                 self.save_clocks(Instant::now());
                 send_at = self.dispatch(Instant::now());
             }
 
             let now = Instant::now();
             let wake_at = send_at.into_iter().chain(self.next_review()).min();
-            self.publish_status(now);
+            self.delivery
+                .reporter
+                .set_oldest_in_flight(self.window.oldest_ms());
+            self.status.publish(&self.scheduler, &self.parking, now);
 
             if self.end_input().await? {
                 return Ok(());
             }
 
-            let expects_more = self.expects_more();
+            let wants_work = self.expects_more() || self.absorbs_work(now);
             tokio::select! {
-                Some(first) = self.tasks.join_next_with_id() => {
-                    let mut joined = Some(first);
-                    while let Some(output) = joined {
-                        let (task, output) = output.map_err(|_| StopReason::Cancelled)?;
-                        self.parking.in_flight.remove(&task);
+                Some(first) = self.tasks.next() => {
+                    self.apply(first?);
+                    while let Some(output) = self.tasks.try_next() {
                         self.apply(output?);
-                        joined = self.tasks.try_join_next_with_id();
                     }
                 }
-                work = feed.recv(), if expects_more => match work {
-                    Some(work) => self.accept(work).await?,
-                    None => self.input = FeedState::Ended(Ok(())),
-                },
+                work = feed.next(wants_work) => {
+                    self.absorbed += 1;
+                    self.accept(work).await?;
+                }
+                Ok(()) = self.earlier_keys.changed(), if self.parking.has_earlier_keys() => self.hold_earlier_keys(),
                 Ok(()) = controls.changed() => {
                     let requests = *controls.borrow_and_update();
                     if mem::replace(&mut retry_requests, requests) != requests {
@@ -239,7 +264,7 @@ impl KeyedDelivery {
 
     /// Handles what follows the records that were read, once they are settled. Returns whether the sink is closed.
     async fn end_input(&mut self) -> Result<bool, StopReason> {
-        if !self.scheduler.queues.is_empty() {
+        if !self.scheduler.queues().is_empty() {
             return Ok(false);
         }
 
@@ -254,6 +279,7 @@ impl KeyedDelivery {
                         next: lost.to,
                         position: None,
                     },
+                    |_, _| KEYLESS,
                 );
             }
             FeedState::Ended(result) => return self.close().await.and(result).map(|()| true),
@@ -264,11 +290,11 @@ impl KeyedDelivery {
     /// Returns whether reading far ahead would gain nothing. Without parking, only that reaches the keys
     /// behind a failing one.
     fn is_stalled(&self) -> bool {
-        let pool = &self.scheduler.pool;
-        match self.scheduler.last_failure {
+        let pool = self.scheduler.pool();
+        match self.scheduler.last_failure() {
             // Such a failure parks nothing, and may concern only the keys that were tried.
             Some(FailureClass::Unreachable) => {
-                !self.has_seen_keys || self.scheduler.queues.ready_keys().next().is_some()
+                !self.has_seen_keys || self.scheduler.queues().ready_keys().next().is_some()
             }
             Some(_) => self.parking.has_room(),
             None => pool.successes() == 0 && pool.in_flight() > 0 && self.parking.has_room(),
@@ -276,18 +302,56 @@ impl KeyedDelivery {
     }
 
     fn expects_more(&self) -> bool {
-        matches!(self.input, FeedState::Open) && !self.scheduler.queues.is_holding()
+        matches!(self.input, FeedState::Open) && !self.scheduler.queues().is_holding()
     }
 
-    /// Returns whether no new message can be counted on until a failing one is settled.
-    fn is_starved(&self) -> bool {
-        let is_stopping = self.delivery.shutdown.drain.borrow().is_some();
-        !is_stopping
-            && (self.source_awaits_delivery
-                || self.parking.refusal.is_some()
-                || self.parking.quota_share >= FULL_QUOTA_SHARE
-                || !matches!(self.input, FeedState::Open)
-                || self.scheduler.queues.blockage() == Some(QueueBlockage::Order))
+    /// I9: in an outage, the work that the dispatcher has queued is taken too, and becomes references.
+    fn absorbs_work(&mut self, now: Instant) -> bool {
+        if self.scheduler.failing_for(now) < ABSORB_DELAY {
+            self.absorbed = 0;
+            return false;
+        }
+        self.setup.may_reread
+            && matches!(self.input, FeedState::Open)
+            && self.absorbed <= SINK_QUEUE_CAPACITY
+    }
+
+    fn hold_earlier_keys(&mut self) {
+        let keys = self.earlier_keys.borrow_and_update().clone();
+        let keys = keys.expect("a sink starts only once the keys are known");
+        self.parking.hold_earlier(keys, self.scheduler.queues_mut());
+    }
+
+    fn wait(&self) -> SinkWait {
+        let is_starved = self.setup.source_awaits_delivery
+            || self.parking.is_full()
+            || !matches!(self.input, FeedState::Open)
+            || self.scheduler.queues().blockage() == Some(QueueBlockage::Order);
+        match *self.delivery.shutdown.drain.borrow() {
+            None if is_starved => SinkWait::Starved,
+            Some(deadline) if !is_stop(deadline) => SinkWait::Drain,
+            _ => SinkWait::Nothing,
+        }
+    }
+
+    fn next_review(&self) -> Option<Instant> {
+        self.parking.next_review(self.scheduler.queues())
+    }
+
+    /// Frees memory and parks keys if that is due, and returns whether it was.
+    async fn review(&mut self, now: Instant) -> Result<bool, StopReason> {
+        if self.next_review().is_none_or(|due| due > now) {
+            return Ok(false);
+        }
+
+        let subjects = ParkingSubjects {
+            scheduler: &mut self.scheduler,
+            window: &mut self.window,
+            tasks: &mut self.tasks,
+            has_seen_keys: self.has_seen_keys,
+            is_handing_over: self.setup.isolates_keys && matches!(self.input, FeedState::Ended(_)),
+        };
+        self.parking.review(subjects, now).await.map(|()| true)
     }
 
     /// Hands the times of the failing messages to the next checkpoint, and prompts one now and then.
@@ -297,21 +361,23 @@ impl KeyedDelivery {
         };
         let progress = &self.delivery.progress;
         let index = self.delivery.index;
-        let clocks = &mut self.scheduler.clocks;
-        *clocks = clocks.split_off(&RecordId {
-            seq: progress.mark_of(index).next,
-            part: 0,
-        });
-        progress.set_failure_clocks(index, clocks.clone());
+        let clocks = self.scheduler.clocks(progress.mark_of(index).next);
+        let is_due =
+            !clocks.is_empty() && now - self.clocks_saved_at >= limit / CLOCK_SAVES_PER_PERIOD;
 
-        if !clocks.is_empty() && now - self.clocks_saved_at >= limit / CLOCK_SAVES_PER_PERIOD {
+        let blamed = clocks.keys.len();
+        if progress.set_failure_clocks(index, clocks).keys.len() != blamed || is_due {
             self.clocks_saved_at = now;
             progress.notify_moved();
         }
     }
 
-    /// Queues the records of a unit of work.
-    async fn accept(&mut self, work: SinkWork) -> Result<(), StopReason> {
+    /// Queues the records of a unit of work. There is none at the end of the feed.
+    async fn accept(&mut self, work: Option<SinkWork>) -> Result<(), StopReason> {
+        let Some(work) = work else {
+            self.input = FeedState::Ended(Ok(()));
+            return Ok(());
+        };
         if let Some(lost) = work.lost {
             self.input = FeedState::Lost(lost);
             return Ok(());
@@ -329,42 +395,56 @@ impl KeyedDelivery {
         self.delivery.tables.screen(&mut records).await?;
 
         let arrived = Instant::now();
-        self.window.defers_gaps = self.delivery.flow.is_paused();
-        for (id, record) in self.window.extend(records, &until) {
-            let key = self.issuer.queue_of(id, &record);
-            self.has_seen_keys |= ![KEYLESS, BARRIERS].contains(&key);
-            let mut queued = self
-                .issuer
-                .issue(id, key, record, &self.scheduler.clocks, arrived);
-
-            // A lookup has given it another key than before a restart, so it has no place in that order.
-            let definition = queued.ticket.era.definition;
-            if self
-                .parking
-                .lot
-                .as_ref()
-                .is_some_and(|lot| lot.has_passed(key, definition, id))
-            {
-                queued.ticket.key = tickets::own_queue(id);
-            }
-            self.scheduler.queues.push(queued);
+        self.window.defer_gaps(self.delivery.flow.is_paused());
+        for record in self.window.extend(records, &until, |id, message| {
+            self.delivery.queue_of(id, message)
+        }) {
+            self.has_seen_keys |= ![KEYLESS, BARRIERS].contains(&record.key);
+            let record = self.scheduler.recall(self.issue(record, arrived));
+            self.scheduler.queues_mut().push(record);
         }
         Ok(())
+    }
+
+    fn issue(&self, record: UnsettledRecord, arrived: Instant) -> QueuedRecord {
+        let UnsettledRecord {
+            id,
+            mut key,
+            message,
+            parts,
+        } = record;
+        let is_reproducible = self.delivery.is_reproducible(id.seq);
+        if self
+            .parking
+            .lot()
+            .is_some_and(|lot| lot.has_passed(key, id))
+        {
+            // An edit or a lookup has given it a key that has parked later messages.
+            key = if is_reproducible {
+                BARRIERS
+            } else {
+                own_queue(id)
+            };
+        }
+
+        // Only the first look at a message adapts a table event, or marks a late replay.
+        let is_adapted = message.table_event().is_some()
+            || message.metadata.get(MessageMetadata::OVERTAKEN).is_some();
+        let reload =
+            if self.setup.may_reread && is_reproducible && parts <= RELOAD_PARTS_MAX && !is_adapted
+            {
+                Reload::Always
+            } else {
+                Reload::OnceParked
+            };
+        self.issuer.issue(id, key, message, reload, arrived)
     }
 
     /// Starts all tasks that may start. Returns when the next one may, if that is only a matter of
     /// time.
     fn dispatch(&mut self, now: Instant) -> Option<Instant> {
-        for mut abandoned in mem::take(&mut self.scheduler.abandoned) {
-            let delivery = self.delivery.clone();
-            let fetch = self.parking.fetch(&abandoned.records);
-            self.spawn(
-                self.parking.copy(&abandoned.records, now, false),
-                async move {
-                    let _memory = fetch.fill(&mut abandoned.records).await?;
-                    attempt::abandon(&delivery, abandoned).await
-                },
-            );
+        for abandoned in self.scheduler.take_abandoned() {
+            self.tasks.abandon(abandoned, self.parking.lot());
         }
         if self.delivery.flow.is_paused() {
             return None;
@@ -372,86 +452,57 @@ impl KeyedDelivery {
 
         let expects_more = self.expects_more();
         loop {
-            let (mut request, share) = match self.scheduler.next(expects_more, now) {
-                SchedulerStep::Send(request, share) => (request, share),
+            match self.scheduler.next(expects_more, now) {
+                SchedulerStep::Send(request, share) => {
+                    self.status.record_start(share, now);
+                    self.tasks
+                        .send(*request, self.idle_writers.pop(), self.parking.lot(), now);
+                }
                 SchedulerStep::Wait(until) => {
-                    if until.is_some() && until == self.scheduler.pool.next_slot() {
-                        self.paced_at = Some(now);
+                    if until.is_some() && until == self.scheduler.pool().next_slot() {
+                        self.status.record_pacing(now);
                     }
                     return until;
                 }
-            };
-            if let Some((waits, since)) = self.rate_limit_waits.as_ref().zip(self.paced_at)
-                && now - since <= 2 * share
-            {
-                waits.inc_by(share.as_secs_f64());
             }
-
-            let delivery = self.delivery.clone();
-            let writer = self.idle_writers.pop();
-            let fetch = self.parking.fetch(&request.records);
-            let copy =
-                self.parking
-                    .copy(&request.records, request.created, request.error.is_some());
-            self.spawn(copy, async move {
-                let memory = fetch.fill(&mut request.records).await?;
-                let started = if memory.is_some() {
-                    Instant::now()
-                } else {
-                    now
-                };
-                attempt::send(&delivery, writer, *request, started).await
-            });
         }
     }
 
-    fn spawn(
-        &mut self,
-        records: InFlightRecords,
-        task: impl Future<Output = Result<TaskOutput, StopReason>> + Send + 'static,
-    ) {
-        let sink = self.delivery.id.clone();
-        let task = Box::pin(task);
-        let handle = self.tasks.spawn(async move {
-            // I13: a task that dies fails its workflow.
-            let caught = panics::catch_async(task).await;
-            caught.unwrap_or_else(|panic| Err(panic.stop(&format!("sink `{sink}`"))))
-        });
-        self.parking.in_flight.insert(handle.id(), records);
-    }
-
     fn apply(&mut self, output: TaskOutput) {
-        let was_failing = !self.failing.is_empty();
+        let end = output.attempt.as_ref().map(|attempt| attempt.verdict);
+        let is_delivered = matches!(end, Some(AttemptEnd::Judged(AttemptVerdict::Accepted(_))));
         let mut ids = Vec::with_capacity(output.settled.len());
         for ticket in &output.settled {
-            let was_parked = self.parking.release(ticket.key, ticket.id);
-            self.scheduler.queues.settle(ticket, was_parked);
-            self.scheduler.clocks.remove(&ticket.id);
-            self.failing.remove(&ticket.id);
+            let was_parked = self.parking.release(ticket);
+            self.scheduler.settle(ticket, was_parked, is_delivered);
+            self.status.record_settled(ticket.id);
             if !was_parked {
                 ids.push(ticket.id);
             }
         }
-        if let Some(lot) = &mut self.parking.lot {
-            lot.publish(&self.delivery.progress, self.delivery.index);
-        }
-        if was_failing && self.failing.is_empty() {
-            self.delivery.reporter.set_error(None);
-        }
+        self.parking.publish();
         self.window.settle(&ids);
 
         if let Some(mut attempt) = output.attempt {
             self.idle_writers.push(attempt.writer);
-            self.report_failure(&attempt.request, attempt.verdict);
+            self.status
+                .report_failure(&attempt.request, attempt.verdict, self.scheduler.pool());
             self.parking.unload(&mut attempt.request.records);
-            self.scheduler.is_starved = self.is_starved();
+            let wait = self.wait();
             self.scheduler.finish(
                 attempt.request,
                 attempt.verdict,
+                wait,
                 attempt.started,
                 Instant::now(),
             );
         }
+    }
+
+    /// Loads the messages of some records in log order.
+    async fn fill(&mut self, records: &mut [QueuedRecord]) -> Result<(), StopReason> {
+        let fetch = MessageFetch::new(self.parking.lot(), records);
+        Box::pin(fetch.fill(&self.delivery, records)).await
     }
 
     async fn skip_requested(&mut self) -> Result<(), StopReason> {
@@ -464,11 +515,11 @@ impl KeyedDelivery {
 
             while records.peek().is_some() {
                 let mut chunk: Vec<_> = records.by_ref().take(SKIP_RECORDS).collect();
-                let _memory = self.parking.fetch(&chunk).fill(&mut chunk).await?;
+                self.fill(&mut chunk).await?;
                 let output = attempt::skip(&self.delivery, chunk).await?;
                 self.apply(output);
             }
-            self.load_parked().await?;
+            self.parking.load(&mut self.scheduler).await?;
         }
         Ok(())
     }
@@ -481,4 +532,9 @@ impl KeyedDelivery {
         }
         Ok(())
     }
+}
+
+/// Returns whether a drain with this deadline leaves behind what it cannot deliver soon.
+fn is_stop(deadline: Instant) -> bool {
+    deadline < Instant::now() + STOP_TIME_MAX
 }

@@ -6,11 +6,14 @@ use hermod_sdk::SinkRecord;
 use hermod_wal::LogReadLimit;
 use tokio::sync::mpsc;
 
-use super::{SinkDelivery, dispatcher::SinkWork, input::WriterInput};
+use super::{
+    SinkDelivery,
+    dispatcher::SinkWork,
+    input::WriterInput,
+    reload::{ParkedEvaluator, ParkedOutput},
+};
 use crate::{
-    buffer::parking::{ParkedRead, ParkingLot},
-    primitives::stop::StopReason,
-    storage::{parked::ParkedRecord, settled::RecordId},
+    buffer::parking::ParkingLot, primitives::stop::StopReason, storage::settled::RecordId,
 };
 
 /// How much of all keys together is read ahead.
@@ -20,11 +23,11 @@ const READ_AHEAD_BYTES: usize = 4 << 20;
 pub(super) struct ParkedBacklog {
     lot: ParkingLot,
     /// The loaded records of each key, by the first of them.
-    heads: BTreeMap<RecordId, VecDeque<ParkedRecord>>,
+    heads: BTreeMap<RecordId, (u64, VecDeque<ParkedOutput>)>,
     /// The keys that have no entry in `heads`.
     drained: Vec<u64>,
-    /// The records that are being written.
-    chunk: Vec<ParkedRecord>,
+    /// The records that are being written, with their keys.
+    chunk: Vec<(u64, ParkedOutput)>,
 }
 
 impl ParkedBacklog {
@@ -46,12 +49,19 @@ impl ParkedBacklog {
             self.fill_chunk(delivery).await?;
             self.lot.publish(&delivery.progress, delivery.index);
         }
-        let Some(last) = self.chunk.last() else {
+        let Some((_, last)) = self.chunk.last() else {
             return Ok(None);
         };
 
         let work = SinkWork {
-            records: self.chunk.iter().cloned().map(SinkRecord::from).collect(),
+            records: self
+                .chunk
+                .iter()
+                .map(|(_, output)| SinkRecord {
+                    seq: output.id.seq,
+                    message: output.message.clone(),
+                })
+                .collect(),
             next: last.id.seq + 1,
             ..SinkWork::default()
         };
@@ -61,8 +71,8 @@ impl ParkedBacklog {
     }
 
     pub(super) fn confirm(&mut self, delivery: &SinkDelivery) {
-        for record in self.chunk.drain(..) {
-            self.lot.release(record.key, record.id);
+        for (key, output) in self.chunk.drain(..) {
+            self.lot.release(key, output.id);
         }
         self.lot.publish(&delivery.progress, delivery.index);
     }
@@ -82,16 +92,16 @@ impl ParkedBacklog {
                 && self
                     .chunk
                     .last()
-                    .is_some_and(|last| last.id.seq != head.key().seq)
+                    .is_some_and(|(_, last)| last.id.seq != head.key().seq)
             {
                 return Ok(());
             }
 
-            let mut records = head.remove();
+            let (key, mut records) = head.remove();
             let first = records.pop_front().expect("no head is empty");
-            self.keep(first.key, records);
+            self.keep(key, records);
             bytes += first.message.size();
-            self.chunk.push(first);
+            self.chunk.push((key, first));
         }
     }
 
@@ -101,21 +111,20 @@ impl ParkedBacklog {
                 records: usize::MAX,
                 bytes: READ_AHEAD_BYTES / self.lot.keys().max(1),
             };
-            match self.lot.load(key, limit).await? {
-                Some(ParkedRead::Records(records)) => self.keep(key, records.into()),
-                Some(ParkedRead::Lost(lost)) => {
-                    delivery.dead_letters.report_lost(&lost).await?;
-                    self.drained.push(key);
-                }
-                None => {}
+            let evaluator = ParkedEvaluator {
+                delivery,
+                backlog_update: self.lot.backlog_update(),
+            };
+            if let Some(outputs) = evaluator.load(&mut self.lot, key, limit).await? {
+                self.keep(key, outputs.into());
             }
         }
         Ok(())
     }
 
-    fn keep(&mut self, key: u64, records: VecDeque<ParkedRecord>) {
+    fn keep(&mut self, key: u64, records: VecDeque<ParkedOutput>) {
         if let Some(first) = records.front() {
-            self.heads.insert(first.id, records);
+            self.heads.insert(first.id, (key, records));
         } else {
             self.drained.push(key);
         }

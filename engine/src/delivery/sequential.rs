@@ -35,13 +35,9 @@ impl<'a> SequentialWriter<'a> {
     pub(super) async fn run(
         mut self,
         feed: WriterInput,
-        mut lot: Option<ParkingLot>,
+        lot: Option<ParkingLot>,
     ) -> Result<(), StopReason> {
         let delivery = self.delivery;
-        if let Some(lot) = &mut lot {
-            Box::pin(super::backlog_update::update_parked(delivery, lot)).await?;
-        }
-
         let mut parked = lot.map(ParkedBacklog::new);
         let capabilities = delivery.target.factory.terms();
         let partial = delivery.target.factory.spec().partial;

@@ -7,6 +7,7 @@ use super::LanePlan;
 
 /// Options that apply to a whole workflow.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct WorkflowOptions {
     pub(crate) buffer_location: BufferLocation,
     /// The sink that receives a copy of each open dead letter.
@@ -18,6 +19,8 @@ pub(crate) struct WorkflowOptions {
     pub(crate) stops_at_oversized: bool,
     /// Whether a source that can be read again is acknowledged from the cluster buffer by default.
     pub(crate) replicates_source: bool,
+    /// Whether a failing key holds up as few others as possible, as in edition 3.
+    pub(crate) isolates_keys: bool,
     /// A fingerprint of the sources' settings that give messages their keys, or 0 if there are none.
     pub(crate) key_settings: u64,
     /// How many tables have a status, if not the default.

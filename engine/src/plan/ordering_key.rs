@@ -1,21 +1,8 @@
 //! Says which of a sink's messages must stay in order, for delivery, parking and replay (I4).
 
 use hermod_sdk::{Message, Operation, SinkFactory, SinkOrdering, fingerprint};
-use serde_json::Value;
 
-use super::{DECODE, ExecutionPlan, LaneKey, LaneRoute, SafetyChecks, SinkPlan};
-
-/// The types of steps that leave a message's fields as they are.
-const READ_ONLY_STEPS: [&str; 8] = [
-    "condition",
-    "filter",
-    "log",
-    "route",
-    "sample",
-    "sink",
-    "source",
-    "validate",
-];
+use super::{ExecutionPlan, LaneKey, LaneRoute, SafetyChecks, SinkPlan};
 
 #[derive(Clone)]
 pub(crate) struct OrderingKey {
@@ -25,51 +12,33 @@ pub(crate) struct OrderingKey {
     target: SinkOrdering,
     /// Whether the target is a service, rather than a store.
     is_service: bool,
-    checks: SafetyChecks,
+    /// Whether an event without a key is ordered against those of all keys.
+    orders_keyless_events: bool,
 }
 
 impl ExecutionPlan {
-    /// Returns a fingerprint of the settings and steps that may give messages their ordering key, or 0
-    /// if there are none. What a script does cannot be known, so if one step names the key field,
-    /// every step that changes messages counts.
-    pub(crate) fn key_fingerprint(&self) -> u64 {
-        let shard_key = self
-            .sink_options
-            .values()
-            .filter_map(|options| Some(&options.lanes.as_ref()?.key))
-            .find(|key| **key != LaneKey::Unordered);
-        let (field, settings) = match shard_key {
-            Some(LaneKey::Payload(name) | LaneKey::Metadata(name)) => (name.as_str(), 0),
-            Some(LaneKey::Id) => ("id", 0),
-            _ => ("key", self.options.key_settings),
-        };
-        let first_word = words(field).next().unwrap_or(field);
-
-        let mut configs: Vec<_> = self
-            .graph
-            .nodes
-            .iter()
-            .filter(|step| !READ_ONLY_STEPS.contains(&step.kind.as_str()))
-            .map(|step| Value::from(step.config.clone()))
-            .collect();
-        if !configs.iter().any(|config| mentions(config, first_word)) {
-            configs.clear();
-        }
-        // A decoder makes fields without naming them.
-        if matches!(shard_key, Some(LaneKey::Payload(_))) {
-            configs.extend(
-                self.graph
-                    .nodes
-                    .iter()
-                    .filter_map(|step| step.config.get(DECODE).cloned()),
-            );
+    /// Returns a fingerprint of all that gives messages their keys, if a next owner may deliver the
+    /// keys that a former one no longer has.
+    pub(crate) fn handover_definition(&self) -> Option<u64> {
+        if !self.options.isolates_keys || self.sinks.iter().any(|sink| self.is_step(sink)) {
+            return None;
         }
 
-        configs.iter_mut().for_each(Value::sort_all_objects);
-        configs
-            .iter()
-            .map(|config| fingerprint(config.to_string().as_bytes()))
-            .fold(settings, u64::wrapping_add)
+        let mut graph = serde_json::to_value(&self.graph).ok()?;
+        graph.sort_all_objects();
+        let definitions = self.sinks.iter().map(|sink| {
+            let definition = self
+                .ordering_key(sink)
+                .definition(self.options.key_settings);
+            fingerprint(format!("{}/{definition}", sink.id).as_bytes())
+        });
+        Some(definitions.fold(fingerprint(graph.to_string().as_bytes()), u64::wrapping_add))
+    }
+
+    /// Returns whether a sink stands for a stateful step.
+    fn is_step(&self, sink: &SinkPlan) -> bool {
+        let mut steps = self.graph.nodes.iter();
+        !steps.any(|step| step.kind == "sink" && *step.ref_id == *sink.id)
     }
 
     pub(crate) fn ordering_key(&self, sink: &SinkPlan) -> OrderingKey {
@@ -82,7 +51,8 @@ impl ExecutionPlan {
             lanes,
             target: terms.order,
             is_service: terms.requests.is_some(),
-            checks: self.options.checks,
+            orders_keyless_events: self.options.checks == SafetyChecks::Strict
+                && !self.options.isolates_keys,
         }
     }
 }
@@ -95,24 +65,31 @@ impl OrderingKey {
             lanes_fingerprint: 0,
             target,
             is_service: false,
-            checks: SafetyChecks::Lenient,
+            orders_keyless_events: false,
         }
     }
 
-    /// Identifies how keys are computed, given the fingerprint of the settings and steps. Keys of
-    /// different definitions cannot be compared.
+    /// Identifies how keys are read from messages, given the fingerprint of the source's settings.
     pub(crate) fn definition(&self, key_settings: u64) -> u64 {
         match self.lanes {
-            LaneKey::Total | LaneKey::Unordered => self.lanes_fingerprint,
-            _ => self.lanes_fingerprint ^ key_settings,
+            LaneKey::Key => self.lanes_fingerprint ^ key_settings,
+            _ => self.lanes_fingerprint,
         }
+    }
+
+    pub(crate) fn orders_keyless_events(&self) -> bool {
+        self.orders_keyless_events && self.lanes == LaneKey::Key
+    }
+
+    /// Returns whether the keys of a split message's parts depend on their positions.
+    pub(crate) fn is_positional(&self) -> bool {
+        matches!(self.lanes, LaneKey::Id | LaneKey::Unordered)
     }
 
     /// Returns whether an event lacks the message key by which others are ordered. The rows of a table
     /// without a key are different: they have nothing to do with those of other tables.
     pub(crate) fn is_missing(&self, message: &Message) -> bool {
-        self.checks == SafetyChecks::Strict
-            && self.lanes == LaneKey::Key
+        self.orders_keyless_events()
             && message.key.is_none()
             && message.operation == Operation::Event
     }
@@ -172,21 +149,4 @@ impl OrderingKey {
             own_key.or(shard_key)
         }
     }
-}
-
-fn mentions(config: &Value, word: &str) -> bool {
-    let is_in = |text: &str| words(text).any(|other| other == word);
-    match config {
-        Value::String(text) => is_in(text),
-        Value::Array(items) => items.iter().any(|item| mentions(item, word)),
-        Value::Object(fields) => fields
-            .iter()
-            .any(|(name, value)| is_in(name) || mentions(value, word)),
-        _ => false,
-    }
-}
-
-fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| !c.is_alphanumeric())
-        .filter(|word| !word.is_empty())
 }

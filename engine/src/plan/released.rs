@@ -23,6 +23,7 @@ const CLUSTER_BUFFER: &str = "cluster_buffer";
 const DEAD_LETTER_AFTER: &str = "dead_letter_after";
 const DEAD_LETTER_SINK: &str = "dead_letter_sink_id";
 const IDEMPOTENCY: &str = "idempotency";
+const ISOLATES_KEYS: &str = "isolates_keys";
 const KEEP: &str = "keep";
 const KEY_SETTINGS: &str = "key_settings";
 const LANES: &str = "lanes";
@@ -46,6 +47,7 @@ pub(crate) fn encoded_option_keys(step_type: &str) -> &'static [&'static str] {
             CLUSTER_BUFFER,
             DEAD_LETTER_SINK,
             IDEMPOTENCY,
+            ISOLATES_KEYS,
             KEEP,
             KEY_SETTINGS,
             MAX_TABLES,
@@ -187,6 +189,7 @@ impl WorkflowPlan {
                 .connector_step("source", &self.source.id)
                 .and_then(|step| step.config.get(ON_OVERSIZED))
                 .is_some_and(|policy| policy == "stop"),
+            isolates_keys: config.contains_key(ISOLATES_KEYS),
             replicates_source: config.contains_key(REPLICATES_SOURCE),
             checks: if config.contains_key(STRICT_CHECKS) {
                 SafetyChecks::Strict
@@ -216,6 +219,7 @@ fn encode_workflow_options(options: &WorkflowOptions, config: &mut Map<String, V
         prioritizes_dead_letters,
         stops_at_oversized,
         replicates_source,
+        isolates_keys,
         key_settings,
         max_tables,
         checks,
@@ -239,6 +243,7 @@ fn encode_workflow_options(options: &WorkflowOptions, config: &mut Map<String, V
         prioritizes_dead_letters.then_some(true),
     );
     encode(config, ON_OVERSIZED, stops_at_oversized.then_some("stop"));
+    encode(config, ISOLATES_KEYS, isolates_keys.then_some(true));
     encode(config, REPLICATES_SOURCE, replicates_source.then_some(true));
     encode(
         config,

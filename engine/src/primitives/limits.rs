@@ -3,7 +3,9 @@
 /// The limits that apply to each sink or stateful step.
 #[derive(Clone, Copy, Debug)]
 pub struct EngineLimits {
-    /// The most records that a sink keeps in memory to deliver them per key.
+    /// The most records that a sink reads ahead to deliver them per key.
+    pub lookahead_records: usize,
+    /// How many of their messages it keeps in memory.
     pub window_records: usize,
     /// Their size in bytes.
     pub window_bytes: usize,
@@ -24,6 +26,7 @@ impl Default for EngineLimits {
         Self {
             resend_rows: 1_000_000,
             received_messages: usize::MAX,
+            lookahead_records: 100_000,
             window_records: 16_384,
             window_bytes: 16 << 20,
             parked_keys: 1_024,

@@ -247,9 +247,7 @@ impl RequestPool {
                 self.health.record_failure(Some(key), now);
             }
             // These must not open the breaker: with many failing keys, they follow every success.
-            FailureClass::Uncertain | FailureClass::Refused
-                if history.failures_among_successes() > 0 =>
-            {
+            FailureClass::Uncertain | FailureClass::Refused if history.is_known_to_fail() => {
                 self.health.record_suspicion(Some(key), now);
             }
             FailureClass::Uncertain | FailureClass::Refused => {

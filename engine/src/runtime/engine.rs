@@ -20,13 +20,13 @@ use futures_util::future::BoxFuture;
 use hermod_sdk::{RemoteLogName, SinkHost, Text};
 use hermod_wal::Batch;
 
-use super::pipeline::gates::{FormatGates, GatedFormat};
 use super::{
     cluster_log::ClusterLog,
     options::EngineOptions,
     pipeline::{EngineResources, Pipeline, PipelineShared, Workflow},
     takeover::{self, StartError, WorkflowTakeover},
 };
+use crate::primitives::gates::{FormatGates, GatedFormat};
 use crate::{
     buffer::{
         intents::IntentDirectory,
@@ -75,54 +75,14 @@ struct EngineInner {
     applied_tombstones: tokio::sync::Mutex<HashMap<Text, WorkflowTombstone>>,
 }
 
-/// Sets whether the engine writes snapshots to its buffers as blocks, as it does by default. In a
-/// cluster, every member must be able to read them.
-pub fn allow_blocks(engine: &Engine, is_allowed: bool) {
-    engine
-        .inner
-        .resources
-        .gates
-        .set(GatedFormat::Blocks, is_allowed);
-}
-
-/// Sets whether a source's position may have pages, as it may by default. In a cluster, every member
-/// must be able to read them.
-pub fn allow_position_pages(engine: &Engine, is_allowed: bool) {
-    engine
-        .inner
-        .resources
-        .gates
-        .set(GatedFormat::PositionPages, is_allowed);
-}
-
-/// Sets whether a sink may keep a table's rows until a new snapshot has ended, as it may by default.
-/// In a cluster, every member must be able to finish such a snapshot.
-pub fn allow_deferred_truncates(engine: &Engine, is_allowed: bool) {
-    engine
-        .inner
-        .resources
-        .gates
-        .set(GatedFormat::DeferredTruncates, is_allowed);
-}
-
-/// Sets whether sinks may park keys, as they may by default. In a cluster, every member must be able
-/// to deliver parked records.
-pub fn allow_parking(engine: &Engine, is_allowed: bool) {
-    engine
-        .inner
-        .resources
-        .gates
-        .set(GatedFormat::Parking, is_allowed);
-}
-
-/// Sets whether `deduplicate` packs its keys, as it does by default. In a cluster, every member must
-/// be able to read them.
-pub fn allow_packed_keys(engine: &Engine, is_allowed: bool) {
-    engine
-        .inner
-        .resources
-        .gates
-        .set(GatedFormat::PackedKeys, is_allowed);
+/// Sets which formats the engine may write; by default, all. In a cluster, every member must be able
+/// to read them.
+pub fn allow_formats(engine: &Engine, is_allowed: impl Fn(GatedFormat) -> bool) {
+    engine.inner.resources.gates.set(is_allowed);
+    // Otherwise the first workflow starts it.
+    if tokio::runtime::Handle::try_current().is_ok() {
+        engine.start_dead_letter_compaction();
+    }
 }
 
 /// Has the next start of a workflow or orphaned buffer apply its steps to the backlog, unless an update

@@ -14,7 +14,6 @@ mod blocks;
 mod components;
 pub(crate) mod cutover;
 mod deliveries;
-pub(crate) mod gates;
 mod inputs;
 mod lag;
 mod outcome;
@@ -77,7 +76,8 @@ use crate::{
     },
     plan::{ExecutionPlan, SinkPlan, WorkflowPlan},
     primitives::{
-        compute::ComputePool, limits::EngineLimits, panics, stop::StopReason, tasks::TaskGroup,
+        compute::ComputePool, gates::FormatGates, limits::EngineLimits, panics, stop::StopReason,
+        tasks::TaskGroup,
     },
     state::{OperatorRunner, StateRewrites},
     storage::{key_history::KeyHistory, log::DataLog},
@@ -103,6 +103,7 @@ pub(crate) struct PipelineShared {
     /// Start of the run, in milliseconds since the Unix epoch.
     started_ms: i64,
     pub(crate) progress: Arc<DeliveryProgress>,
+    pub(crate) checkpoint: std::sync::OnceLock<Arc<Checkpointer>>,
     pub(crate) status: WorkflowStatusReporter,
     pub(crate) versions: GraphVersions,
     pub(crate) taps: Arc<TapRegistry>,
@@ -144,7 +145,7 @@ pub(crate) struct EngineResources {
     pub(crate) crash_guard: Option<Arc<CrashGuard>>,
     /// `None` if the engine has no log.
     pub(crate) intents: Option<Arc<IntentDirectory>>,
-    pub(crate) gates: gates::FormatGates,
+    pub(crate) gates: FormatGates,
     /// The requests to trim what operators no longer hold (I15).
     pub(crate) rewrites: Arc<StateRewrites>,
     pub(crate) limits: EngineLimits,
@@ -158,7 +159,7 @@ pub(crate) struct Pipeline {
     options: EngineOptions,
     host: SinkHost,
     intents: SinkIntents,
-    gates: gates::FormatGates,
+    gates: FormatGates,
     limits: EngineLimits,
     /// What earlier runs have parked, by sink. Empty with a ring buffer.
     parked: Vec<ParkingLot>,

@@ -188,10 +188,7 @@ pub(crate) async fn take_over(
     )
     .await?;
     let mut key_history = KeyHistory::read(log.log(), &plan.id);
-    if graphs.has_replaced {
-        key_history.replace_steps(plan.key_fingerprint());
-    }
-    key_history.continue_with(plan.key_fingerprint(), &(low..end));
+    key_history.continue_with(plan.options.key_settings, &(oldest..end));
     let watermarks = sink_watermark::registers(log.log(), plan, &buffer, epoch, end);
     let savepoint = ownership.filter(|_| fresh);
     let savepoint = savepoint.and_then(|owner| owner.replica.remembered());
@@ -372,17 +369,13 @@ pub(crate) async fn take_over_orphan(
         graphs.continue_with(&plan.graph, end);
     }
     let versions = graphs.compile(plan, scope)?;
-    let mut key_history = KeyHistory::read(log.log(), scope);
-    if graphs.has_replaced {
-        key_history.replace_steps(plan.key_fingerprint());
-    }
+    let key_history = KeyHistory::read(log.log(), scope);
 
     let recovered = recover(log, &buffer, plan, scope, &cursors, graphs.backlog_update).await?;
     log.append(|| {
         let mut batch = Batch::new();
         batch.set(&keys::epoch(scope), &epoch.to_le_bytes());
         graphs.record(scope, &mut batch);
-        key_history.record(scope, &mut batch);
         recovered.record_settled(plan, scope, buffer.stream(), epoch, &cursors, &mut batch);
         recovered.record(&mut batch);
         batch.reserved();

@@ -1,11 +1,11 @@
-//! Where in a buffer the settings that give messages their keys have changed (I4).
+//! Where in a buffer the source's settings for its messages' keys have changed (I4). Unlike steps,
+//! they cannot be applied to a message again.
 //!
 //! The register has two u64 for each change: its first sequence number, and the fingerprint of the
 //! settings. Before the first change, the fingerprint is 0, which stands for no settings.
 
 use std::ops::Range;
 
-use hermod_sdk::fingerprint;
 use hermod_wal::{Batch, Log};
 
 use super::keys;
@@ -42,25 +42,6 @@ impl KeyHistory {
 
         if self.settings_at(backlog.end) != settings {
             self.0.push([backlog.end, settings]);
-        }
-    }
-
-    /// Notes that the backlog gets the steps with the given fingerprint. Where it had another, its keys
-    /// then compare neither with parked ones nor with those of new messages.
-    pub(crate) fn replace_steps(&mut self, new_settings: u64) {
-        if self.0.first().is_none_or(|[from, _]| *from > 0) && new_settings != 0 {
-            self.0.insert(0, [0, 0]);
-        }
-        for [_, settings] in self
-            .0
-            .iter_mut()
-            .filter(|[_, settings]| *settings != new_settings)
-        {
-            *settings = fingerprint(
-                [*settings, new_settings]
-                    .map(u64::to_le_bytes)
-                    .as_flattened(),
-            );
         }
     }
 

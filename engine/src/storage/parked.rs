@@ -1,75 +1,116 @@
-//! The stored form of parked records, format 2. See `docs/formats/contents.md`.
+//! The stored form of parked records. See `docs/formats/contents.md`.
 
 use bytes::Bytes;
-use hermod_sdk::{Message, SinkRecord};
+use hermod_sdk::Message;
 use hermod_wal::{Log, LogStreamInfo};
 
 use super::{
-    envelope::{self, ReplayInfo, ReplayOf, ReplayTarget, RowSchemaEncoding},
+    envelope::{self, MessageEnvelope, ReplayInfo, ReplayOf, ReplayTarget, RowSchemaEncoding},
     keys,
     settled::RecordId,
     wire::{WireError, WireFieldReader, put_bytes},
 };
 
-const FORMAT: u8 = 2;
+const FORMAT: u8 = 3;
 
-/// A record as its sink will receive it.
-#[derive(Clone, Debug, PartialEq)]
+/// The last format that has exactly one output. It is still written where it suffices.
+const FORMAT_WITH_OUTPUT: u8 = 2;
+
+/// In that format, it stands for an input that equals the output.
+const SAME_INPUT: &[u8] = &[0];
+
+/// What one key has yet to get of one message. It has an input, outputs, or both.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ParkedRecord {
-    pub(crate) id: RecordId,
-    /// The hash of its ordering key.
+    pub(crate) seq: u64,
+    /// Which of the message's outputs it stands for, in ascending order. Never empty.
+    pub(crate) parts: Vec<usize>,
+    /// The hash of their ordering key.
     pub(crate) key: u64,
     /// Identifies how that key was defined.
     pub(crate) definition: u64,
-    pub(crate) replay_of: Option<ReplayOf>,
-    pub(crate) message: Message,
-    /// The latest backlog update when the steps made it.
+    /// The latest backlog update when it was parked.
     pub(crate) backlog_update: u64,
-    pub(crate) input: ParkedInput,
-}
-
-/// The message that the steps made a record of.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum ParkedInput {
-    /// It is not kept, so other steps cannot be applied. Its other records may have been delivered.
-    Unavailable,
-    /// It equals the record.
-    Unchanged,
-    Envelope(Bytes),
+    /// The message before the steps.
+    pub(crate) input: Option<MessageEnvelope>,
+    /// Identifies all outputs that the steps made of it. 0 if that is unknown.
+    pub(crate) digest: u64,
+    /// The key of each of those, if there were several.
+    pub(crate) split_keys: Vec<u64>,
+    /// One for each part, unless the steps can make them again.
+    pub(crate) outputs: Vec<Message>,
+    /// A replay always has its outputs.
+    pub(crate) replay_of: Option<ReplayOf>,
 }
 
 impl ParkedRecord {
+    pub(crate) fn id(&self) -> RecordId {
+        RecordId {
+            seq: self.seq,
+            part: self.parts[0],
+        }
+    }
+
+    pub(crate) fn ids(&self) -> impl DoubleEndedIterator<Item = RecordId> {
+        self.parts.iter().map(|&part| RecordId {
+            seq: self.seq,
+            part,
+        })
+    }
+
+    pub(crate) fn ingest_time_ms(&self) -> i64 {
+        let input = self.input.as_ref().map(|input| &input.message);
+        self.outputs
+            .first()
+            .or(input)
+            .map_or(0, |message| message.ingest_time_ms)
+    }
+
+    pub(crate) fn size(&self) -> usize {
+        let input = self.input.iter().map(|input| &input.message);
+        input.chain(&self.outputs).map(Message::size).sum::<usize>() + 8 * self.split_keys.len()
+    }
+
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        out.push(FORMAT);
-        for number in [
-            self.id.seq,
-            self.id.part as u64,
+        let only_output = match self.outputs.as_slice() {
+            [output] if self.split_keys.is_empty() => Some(output),
+            _ => None,
+        };
+        out.push(only_output.map_or(FORMAT, |_| FORMAT_WITH_OUTPUT));
+        out.extend(to_bytes([
+            self.seq,
+            self.parts[0] as u64,
             self.key,
             self.definition,
             self.backlog_update,
-        ] {
-            out.extend_from_slice(&number.to_le_bytes());
-        }
+        ]));
 
-        put_bytes(
-            out,
-            match &self.input {
-                ParkedInput::Unavailable => &[],
-                ParkedInput::Unchanged => &[0],
-                ParkedInput::Envelope(bytes) => bytes,
-            },
-        );
+        let input = match &self.input {
+            None => Vec::new(),
+            Some(input) if input.replay.is_none() && only_output == Some(&input.message) => {
+                SAME_INPUT.to_vec()
+            }
+            Some(input) => to_envelope(&input.message, input.replay.as_ref()),
+        };
+        put_bytes(out, &input);
 
         let replay = self.replay_of.map(|origin| ReplayInfo {
             target: ReplayTarget::Sinks(Vec::new()),
             origin: Some(origin),
         });
-        envelope::encode(
-            &self.message,
-            replay.as_ref(),
-            RowSchemaEncoding::Inline,
+        if let Some(output) = only_output {
+            return out.extend(to_envelope(output, replay.as_ref()));
+        }
+
+        out.extend(self.digest.to_le_bytes());
+        put_bytes(
             out,
+            &to_bytes(self.parts[1..].iter().map(|part| *part as u64)),
         );
+        put_bytes(out, &to_bytes(self.split_keys.iter().copied()));
+        for output in &self.outputs {
+            put_bytes(out, &to_envelope(output, replay.as_ref()));
+        }
     }
 
     pub(crate) fn decode(bytes: &Bytes) -> Result<Self, WireError> {
@@ -83,44 +124,67 @@ impl ParkedRecord {
             });
         }
 
-        let id = RecordId {
+        let mut record = Self {
             seq: fields.u64()?,
-            part: fields.u64()? as usize,
+            parts: vec![fields.u64()? as usize],
+            key: fields.u64()?,
+            definition: fields.u64()?,
+            ..Self::default()
         };
-        let key = fields.u64()?;
-        let definition = fields.u64()?;
-        let backlog_update = if format > 1 { fields.u64()? } else { 0 };
-        let stored_input = if format > 1 {
-            fields.bytes()?
-        } else {
-            Bytes::new()
-        };
-        let input = match stored_input.len() {
-            0 => ParkedInput::Unavailable,
-            1 => ParkedInput::Unchanged,
-            _ => ParkedInput::Envelope(stored_input),
-        };
+        let mut input = Bytes::new();
+        if format > 1 {
+            record.backlog_update = fields.u64()?;
+            input = fields.bytes()?;
+        }
 
-        let envelope = envelope::decode(&fields.rest(), &|_| None)?;
-        Ok(Self {
-            id,
-            key,
-            definition,
-            replay_of: envelope.replay.and_then(|replay| replay.origin),
-            message: envelope.message,
-            backlog_update,
-            input,
-        })
+        if format == FORMAT {
+            record.digest = fields.u64()?;
+            record
+                .parts
+                .extend(to_numbers(&fields.bytes()?).map(|part| part as usize));
+            record.split_keys.extend(to_numbers(&fields.bytes()?));
+            while !fields.is_empty() {
+                record.add_output(&fields.bytes()?)?;
+            }
+        } else {
+            record.add_output(&fields.rest())?;
+        }
+
+        record.input = match &*input {
+            [] => None,
+            SAME_INPUT => record
+                .outputs
+                .first()
+                .cloned()
+                .map(|message| MessageEnvelope {
+                    message,
+                    replay: None,
+                }),
+            _ => Some(envelope::decode(&input, &|_| None)?),
+        };
+        Ok(record)
+    }
+
+    fn add_output(&mut self, bytes: &Bytes) -> Result<(), WireError> {
+        let envelope = envelope::decode(bytes, &|_| None)?;
+        self.replay_of = envelope.replay.and_then(|replay| replay.origin);
+        self.outputs.push(envelope.message);
+        Ok(())
     }
 }
 
-impl From<ParkedRecord> for SinkRecord {
-    fn from(record: ParkedRecord) -> Self {
-        Self {
-            seq: record.id.seq,
-            message: record.message,
-        }
-    }
+fn to_envelope(message: &Message, replay: Option<&ReplayInfo>) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    envelope::encode(message, replay, RowSchemaEncoding::Inline, &mut bytes);
+    bytes
+}
+
+fn to_bytes(numbers: impl IntoIterator<Item = u64>) -> Vec<u8> {
+    numbers.into_iter().flat_map(u64::to_le_bytes).collect()
+}
+
+fn to_numbers(bytes: &[u8]) -> impl Iterator<Item = u64> {
+    bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes)
 }
 
 /// Returns the streams of parked records that belong to a buffer.
@@ -146,12 +210,28 @@ pub(crate) fn oldest(log: &Log, scope: &str, sink: &str) -> Option<u64> {
 mod tests {
     use super::*;
 
+    fn input(payload: &'static str) -> MessageEnvelope {
+        MessageEnvelope {
+            message: Message::new("id", payload).with_key("k"),
+            replay: None,
+        }
+    }
+
+    fn encoded(record: &ParkedRecord) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        record.encode(&mut bytes);
+        assert_eq!(
+            ParkedRecord::decode(&bytes.clone().into()).as_ref(),
+            Ok(record)
+        );
+        bytes
+    }
+
     #[test]
-    fn both_formats_start_with_a_fixed_header() {
+    fn a_record_with_one_output_has_the_released_formats() {
         let record = ParkedRecord {
-            backlog_update: 0,
-            input: ParkedInput::Unavailable,
-            id: RecordId { seq: 7, part: 2 },
+            seq: 7,
+            parts: vec![2],
             key: 3,
             definition: 4,
             replay_of: Some(ReplayOf {
@@ -159,11 +239,10 @@ mod tests {
                 attempts: 2,
                 first_ms: Some(3),
             }),
-            message: Message::new("id", "{}").with_key("k"),
+            outputs: vec![input("{}").message],
+            ..ParkedRecord::default()
         };
-        let mut bytes = Vec::new();
-        record.encode(&mut bytes);
-
+        let bytes = encoded(&record);
         assert_eq!(bytes[0], 2);
         assert_eq!(
             &bytes[1..33],
@@ -172,19 +251,27 @@ mod tests {
         let format_1 = [&[1], &bytes[1..33], &bytes[45..]].concat();
         assert_eq!(ParkedRecord::decode(&format_1.into()), Ok(record.clone()));
 
-        for input in [
-            ParkedInput::Unavailable,
-            ParkedInput::Unchanged,
-            ParkedInput::Envelope("input".into()),
-        ] {
+        let with_input = |payload| ParkedRecord {
+            backlog_update: 9,
+            input: Some(input(payload)),
+            ..record.clone()
+        };
+        assert_eq!(encoded(&with_input("{}"))[41..46], [1, 0, 0, 0, 0]);
+        assert_eq!(encoded(&with_input("[]"))[0], 2);
+    }
+
+    #[test]
+    fn the_input_of_a_split_message_has_format_3() {
+        for outputs in [Vec::new(), vec![input("1").message, input("3").message]] {
             let record = ParkedRecord {
-                backlog_update: 9,
-                input,
-                ..record.clone()
+                parts: vec![0, 2],
+                input: Some(input("[1,2,3]")),
+                digest: 5,
+                split_keys: vec![3, 8, 3],
+                outputs,
+                ..ParkedRecord::default()
             };
-            let mut bytes = Vec::new();
-            record.encode(&mut bytes);
-            assert_eq!(ParkedRecord::decode(&bytes.into()), Ok(record));
+            assert_eq!(encoded(&record)[0], 3);
         }
     }
 }

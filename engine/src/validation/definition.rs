@@ -197,6 +197,7 @@ fn assemble(
     let source = source?;
     settings.options.replicates_source = is_rereadable && trusts_replicas;
     settings.options.key_settings = key_settings(sources);
+    settings.options.isolates_keys = edition.isolates_keys();
     settings.options.checks = edition.checks();
     settings.options.stops_at_oversized = sources.iter().any(|declared| {
         *declared.id == *source.id && declared.settings.stops_at_oversized == Some(true)

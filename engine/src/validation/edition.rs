@@ -116,6 +116,10 @@ impl Edition {
         self > Self::FIRST
     }
 
+    pub(super) fn isolates_keys(self) -> bool {
+        self >= Self(3)
+    }
+
     pub(super) fn checks(self) -> SafetyChecks {
         if self > Self::FIRST {
             SafetyChecks::Strict

@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, sync::atomic::Ordering, time::Duration};
 
 use hermod_engine::{
     AcknowledgmentLevel, BufferPlan, Engine, EngineOptions,
-    internal::{EngineLimits, allow_parking, engine_with_limits},
+    internal::{EngineLimits, GatedFormat, allow_formats, engine_with_limits},
 };
 use hermod_sdk::{
     Message,
@@ -32,9 +32,10 @@ const RUNS: usize = 5;
 
 pub(super) fn shrink(rng: &mut StdRng) -> EngineLimits {
     EngineLimits {
+        lookahead_records: rng.random_range(1..60),
         window_records: rng.random_range(1..24),
         window_bytes: rng.random_range(1..20_000),
-        parked_keys: rng.random_range(0..24),
+        parked_keys: rng.random_range(0..64),
         settled_bytes: rng.random_range(16..64),
         ..EngineLimits::default()
     }
@@ -47,7 +48,9 @@ pub(super) fn engine(log: &Log, limits: EngineLimits) -> Engine {
         ..EngineOptions::default()
     };
     let engine = engine_with_limits(options, limits);
-    allow_parking(&engine, env_number("HERMOD_MODEL_PARKING") != Some(0));
+    allow_formats(&engine, |format| {
+        format != GatedFormat::Parking || env_number("HERMOD_MODEL_PARKING") != Some(0)
+    });
     engine
 }
 
@@ -60,9 +63,8 @@ struct LimitModel {
     next: Vec<usize>,
     delivered: BTreeSet<usize>,
     barriers: BTreeSet<usize>,
-    /// Whether all keys may have to wait for one, because of a barrier or an edit since the buffer
-    /// was last empty.
-    is_fenced: bool,
+    /// The number of messages when the buffer was last empty.
+    recovered: usize,
 }
 
 impl LimitModel {
@@ -88,7 +90,7 @@ impl LimitModel {
             next: (0..keys).collect(),
             delivered: BTreeSet::new(),
             barriers: BTreeSet::new(),
-            is_fenced: false,
+            recovered: 0,
         }
     }
 
@@ -102,7 +104,6 @@ impl LimitModel {
             if self.rng.random_bool(0.002) {
                 message.metadata.set("_hermod_cascade", "key_change");
                 self.barriers.insert(n);
-                self.is_fenced = true;
             }
             self.scenario.source.add([message]);
         }
@@ -122,7 +123,6 @@ impl LimitModel {
         if rng.random_bool(0.15) {
             self.scenario
                 .set("shard_key", ["key", "team"][rng.random_range(0..2)]);
-            self.is_fenced = true;
         }
 
         self.scenario.backlog_update += u64::from(rng.random_bool(0.3));
@@ -149,14 +149,10 @@ impl LimitModel {
         let outage_time = Duration::from_millis(self.rng.random_range(0..3000));
         let run_time = Duration::from_millis(self.rng.random_range(0..4000));
         let aborts = self.rng.random_bool(0.5);
-        let must_progress = lanes > 1
-            && !self.is_fenced
-            && self.scenario.limits.parked_keys >= keys
-            && self.rng.random_bool(0.8);
+        let must_progress =
+            lanes > 1 && self.scenario.limits.parked_keys >= 2 * keys && self.rng.random_bool(0.8);
 
-        let healthy: Vec<usize> = (0..self.scenario.source.count())
-            .filter(|n| !bad.contains(&(n % keys)) && !self.delivered.contains(n))
-            .collect();
+        let healthy = self.reachable(&bad);
         let service = &self.service;
         let fail_bad_keys = || {
             let bad = bad.clone();
@@ -177,8 +173,11 @@ impl LimitModel {
                 fail_bad_keys();
             }
             if must_progress {
+                let is_tied = |n| outage == Some(Interrupted) && shares_request(service, n, &bad);
                 until(workflow, || {
-                    healthy.iter().all(|n| service.state().accepted.contains(n))
+                    healthy
+                        .iter()
+                        .all(|n| is_tied(*n) || service.state().accepted.contains(n))
                 })
                 .await;
             }
@@ -216,7 +215,19 @@ impl LimitModel {
             streams.iter().all(|stream| stream.first == stream.next),
             "{streams:?}"
         );
-        self.is_fenced = false;
+        self.recovered = count;
+    }
+
+    /// Returns the healthy messages that must get through. Nothing expires here, so a failing message
+    /// ends delivery at the next barrier. The model of `waits` goes past that.
+    fn reachable(&self, bad: &BTreeSet<usize>) -> Vec<usize> {
+        let count = self.scenario.source.count();
+        let is_bad = |n: &usize| bad.contains(&(n % self.service.keys));
+        let first_bad = (self.recovered..count).find(is_bad);
+        let end = first_bad.and_then(|n| self.barriers.range(n..).next().copied());
+        (0..end.unwrap_or(count))
+            .filter(|n| !is_bad(n) && !self.delivered.contains(n))
+            .collect()
     }
 
     fn check(&mut self, accepted: &[usize]) {
@@ -244,6 +255,16 @@ impl LimitModel {
     }
 }
 
+/// Returns whether a message's key was lately in a request with a failing one. After a broken connection,
+/// that batch is repeated unchanged until other requests succeed.
+fn shares_request(service: &KeyedService, n: usize, bad: &BTreeSet<usize>) -> bool {
+    let state = service.state();
+    state.requests.iter().rev().take(20).any(|numbers| {
+        let keys: BTreeSet<usize> = numbers.iter().map(|n| n % service.keys).collect();
+        keys.contains(&(n % service.keys)) && !keys.is_disjoint(bad)
+    })
+}
+
 #[test]
 fn i9_delivery_progresses_at_every_limit() {
     let first = env_number("HERMOD_MODEL_FIRST").unwrap_or(0);
@@ -253,7 +274,7 @@ fn i9_delivery_progresses_at_every_limit() {
         let mut model = LimitModel::new(seed);
         for _ in 0..RUNS {
             model.play_run();
-            if model.is_fenced && model.rng.random_bool(0.5) {
+            if model.rng.random_bool(0.15) {
                 model.recover();
             }
         }

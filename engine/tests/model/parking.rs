@@ -216,32 +216,6 @@ fn i4_messages_wait_behind_a_dead_letter_with_their_shard_key() {
 }
 
 #[test]
-fn i4_only_an_edit_that_names_the_key_waits_for_parked_messages() {
-    for (field, passes) in [("other", true), ("key", false)] {
-        let (service, mut scenario) = parked(RequestUnit::Message);
-        let graph = &mut scenario.plan.graph;
-        graph
-            .nodes
-            .push(node("step", "drop_fields", "", json!({"fields": [field]})));
-        graph.edges = vec![edge("source", "step", ""), edge("step", "to-out", "")];
-        scenario
-            .source
-            .add([Message::new("200", "{}").with_key("0")]);
-
-        let accepted = scenario.run(async |workflow| {
-            until(workflow, || {
-                let bottleneck = workflow.flows().remove(0).bottleneck.unwrap_or_default();
-                bottleneck.contains("new definition") || !service.state().accepted.is_empty()
-            })
-            .await;
-            service.fail(|_| None);
-            scenario.completion(workflow).await;
-        });
-        assert_eq!(accepted[if passes { 0 } else { 20 }], 200);
-    }
-}
-
-#[test]
 fn i3_orphaned_buffer_keeps_its_parked_messages() {
     let service = KeyedService::new(RequestUnit::Message, 10);
     let mut scenario = KeyedScenario::new(&service, 100, 4);

@@ -71,6 +71,20 @@ impl KeyedScenario {
             .insert(name.to_owned(), value.into());
     }
 
+    /// Sets an option of the workflow.
+    pub(super) fn set_option(&mut self, name: &str, value: impl Into<serde_json::Value>) {
+        self.plan.graph.nodes[0]
+            .config
+            .insert(name.to_owned(), value.into());
+    }
+
+    pub(super) fn set_edition(&mut self, edition: u8) {
+        self.set_option("strict_checks", true);
+        if edition > 2 {
+            self.set_option("isolates_keys", true);
+        }
+    }
+
     /// Runs the workflow during `script`, then kills it. Returns what the service accepted.
     pub(super) fn run(&self, script: impl AsyncFnOnce(&Workflow)) -> Vec<usize> {
         let log = open_log(self.dir.path());

@@ -1,4 +1,4 @@
-//! A web service that is slow and fails per key. Message IDs are numbers.
+//! A web service that is slow and fails per key. Messages are known by their numbers.
 
 use std::{
     collections::BTreeSet,
@@ -8,7 +8,7 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind, RequestFailure,
+    Batch, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind, Message, RequestFailure,
     RequestUnit, Sink, SinkCapabilities, SinkContext, SinkFactory, SinkWriteResult,
     internal::QueueSettings,
 };
@@ -32,6 +32,8 @@ pub(super) struct KeyedServiceState {
     responder: Option<ServiceResponder>,
     pub(super) requests: Vec<Vec<usize>>,
     pub(super) accepted: Vec<usize>,
+    /// The payload of each message in a request, and whether it was accepted.
+    pub(super) payloads: Vec<(String, bool)>,
     /// The keys of each request in flight.
     pub(super) in_flight: Vec<BTreeSet<usize>>,
     pub(super) most_in_flight: usize,
@@ -60,13 +62,21 @@ impl KeyedService {
     }
 }
 
+/// Returns a message's ID, or the field `n` if it is a part of another.
+fn number_of(message: &Message) -> usize {
+    message.id.parse().unwrap_or_else(|_| {
+        let payload: serde_json::Value = serde_json::from_slice(&message.payload.bytes()).unwrap();
+        payload["n"].as_u64().unwrap() as usize
+    })
+}
+
 #[async_trait]
 impl Sink for KeyedService {
     async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let numbers: Vec<usize> = batch
             .records
             .iter()
-            .map(|record| record.message.id.parse().unwrap())
+            .map(|record| number_of(&record.message))
             .collect();
         let keys: BTreeSet<usize> = numbers.iter().map(|n| n % self.keys).collect();
         {
@@ -85,11 +95,15 @@ impl Sink for KeyedService {
 
         let mut state = self.state();
         state.in_flight.retain(|other| *other != keys);
-        if let Some(failure) = state
+        let failure = state
             .responder
             .as_mut()
-            .and_then(|respond| respond(&numbers))
-        {
+            .and_then(|respond| respond(&numbers));
+        for record in &batch.records {
+            let payload = String::from_utf8_lossy(&record.message.payload.bytes()).into_owned();
+            state.payloads.push((payload, failure.is_none()));
+        }
+        if let Some(failure) = failure {
             return Err(
                 ConnectorError::new(ErrorKind::Unavailable, "scripted failure")
                     .with_request_failure(failure),

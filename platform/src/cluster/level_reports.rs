@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use hermod_engine::internal::GatedFormat;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreObject,
     StoreTransaction, internal::allow_audit_reserve, registry::WorkerRecord,
@@ -17,7 +18,7 @@ use crate::{
     context::PlatformContext,
     documents::compatibility::{
         AUDIT_RESERVE, BLOCKS, FIRST, KEPT_DEAD_LETTERS, NEWEST, OutdatedMember, PACKED_KEYS,
-        PARKING, POSITION_PAGES, REPORT_POLL_INTERVAL, SNAPSHOT_ENDS,
+        PARKED_INPUTS, PARKING, POSITION_PAGES, REPORT_POLL_INTERVAL, SNAPSHOT_ENDS,
     },
 };
 
@@ -156,12 +157,17 @@ async fn refresh(context: &PlatformContext) -> bool {
 
 /// Lets the engine write only the formats whose levels all members support.
 pub(crate) fn allow_formats(engine: &hermod_engine::Engine, all_support: impl Fn(u32) -> bool) {
-    hermod_engine::internal::allow_blocks(engine, all_support(BLOCKS));
-    hermod_engine::internal::allow_deferred_truncates(engine, all_support(SNAPSHOT_ENDS));
-    hermod_engine::internal::allow_parking(engine, all_support(PARKING));
-    hermod_engine::internal::allow_position_pages(engine, all_support(POSITION_PAGES));
-    hermod_engine::internal::allow_packed_keys(engine, all_support(PACKED_KEYS));
-    hermod_engine::internal::allow_dead_letter_compaction(engine, all_support(KEPT_DEAD_LETTERS));
+    hermod_engine::internal::allow_formats(engine, |format| {
+        all_support(match format {
+            GatedFormat::Blocks => BLOCKS,
+            GatedFormat::PositionPages => POSITION_PAGES,
+            GatedFormat::DeferredTruncates => SNAPSHOT_ENDS,
+            GatedFormat::Parking => PARKING,
+            GatedFormat::ParkedInputs => PARKED_INPUTS,
+            GatedFormat::KeptDeadLetters => KEPT_DEAD_LETTERS,
+            GatedFormat::PackedKeys => PACKED_KEYS,
+        })
+    });
 }
 
 /// Returns a member's level and whether it is certain, given its report and the version it runs.

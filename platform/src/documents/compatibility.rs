@@ -36,6 +36,9 @@ pub(crate) const NEWEST: u32 = Release::CURRENT.level();
 /// First level that counts the data that only its node has.
 pub(crate) const UNREPLICATED_DATA: u32 = 11;
 
+/// First level that evaluates the input of a parked record when it loads it.
+pub(crate) const PARKED_INPUTS: u32 = 11;
+
 /// First level that delivers parked messages.
 pub(crate) const PARKING: u32 = 10;
 

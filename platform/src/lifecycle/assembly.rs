@@ -111,12 +111,7 @@ pub(crate) async fn run(
 
 /// Keeps the engine from writing what an older member cannot read, until all levels are known.
 fn hold_back_new_formats(engine: &hermod_engine::Engine) {
-    hermod_engine::internal::allow_blocks(engine, false);
-    hermod_engine::internal::allow_deferred_truncates(engine, false);
-    hermod_engine::internal::allow_parking(engine, false);
-    hermod_engine::internal::allow_position_pages(engine, false);
-    hermod_engine::internal::allow_packed_keys(engine, false);
-    hermod_engine::internal::allow_dead_letter_compaction(engine, false);
+    hermod_engine::internal::allow_formats(engine, |_| false);
 }
 
 /// Returns the descriptive labels of the worker's registration.

@@ -5,12 +5,15 @@
 //! until the previous owner has drained that stream and removed the record. With `failover: wait`
 //! the record is written before the first message is accepted, so it also outlasts a crash.
 //!
+//! Once the previous owner knows which keys are left of its backlog, the record has them, and the
+//! next owner delivers all others.
+//!
 //! If newer messages wait behind dead letters with the same key, the record also stays until the
 //! previous owner has passed its dead letters on.
 
 use std::{collections::HashSet, time::Duration};
 
-use hermod_engine::{AcknowledgmentLevel, BufferBacklog, Workflow};
+use hermod_engine::{AcknowledgmentLevel, BufferBacklog, Workflow, internal::BacklogKeys};
 use hermod_model::document::WorkflowRef;
 use hermod_storage::{
     ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, ReadConsistency, StoreObject,
@@ -46,6 +49,8 @@ pub(super) struct HandoverRecord {
     /// Whether the next owner also waits for the node's dead letters.
     #[serde(default)]
     passes_on_dead_letters: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) keys: Option<BacklogKeys>,
 }
 
 /// Returns the key of the marker that declares a stream lost.
@@ -131,12 +136,59 @@ pub(super) async fn older_backlog(
     workflow: &str,
     stream: &str,
 ) -> Result<Option<HandoverRecord>, RegistryError> {
+    let older = older_backlogs(context, workflow, stream).await?.into_iter();
+    Ok(older.min_by_key(|record| first_epoch(&record.stream)))
+}
+
+/// Returns the keys of all backlogs that must be delivered before `stream`, if they are known.
+pub(super) async fn older_keys(
+    context: &PlatformContext,
+    workflow: &str,
+    stream: &str,
+) -> Option<BacklogKeys> {
+    let mut older = older_backlogs(context, workflow, stream)
+        .await
+        .ok()?
+        .into_iter();
+    let first = older.next()?.keys?;
+    older.try_fold(first, |keys, record| keys.union(&record.keys?))
+}
+
+async fn older_backlogs(
+    context: &PlatformContext,
+    workflow: &str,
+    stream: &str,
+) -> Result<Vec<HandoverRecord>, RegistryError> {
     // The name of a ring has no epoch. It is always the newest buffer.
     let epoch = first_epoch(stream).unwrap_or(u64::MAX);
-    let records = awaited(context, Some(workflow)).await?.into_iter();
-    let older = records.filter(|record| first_epoch(&record.stream).unwrap_or(0) < epoch);
-    let others = older.filter(|record| record.stream != stream);
-    Ok(others.min_by_key(|record| first_epoch(&record.stream)))
+    let mut records = awaited(context, Some(workflow)).await?;
+    records.retain(|record| {
+        record.stream != stream && first_epoch(&record.stream).unwrap_or(0) < epoch
+    });
+    Ok(records)
+}
+
+/// Updates the keys in the record of a backlog that is being drained. A failure only holds more keys.
+pub(super) async fn record_keys(context: &PlatformContext, drain: &Workflow, stream: &str) {
+    let keys = drain.backlog_keys().await;
+    let mut records = read(context, Some(drain.id()))
+        .await
+        .unwrap_or_default()
+        .into_iter();
+    let Some((object, record)) = records.find(|(_, record)| record.stream == stream) else {
+        return;
+    };
+    if record.passes_on_dead_letters || keys.is_none() || record.keys == keys {
+        return;
+    }
+
+    let document = json!(HandoverRecord { keys, ..record }).to_string();
+    let transaction = StoreTransaction::new().put(
+        object.key,
+        ObjectPrecondition::Version(object.version),
+        document,
+    );
+    drop(timeout(WRITE_TIMEOUT, context.registry().commit(transaction)).await);
 }
 
 /// Writes or removes the record of a workflow that has started on this node, depending on whether
@@ -148,7 +200,7 @@ pub(super) async fn record_start(
     lease_lost: &CancellationToken,
 ) -> Result<(), String> {
     let is_awaited = waits_after_crash(document) && is_durable(workflow);
-    update(context, workflow, is_awaited, lease_lost).await
+    update(context, workflow, is_awaited, None, lease_lost).await
 }
 
 /// Records whether a workflow that has stopped leaves a backlog. Must be called before its lease is
@@ -162,7 +214,8 @@ pub(super) async fn record_stop(
     let has_dead_letters = status.dead_letters.is_some_and(|count| count > 0);
     let is_awaited = (status.buffered > 0 && is_durable(workflow))
         || (has_dead_letters && passes_on_dead_letters(context, workflow));
-    if let Err(reason) = update(context, workflow, is_awaited, lease_lost).await {
+    let keys = workflow.backlog_keys().await;
+    if let Err(reason) = update(context, workflow, is_awaited, keys, lease_lost).await {
         tracing::warn!(
             workflow = %workflow.id(),
             reason,
@@ -243,6 +296,7 @@ async fn update(
     context: &PlatformContext,
     workflow: &Workflow,
     is_awaited: bool,
+    keys: Option<BacklogKeys>,
     lease_lost: &CancellationToken,
 ) -> Result<(), String> {
     let id = &**workflow.id();
@@ -261,12 +315,15 @@ async fn update(
     let key = record_key(id, &backlog.stream);
     let transaction = StoreTransaction::new().guard(workflow_lease_name(id), workflow.epoch());
     let transaction = if is_awaited {
+        let passes_on_dead_letters = passes_on_dead_letters(context, workflow);
         let record = HandoverRecord {
             workflow: backlog.workflow,
             stream: backlog.stream,
             node: context.node_hex(),
             node_name: context.name.clone(),
-            passes_on_dead_letters: passes_on_dead_letters(context, workflow),
+            passes_on_dead_letters,
+            // A dead letter holds its key too.
+            keys: keys.filter(|_| !passes_on_dead_letters),
         };
         transaction.put(key, ObjectPrecondition::Any, json!(record).to_string())
     } else {

@@ -3,19 +3,17 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use super::ParkedStream;
-use crate::{
-    buffer::FileBuffer,
-    storage::{parked::ParkedRecord, settled::RecordId},
-};
+use crate::storage::{parked::ParkedRecord, settled::RecordId};
 
 #[derive(Clone)]
 pub(super) struct ParkedQueue {
     pub(super) stream: ParkedStream,
     pub(super) definition: u64,
     pub(super) backlog_update: u64,
-    /// The records that are being delivered.
+    /// The outputs that are being delivered, and the number of records that they belong to.
     pub(super) loaded: BTreeMap<RecordId, LoadedRecord>,
-    /// The positions of those that follow.
+    loaded_records: u64,
+    /// The positions of the records that follow.
     pub(super) unread: Range<u64>,
     pub(super) last: RecordId,
     /// The first record's sequence number and ingest time. While none is loaded, those of an earlier one.
@@ -36,30 +34,50 @@ impl ParkedQueue {
             definition: first.definition,
             backlog_update: first.backlog_update,
             loaded: BTreeMap::new(),
+            loaded_records: 0,
             unread,
-            last: first.id,
-            oldest_seq: first.id.seq,
-            oldest_ms: first.message.ingest_time_ms,
+            last: first.id(),
+            oldest_seq: first.seq,
+            oldest_ms: first.ingest_time_ms(),
         }
     }
 
     pub(super) fn len(&self) -> u64 {
-        self.loaded.len() as u64 + self.unread.end - self.unread.start
+        self.loaded_records + self.unread.end - self.unread.start
     }
 
-    /// Moves past the first unread record, and keeps it as loaded if it is given.
-    pub(super) fn pass(&mut self, record: Option<&ParkedRecord>, buffer: &FileBuffer) {
-        if let Some(record) = record {
-            let loaded = LoadedRecord {
-                position: self.unread.start,
-                ingest_time_ms: record.message.ingest_time_ms,
-            };
-            self.loaded.insert(record.id, loaded);
-            if let Some(origin) = record.replay_of {
-                buffer.remember_parked_replay(record.id.seq, origin);
-            }
-        }
+    /// Moves past the first unread record. Returns whether it has outputs, which are then loaded.
+    pub(super) fn pass(
+        &mut self,
+        record: &ParkedRecord,
+        ids: impl Iterator<Item = RecordId>,
+    ) -> bool {
+        let loaded = LoadedRecord {
+            position: self.unread.start,
+            ingest_time_ms: record.ingest_time_ms(),
+        };
+        let before = self.loaded.len();
+        self.loaded.extend(ids.map(|id| (id, loaded)));
         self.unread.start += 1;
+
+        let has_outputs = self.loaded.len() > before;
+        self.loaded_records += u64::from(has_outputs);
+        has_outputs
+    }
+
+    /// Removes a loaded output, and returns whether it was its record's last.
+    pub(super) fn release(&mut self, id: RecordId) -> Option<bool> {
+        let position = self.loaded.remove(&id)?.position;
+        let neighbors = [
+            self.loaded.range(..id).next_back(),
+            self.loaded.range(id..).next(),
+        ];
+        let was_last = neighbors
+            .iter()
+            .flatten()
+            .all(|(_, other)| other.position != position);
+        self.loaded_records -= u64::from(was_last);
+        Some(was_last)
     }
 
     /// Notes which record is now the oldest, and returns its position.

@@ -12,8 +12,8 @@ use crate::{
     primitives::{clock, limits::EngineLimits},
     storage::{
         epoch, keys,
-        parked::{self, ParkedInput, ParkedRecord},
-        settled::{RecordId, SettledRanges},
+        parked::{self, ParkedRecord},
+        settled::SettledRanges,
     },
 };
 
@@ -137,9 +137,9 @@ impl RecoveredProgress {
                     .and_then(|(position, record)| committed.contains(&position).then_some(record)))
             };
         let first = read(committed.start)?.unwrap_or_else(|| stand_in(info, oldest_seq));
-        let last = read(committed.end - 1)?.map_or(first.id, |record| record.id);
+        let last = read(committed.end - 1)?.map_or(first.id(), |record| record.id());
 
-        // I3: a key has two streams while it gets new steps, and only the older one is complete.
+        // I3: 0.5.0 gave a key two streams while it applied new steps, and only the older one is complete.
         if let Some(other) = lot.queues.get(&first.key) {
             if other.backlog_update < first.backlog_update {
                 self.removals.push(info.id);
@@ -152,13 +152,9 @@ impl RecoveredProgress {
 
         lot.is_changed = true;
         lot.unpublished.unlisted_until = lot.unpublished.unlisted_until.max(last.seq + 1);
-        lot.queues.insert(
-            first.key,
-            ParkedQueue {
-                last,
-                ..ParkedQueue::new(stream, committed, &first)
-            },
-        );
+        let mut queue = ParkedQueue::new(stream, committed, &first);
+        queue.last = last;
+        lot.queues.insert(first.key, queue);
         Ok(())
     }
 }
@@ -168,12 +164,10 @@ fn stand_in(info: &LogStreamInfo, seq: u64) -> ParkedRecord {
     let mut message = Message::new("", "");
     message.ingest_time_ms = clock::now_ms();
     ParkedRecord {
-        id: RecordId { seq, part: 0 },
+        seq,
+        parts: vec![0],
         key: fingerprint(info.name.as_bytes()),
-        definition: 0,
-        replay_of: None,
-        backlog_update: 0,
-        input: ParkedInput::Unavailable,
-        message,
+        outputs: vec![message],
+        ..ParkedRecord::default()
     }
 }

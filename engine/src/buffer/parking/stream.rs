@@ -139,7 +139,7 @@ impl ParkedStream {
         while !unknown.is_empty() {
             let middle = unknown.start.midpoint(unknown.end);
             match self.first_from(middle)? {
-                Some((position, record)) if passes(record.id.seq) => unknown.start = position + 1,
+                Some((position, record)) if passes(record.seq) => unknown.start = position + 1,
                 failing => {
                     point = failing.map_or(point, |(position, _)| position);
                     unknown.end = middle;

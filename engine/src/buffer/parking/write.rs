@@ -1,13 +1,11 @@
 //! Appends records to the streams of their keys.
 
-use std::ops::Range;
-
 use hermod_wal::{AppendError, Batch};
 
-use super::{ParkedQueue, ParkedStream, ParkingLot, input::InputReader};
+use super::{ParkedQueue, ParkedStream, ParkingLot};
 use crate::storage::{
     log::{DataLog, LogError},
-    parked::{ParkedInput, ParkedRecord},
+    parked::ParkedRecord,
 };
 
 /// The size at which a write ends.
@@ -46,10 +44,13 @@ impl ParkingLot {
             .min(self.spare_streams.len() + unused)
     }
 
+    /// Returns the size up to which a record is sure to fit into a write.
+    pub(crate) fn record_bytes_max(&self) -> usize {
+        self.buffer.log().batch_bytes_max() / 2
+    }
+
     /// Parks as many leading records as fit into one write, and returns their number. They must be
     /// in log order. Those that are in a request count as loaded, and must be their keys' first.
-    ///
-    /// A record's input is read from the buffer, unless it is marked as unavailable.
     ///
     /// `frees_buffer` says that the buffer is trimmed once the first record is parked.
     ///
@@ -69,12 +70,12 @@ impl ParkingLot {
                 .get_mut(&record.key)
                 .expect("the key has a stream");
             queue.unread.end += 1;
-            queue.last = record.id;
-            if is_in_request(record) {
-                queue.pass(Some(record), &self.buffer);
-            }
-            self.unpublished.parked.push(record.id.seq);
+            queue.last = record.ids().next_back().unwrap_or_default();
+            self.unpublished.parked.push(record.seq);
             self.is_changed = true;
+            if is_in_request(record) {
+                self.load(record.key, record, record.ids());
+            }
         }
 
         let unused = self.queues.extract_if(|_, queue| queue.len() == 0);
@@ -89,18 +90,14 @@ impl ParkingLot {
         frees_buffer: bool,
     ) -> Result<usize, LogError> {
         let log = DataLog::new(self.buffer.log().clone());
-        let bytes_max = WRITE_BYTES.min(log.log().batch_bytes_max() / 2);
+        let bytes_max = WRITE_BYTES.min(self.record_bytes_max());
 
         let mut bytes = Vec::new();
         let mut spans = Vec::new();
-        let mut inputs = InputReader::new(self.buffer.clone());
         for record in records {
-            let mut stored = record.clone();
-            if stored.input != ParkedInput::Unavailable {
-                stored.input = inputs.read(record).await;
-            }
-
-            let span = encode_within(stored, log.log().batch_bytes_max() / 2, &mut bytes);
+            let start = bytes.len();
+            record.encode(&mut bytes);
+            let span = start..bytes.len();
             if span.start > 0 && span.end > bytes_max {
                 break;
             }
@@ -150,7 +147,7 @@ impl ParkingLot {
         Ok(&self.queues[&record.key])
     }
 
-    pub(super) fn create_stream(&self) -> Result<ParkedStream, AppendError> {
+    fn create_stream(&self) -> Result<ParkedStream, AppendError> {
         let log = self.buffer.log();
         let name = (self.keys()..usize::MAX)
             .map(|slot| format!("{}{slot}", self.prefix))
@@ -165,20 +162,4 @@ impl ParkingLot {
             name: name.into(),
         })
     }
-}
-
-/// Appends a record to `out`, without its input if both together exceed `bytes_max`.
-pub(super) fn encode_within(
-    mut record: ParkedRecord,
-    bytes_max: usize,
-    out: &mut Vec<u8>,
-) -> Range<usize> {
-    if matches!(&record.input, ParkedInput::Envelope(input) if input.len() + record.message.size() > bytes_max)
-    {
-        record.input = ParkedInput::Unavailable;
-    }
-
-    let start = out.len();
-    record.encode(out);
-    start..out.len()
 }

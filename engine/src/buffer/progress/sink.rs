@@ -50,6 +50,7 @@ pub(super) struct SinkProgress {
     pub(super) oldest_parked: Option<u64>,
     pub(super) oldest_parked_ms: Option<i64>,
     pub(super) parked_records: u64,
+    pub(super) parked_keys: Option<BTreeSet<u64>>,
     pub(super) trims: HashMap<StreamId, u64>,
     withheld: VecDeque<ProgressMark>,
     /// The number of parked records of each message from `unlisted_until` on.

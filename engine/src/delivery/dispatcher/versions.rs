@@ -17,6 +17,7 @@ pub(crate) struct GraphVersion {
     pub(crate) graph: Arc<CompiledGraph>,
     /// Whether evaluation may have to wait for external lookups.
     pub(crate) has_lookups: bool,
+    pub(crate) is_reproducible: bool,
     pub(crate) counters: GraphCounters,
 }
 
@@ -26,6 +27,8 @@ pub(crate) struct GraphVersions {
     all: Arc<[Arc<GraphVersion>]>,
     /// The end of the last version whose steps the current ones cannot replace.
     pub(crate) locked_until: u64,
+    /// Whether the last version is known to have the plan's steps. An orphaned buffer's may not.
+    pub(crate) ends_with_plan: bool,
 }
 
 impl GraphVersions {
@@ -36,6 +39,7 @@ impl GraphVersions {
             let has_lookups = graph.has_lookups();
             Arc::new(GraphVersion {
                 from,
+                is_reproducible: graph.is_reproducible(),
                 graph,
                 has_lookups,
                 counters,
@@ -44,6 +48,7 @@ impl GraphVersions {
         Self {
             all: versions.into_iter().map(version).collect(),
             locked_until: 0,
+            ends_with_plan: false,
         }
     }
 
@@ -61,8 +66,13 @@ impl GraphVersions {
 
     /// Returns the version under which a message was accepted.
     pub(crate) fn for_seq(&self, seq: u64) -> Option<&Arc<GraphVersion>> {
+        self.since(seq).first()
+    }
+
+    /// Returns the version under which a message was accepted, and all later ones.
+    pub(crate) fn since(&self, seq: u64) -> &[Arc<GraphVersion>] {
         let count = self.all.partition_point(|version| version.from <= seq);
-        self.all.get(count.saturating_sub(1))
+        &self.all[count.saturating_sub(1)..]
     }
 
     /// Returns whether any version does more than route messages to sinks.

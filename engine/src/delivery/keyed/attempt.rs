@@ -1,12 +1,12 @@
 //! The I/O of delivery per key: one attempt at a request, or dead letters in place of one.
 
-use std::{mem, time::Duration};
+use std::{mem, sync::Arc, time::Duration};
 
-use hermod_sdk::Sink;
+use hermod_sdk::{Sink, SinkRecord};
 use tokio::time::Instant;
 
 use super::{
-    queues::{QueuedRecord, RecordTicket},
+    record::{Body, QueuedRecord, RecordTicket},
     request::{AbandonedRecords, AttemptEnd, KeyedRequest},
 };
 use crate::{
@@ -72,7 +72,7 @@ pub(super) async fn send(
             ticket: tickets[pending.tag as usize]
                 .take()
                 .expect("each record has its own tag"),
-            record: pending.record,
+            body: Body::Loaded(Arc::new(pending.record.message)),
             rejections: pending.rejections,
         });
     }
@@ -196,9 +196,15 @@ fn into_batch(records: Vec<QueuedRecord>) -> (PendingBatch, Vec<RecordTicket>) {
     );
     let mut tickets = Vec::with_capacity(records.len());
     for (tag, queued) in (0..).zip(records) {
+        let Body::Loaded(message) = queued.body else {
+            unreachable!("a task loads its messages first")
+        };
         tickets.push(queued.ticket);
         batch.push(PendingRecord {
-            record: queued.record,
+            record: SinkRecord {
+                seq: queued.ticket.id.seq,
+                message: Arc::unwrap_or_clone(message),
+            },
             rejections: queued.rejections,
             tag,
         });

@@ -21,10 +21,9 @@ use tokio::{
 };
 
 use self::{receipt::ReceiptIssuer, receiving::WaitingPoll};
-use super::{FeedState, KeyedDelivery, queues::QueueBlockage};
+use super::{KeyedDelivery, feed::FeedRequests, is_stop, queues::QueueBlockage, record::KEYLESS};
 use crate::{
     delivery::{
-        dispatcher::SinkWork,
         flow::KeyedFlow,
         queue_calls::{
             QueueCall, QueueReply, QueueRequest, QueueResponse, ReceivedMessage, VISIBILITY_MAX,
@@ -43,9 +42,6 @@ const CALLS_MAX: usize = 256;
 
 /// A workflow that is stopping waits this long for the next delete.
 const STOP_PATIENCE: Duration = Duration::from_millis(500);
-
-/// A drain that may take longer than this is meant to deliver everything, and waits for consumers.
-const STOP_TIME_MAX: Duration = Duration::from_hours(24);
 
 pub(super) struct ConsumerQueue {
     keyed: KeyedDelivery,
@@ -119,7 +115,7 @@ impl ConsumerQueue {
                 .into_iter()
                 .map(|(id, state)| (id, ConsumerAttempt::new(state, false)))
                 .collect(),
-            attempts_max: keyed.parking.limits.received_messages.min(RECEIVED_MAX),
+            attempts_max: keyed.setup.limits.received_messages.min(RECEIVED_MAX),
             polls: VecDeque::new(),
             prefers_repeat: true,
             unsynced: Vec::new(),
@@ -131,10 +127,7 @@ impl ConsumerQueue {
     }
 
     /// Answers consumers until the feed ends or the workflow stops.
-    pub(super) async fn serve(
-        mut self,
-        mut feed: mpsc::Receiver<SinkWork>,
-    ) -> Result<(), StopReason> {
+    pub(super) async fn serve(mut self, mut feed: FeedRequests) -> Result<(), StopReason> {
         let delivery = self.keyed.delivery.clone();
         let (sender, mut inbox) = mpsc::channel(CALLS_MAX);
         delivery.flow.queue.get_or_init(|| sender);
@@ -142,7 +135,6 @@ impl ConsumerQueue {
         let mut controls = delivery.flow.watch_controls();
         let mut drain = delivery.shutdown.drain.clone();
         let mut calls = Vec::new();
-        self.keyed.restore_parked();
 
         loop {
             let now = Instant::now();
@@ -169,20 +161,15 @@ impl ConsumerQueue {
                 .chain(stop_at)
                 .chain(self.keyed.next_review())
                 .min();
+            let expects_more = self.keyed.expects_more();
             tokio::select! {
                 1.. = inbox.recv_many(&mut calls, CALLS_MAX) => self.accept(mem::take(&mut calls)).await?,
                 Some(result) = self.commit.join_next() => {
                     self.take_back(&result.map_err(|error| task_died(&error))??);
                 }
-                Some(result) = self.keyed.tasks.join_next_with_id() => {
-                    let (task, output) = result.map_err(|error| task_died(&error))?;
-                    self.keyed.parking.in_flight.remove(&task);
-                    self.settle(output?).await?;
-                }
-                work = feed.recv(), if self.keyed.expects_more() => match work {
-                    Some(work) => self.keyed.accept(work).await?,
-                    None => self.keyed.input = FeedState::Ended(Ok(())),
-                },
+                Some(output) = self.keyed.tasks.next() => self.settle(output?).await?,
+                work = feed.next(expects_more) => self.keyed.accept(work).await?,
+                Ok(()) = self.keyed.earlier_keys.changed(), if self.keyed.parking.has_earlier_keys() => self.keyed.hold_earlier_keys(),
                 Ok(()) = controls.changed() => {}
                 Ok(()) = drain.changed() => {}
                 () = sleep_until(wake_at.unwrap_or(now)), if wake_at.is_some() => {}
@@ -192,12 +179,10 @@ impl ConsumerQueue {
 
     /// Does everything that is due.
     async fn advance(&mut self, now: Instant) -> Result<(), StopReason> {
-        self.keyed.scheduler.queues.resize(false);
-        self.keyed.load_parked().await?;
+        self.keyed.scheduler.queues_mut().resize(false);
+        self.keyed.parking.load(&mut self.keyed.scheduler).await?;
         self.skip_requested().await?;
-        if self.keyed.next_review().is_some_and(|due| due <= now) {
-            self.keyed.review(now).await?;
-        }
+        self.keyed.review(now).await?;
 
         self.load_attempts().await?;
         self.give_up_on_exhausted(now);
@@ -243,7 +228,7 @@ impl ConsumerQueue {
         self.has_settled = false;
 
         let answers = mem::take(&mut self.unsynced);
-        let checkpoint = self.keyed.checkpoint.clone();
+        let checkpoint = self.keyed.setup.checkpoint.clone();
         self.commit.spawn(async move {
             let is_durable = match checkpoint.write().await {
                 // I8: the consumers try again.
@@ -277,7 +262,7 @@ impl ConsumerQueue {
     /// The messages and receipts outlive a stop, so it does not wait for consumers that are away or slow.
     fn stop_at(&self, deadline: Option<Instant>) -> Option<Instant> {
         deadline
-            .filter(|deadline| *deadline < Instant::now() + STOP_TIME_MAX)
+            .filter(|deadline| is_stop(*deadline))
             .map(|_| self.deleted_at + STOP_PATIENCE)
     }
 
@@ -290,15 +275,9 @@ impl ConsumerQueue {
 
     fn publish_status(&self, now: Instant) {
         let delivery = &self.keyed.delivery;
-        let parked_ms = delivery.progress.oldest_parked_ms(delivery.index);
-        delivery.reporter.set_oldest_in_flight(
-            self.keyed
-                .window
-                .oldest_ms()
-                .into_iter()
-                .chain(parked_ms)
-                .min(),
-        );
+        delivery
+            .reporter
+            .set_oldest_in_flight(self.keyed.window.oldest_ms());
 
         let failing = self
             .attempts
@@ -326,14 +305,14 @@ impl ConsumerQueue {
 
     /// Says why consumers get nothing although messages wait (I14).
     fn describe_limit(&self) -> Option<String> {
-        let queues = &self.keyed.scheduler.queues;
+        let queues = self.keyed.scheduler.queues();
         if self.attempts.len() >= self.attempts_max {
             return Some(format!(
                 "{} messages are received and not deleted, which is the limit; no others are handed out",
                 self.attempts.len()
             ));
         }
-        if let Some(refusal) = &self.keyed.parking.refusal {
+        if let Some(refusal) = self.keyed.parking.refusal() {
             return Some(format!(
                 "reading may pause until more messages are deleted ({refusal})"
             ));
@@ -348,7 +327,7 @@ impl ConsumerQueue {
                     .to_owned(),
             );
         }
-        queues.waiting(super::queues::KEYLESS).filter(|records| !records.is_empty()).map(|_| "messages without a key are handed out one at a time; set `shard_key`, or `ordered: false` to give up all order".to_owned())
+        queues.waiting(KEYLESS).filter(|records| !records.is_empty()).map(|_| "messages without a key are handed out one at a time; set `shard_key`, or `ordered: false` to give up all order".to_owned())
     }
 }
 

@@ -1,368 +1,299 @@
-//! Moves records between the queues and the sink's [`ParkingLot`]. [`policy`] chooses the keys.
+//! Moves records between the queues and the sink's [`ParkingLot`].
+//!
+//! [`policy`] chooses the keys, and [`packing`] what is stored. [`moves`] finds the keys that must wait
+//! for parked ones after an edit.
 
+mod moves;
+mod packing;
 mod policy;
+mod review;
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
 };
 
-use hermod_sdk::{Message, Text, internal::MemoryBudget};
-use hermod_wal::{AppendError, LogReadLimit};
-use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
-    task,
-    time::Instant,
-};
+use hermod_wal::LogReadLimit;
+use tokio::time::Instant;
 
 use super::{
-    KeyedDelivery,
-    queues::{KEYLESS, KeyEra, QueuedRecord},
-    window::DeliveryWindow,
+    queues::KeyedQueues,
+    record::{BARRIERS, KEYLESS, QueuedRecord, RecordTicket, Reload},
+    scheduler::KeyScheduler,
+    tickets::TicketIssuer,
 };
 use crate::{
-    buffer::{
-        WorkflowBuffer,
-        parking::{ParkedLocations, ParkedRead, ParkingLot, ParkingRefusal},
+    buffer::parking::{ParkedReadError, ParkingLot, ParkingRefusal},
+    delivery::{SinkDelivery, reload::ParkedEvaluator},
+    primitives::{
+        gates::{FormatGates, GatedFormat},
+        stop::StopReason,
     },
-    dead_letter::pending_replays,
-    primitives::{limits::EngineLimits, stop::StopReason},
-    storage::{
-        log::LogError,
-        parked::{ParkedInput, ParkedRecord},
-        settled::RecordId,
-    },
+    storage::parked::ParkedRecord,
 };
+use moves::{KeyMoves, may_have_moved};
+
+pub(super) use policy::KeyLoad;
+pub(super) use review::ParkingSubjects;
 
 /// How many records of a key are loaded at once, unless a request takes more or many keys are parked.
 const LOAD_RECORDS: usize = 256;
 
-pub(crate) struct KeyParking {
+const SCAN_LIMIT: LogReadLimit = LogReadLimit {
+    records: 256,
+    bytes: 1 << 20,
+};
+
+/// The share of the quota from which a source's next batch may not fit.
+const FULL_QUOTA_SHARE: f64 = 0.9;
+
+pub(super) struct KeyParking {
+    delivery: Arc<SinkDelivery>,
+    issuer: Arc<TicketIssuer>,
     /// `None` with a ring buffer.
-    pub(super) lot: Option<ParkingLot>,
-    /// Whether further keys may be parked.
-    gate: Arc<AtomicBool>,
-    scope: Text,
-    pub(super) limits: EngineLimits,
-    /// Copies of the records that tasks have, so that a request that hangs can be parked too.
-    pub(super) in_flight: HashMap<task::Id, InFlightRecords>,
+    lot: Option<ParkingLot>,
+    /// `None` if the buffer parks no further keys.
+    gates: Option<FormatGates>,
+    keys_max: usize,
+    moves: KeyMoves,
+    /// The keys that a previous owner still has.
+    earlier_keys: BTreeSet<u64>,
     /// The keys that may need their next records, or have none left.
     drained: Vec<u64>,
-    /// I9: limits the bytes of parked messages that tasks have read.
-    memory: Arc<Semaphore>,
     /// How much of its quota the workflow used at the last review.
-    pub(super) quota_share: f64,
+    quota_share: f64,
     reviewed_at: Instant,
     review_at: Instant,
     /// Why keys that hold up others are not parked.
-    pub(super) refusal: Option<ParkingRefusal>,
-}
-
-pub(super) struct InFlightRecords {
-    records: Vec<QueuedRecord>,
-    /// When their request was created.
-    created: Instant,
-    has_failed: bool,
-}
-
-/// Reads the messages of a task's parked records.
-pub(super) struct MessageFetch {
-    locations: ParkedLocations,
-    memory: Arc<Semaphore>,
-    bytes_max: usize,
-}
-
-impl MessageFetch {
-    /// Returns a permit to hold for as long as the messages.
-    pub(super) async fn fill(
-        self,
-        records: &mut [QueuedRecord],
-    ) -> Result<Option<OwnedSemaphorePermit>, StopReason> {
-        if self.locations.is_empty() {
-            return Ok(None);
-        }
-
-        let bytes: usize = records.iter().map(|record| record.ticket.bytes).sum();
-        // When memory is short, each byte takes several permits.
-        let weight = self.bytes_max / MemoryBudget::share(self.bytes_max).max(1);
-        let permits = bytes.saturating_mul(weight).min(self.bytes_max);
-        let permit = self.memory.acquire_many_owned(permits as u32).await;
-        for (index, parked) in self.locations.read().await? {
-            records[index].record.message = parked.message;
-        }
-        Ok(permit.ok())
-    }
+    refusal: Option<ParkingRefusal>,
 }
 
 impl KeyParking {
-    pub(crate) fn new(
+    pub(super) fn new(
+        delivery: Arc<SinkDelivery>,
+        issuer: Arc<TicketIssuer>,
         lot: Option<ParkingLot>,
-        gate: Arc<AtomicBool>,
-        scope: Text,
-        limits: EngineLimits,
+        gates: Option<FormatGates>,
+        keys_max: usize,
     ) -> Self {
         Self {
+            delivery,
+            issuer,
             lot,
-            gate,
-            scope,
-            limits,
-            in_flight: HashMap::new(),
+            gates,
+            keys_max,
+            moves: KeyMoves::default(),
+            earlier_keys: BTreeSet::new(),
             drained: Vec::new(),
-            memory: Arc::new(Semaphore::new(limits.window_bytes)),
+            quota_share: 0.0,
             reviewed_at: Instant::now(),
             review_at: Instant::now(),
-            quota_share: 0.0,
             refusal: None,
         }
     }
 
+    pub(super) fn lot(&self) -> Option<&ParkingLot> {
+        self.lot.as_ref()
+    }
+
     pub(super) fn keys(&self) -> usize {
-        self.lot.as_ref().map_or(0, ParkingLot::keys)
+        self.lot().map_or(0, ParkingLot::keys)
+    }
+
+    pub(super) fn refusal(&self) -> Option<&ParkingRefusal> {
+        self.refusal.as_ref()
     }
 
     /// Returns whether a further key could be parked.
     pub(super) fn has_room(&self) -> bool {
-        self.lot.is_some()
-            && self.refusal.is_none()
-            && self.keys() < self.limits.parked_keys
-            && self.gate.load(Ordering::Relaxed)
+        self.refusal.is_none()
+            && self.keys() < self.keys_max
+            && self.may_write(GatedFormat::Parking)
     }
 
-    pub(super) fn fetch(&self, records: &[QueuedRecord]) -> MessageFetch {
-        let ids = records
-            .iter()
-            .map(|record| (record.ticket.key, record.ticket.id));
-        MessageFetch {
-            locations: self
-                .lot
-                .as_ref()
-                .map(|lot| lot.locate(ids))
-                .unwrap_or_default(),
-            memory: self.memory.clone(),
-            bytes_max: self.limits.window_bytes,
-        }
+    /// Returns whether parking cannot make room for further messages.
+    pub(super) fn is_full(&self) -> bool {
+        self.refusal.is_some() || self.quota_share >= FULL_QUOTA_SHARE
     }
 
-    /// Copies the records of a task that is about to start, unless they are parked.
-    pub(super) fn copy(
-        &self,
-        records: &[QueuedRecord],
-        created: Instant,
-        has_failed: bool,
-    ) -> InFlightRecords {
-        let records = records
-            .iter()
-            .filter(|record| !self.holds(record))
-            .cloned()
-            .collect();
-        InFlightRecords {
-            records,
-            created,
-            has_failed,
-        }
+    pub(super) fn has_earlier_keys(&self) -> bool {
+        !self.earlier_keys.is_empty()
     }
 
-    /// Drops the messages of the records that are parked.
+    /// Drops the messages that were loaded only for a task, or have been parked meanwhile.
     pub(super) fn unload(&self, records: &mut [QueuedRecord]) {
-        for record in records.iter_mut().filter(|record| self.holds(record)) {
-            record.record.message = Message::new(Text::new(), "");
+        for record in records {
+            if self.holds(&record.ticket) {
+                record.mark_parked();
+            }
+            if !record.ticket.is_cached {
+                record.unload();
+            }
         }
     }
 
     /// Removes a settled record from the lot, and returns whether it was there.
-    pub(super) fn release(&mut self, key: u64, id: RecordId) -> bool {
-        let was_parked = self.lot.as_mut().is_some_and(|lot| lot.release(key, id));
+    pub(super) fn release(&mut self, ticket: &RecordTicket) -> bool {
+        let was_parked = self
+            .lot
+            .as_mut()
+            .is_some_and(|lot| lot.release(ticket.key, ticket.id));
         if was_parked {
-            self.drained.push(key);
+            self.drained.push(ticket.key);
         }
         was_parked
     }
 
-    fn holds(&self, record: &QueuedRecord) -> bool {
-        self.lot
-            .as_ref()
-            .is_some_and(|lot| lot.holds(record.ticket.key, record.ticket.id))
-    }
-}
-
-impl KeyedDelivery {
-    /// Queues the keys that earlier runs have parked.
-    pub(super) fn restore_parked(&mut self) {
-        let Some(lot) = &self.parking.lot else { return };
-        for (key, _) in lot.definitions() {
-            self.scheduler.queues.restore(key);
-            self.parking.drained.push(key);
-        }
-
-        // All keys have one definition, except that a damaged stream has 0.
-        if let Some(definition) = lot.definitions().map(|(_, definition)| definition).max() {
-            let era = self.issuer.era_of(lot.last_seq(KEYLESS).unwrap_or(0));
-            self.scheduler.queues.resume(KeyEra { definition, ..era });
+    pub(super) fn publish(&mut self) {
+        if let Some(lot) = &mut self.lot {
+            lot.publish(&self.delivery.progress, self.delivery.index);
         }
     }
 
-    /// Queues the next records of the parked keys that have run out of them.
-    pub(super) async fn load_parked(&mut self) -> Result<(), StopReason> {
-        let Some(lot) = &mut self.parking.lot else {
-            return Ok(());
-        };
+    /// Holds the keys that a previous owner still has, and with them the barriers (I4).
+    pub(super) fn hold_earlier(&mut self, mut keys: BTreeSet<u64>, queues: &mut KeyedQueues) {
+        if !keys.is_empty() {
+            keys.insert(BARRIERS);
+        }
+        self.earlier_keys = keys;
+        self.update_holds(queues);
+    }
 
-        while let Some(key) = self.parking.drained.pop() {
-            while lot.needs_load(key) {
-                let queues = &self.scheduler.queues;
-                let limit = LogReadLimit {
-                    records: (queues.records_max / lot.keys())
-                        .clamp(1, self.scheduler.request_messages().max(LOAD_RECORDS)),
-                    bytes: (queues.bytes_max / 4 / lot.keys()).max(1),
-                };
-                let records = match lot.load(key, limit).await? {
-                    Some(ParkedRead::Records(records)) => records,
-                    Some(ParkedRead::Lost(range)) => {
-                        self.delivery.dead_letters.report_lost(&range).await?;
-                        continue;
-                    }
-                    None => break,
-                };
+    /// Queues the keys that earlier runs have parked, and finds those that edits have moved since.
+    pub(super) async fn restore(&mut self, queues: &mut KeyedQueues) -> Result<(), StopReason> {
+        let Some(lot) = &self.lot else { return Ok(()) };
+        let mut definitions = BTreeSet::new();
+        for (key, stored) in lot.definitions() {
+            queues.restore(key);
+            self.drained.push(key);
 
-                let now = Instant::now();
-                for parked in records {
-                    let mut loaded = self.issuer.issue(
-                        parked.id,
-                        key,
-                        parked.into(),
-                        &self.scheduler.clocks,
-                        now,
-                    );
-                    loaded.record.message = Message::new(Text::new(), "");
-                    self.scheduler.queues.push_loaded(loaded);
+            let definition = self
+                .issuer
+                .era_of(lot.last_seq(key).unwrap_or(0))
+                .definition;
+            let is_missing = key == KEYLESS
+                && stored == !definition
+                && self.delivery.ordering.orders_keyless_events();
+            definitions.insert(if is_missing { stored } else { definition });
+        }
+        queues.resume(definitions.first().copied().unwrap_or_default());
+        if definitions.len() > 1 {
+            queues.fence();
+        }
+
+        for stream in lot.streams().collect::<Vec<_>>() {
+            let mut position = 0;
+            loop {
+                let stream = stream.clone();
+                let read = tokio::task::spawn_blocking(move || {
+                    stream.read_undamaged(position, SCAN_LIMIT)
+                });
+                let Some((first, records)) = read.await.map_err(ParkedReadError::from)?? else {
+                    break;
+                };
+                position = first + records.len() as u64;
+                if !self.find_moves(&records, queues).await? {
+                    break;
                 }
             }
-            if !lot.has_key(key) {
-                self.scheduler.queues.unpark(key);
-            }
         }
-
-        lot.publish(&self.delivery.progress, self.delivery.index);
-        self.scheduler.queues.admit();
         Ok(())
     }
 
-    /// Parks all records that these keys have in memory, as far as the log takes them.
-    async fn park(&mut self, keys: HashSet<u64>) -> Result<(), StopReason> {
-        let in_requests = self.unparked_in_requests(&keys);
-        let Some(lot) = &mut self.parking.lot else {
+    /// Queues the next records of the parked keys that have run out of them.
+    pub(super) async fn load(&mut self, scheduler: &mut KeyScheduler) -> Result<(), StopReason> {
+        let Some(lot) = self.lot.as_mut().filter(|_| !self.drained.is_empty()) else {
             return Ok(());
         };
-        let queues = &mut self.scheduler.queues;
+        let evaluator = ParkedEvaluator {
+            delivery: &self.delivery,
+            backlog_update: lot.backlog_update(),
+        };
 
-        let mut unparked: Vec<QueuedRecord> = in_requests.values().cloned().collect();
-        for &key in &keys {
-            unparked.extend(queues.take_unparked(key, |ticket| lot.holds(key, ticket.id)));
-        }
-        unparked.sort_unstable_by_key(|record| record.ticket.id);
-        let records = to_parked(
-            &unparked,
-            &self.delivery.buffer,
-            &self.parking.scope,
-            &self.window,
-            lot.backlog_update(),
-        );
-
-        let progress = &self.delivery.progress;
-        let mut done = 0;
-        while let Some(first) = records.get(done) {
-            let frees_buffer = progress
-                .cursors()
-                .iter()
-                .all(|cursor| *cursor >= first.id.seq);
-            let is_in_request = |record: &ParkedRecord| in_requests.contains_key(&record.id);
-            let count = match lot
-                .park(&records[done..], is_in_request, frees_buffer)
-                .await
-            {
-                Ok(count) => count,
-                Err(
-                    error @ (LogError::Full(_) | LogError::Failed(AppendError::TooLarge { .. })),
-                ) => {
-                    self.parking.refusal = Some(error.into());
+        while let Some(key) = self.drained.pop() {
+            while lot.needs_load(key) {
+                let cache = scheduler.queues().cache_limit();
+                let limit = LogReadLimit {
+                    records: (cache.records / lot.keys())
+                        .clamp(1, scheduler.request_messages().max(LOAD_RECORDS)),
+                    bytes: (cache.bytes / 4 / lot.keys()).max(1),
+                };
+                let Some(outputs) = Box::pin(evaluator.load(lot, key, limit)).await? else {
                     break;
+                };
+
+                let now = Instant::now();
+                let mut bytes = 0;
+                for output in outputs {
+                    let reload = if output.is_reproducible {
+                        Reload::Always
+                    } else {
+                        Reload::Never
+                    };
+                    let mut record = self
+                        .issuer
+                        .issue(output.id, key, output.message, reload, now);
+                    record.mark_parked();
+                    bytes += record.ticket.bytes;
+                    if bytes > limit.bytes {
+                        record.unload();
+                    }
+                    let record = scheduler.recall(record);
+                    scheduler.queues_mut().push_loaded(record);
                 }
-                Err(error) => return Err(StopReason::failed(error.to_string())),
-            };
-
-            // I3: the cursor passes the records only now that they are on disk, and known to be undelivered.
-            lot.publish(progress, self.delivery.index);
-            let ids: Vec<RecordId> = records[done..done + count]
-                .iter()
-                .map(|record| record.id)
-                .collect();
-            self.window.settle(&ids);
-            done += count;
-        }
-
-        for (index, record) in unparked.into_iter().enumerate() {
-            if index < done {
-                queues.discount(&record.ticket);
-            } else if !in_requests.contains_key(&record.ticket.id) {
-                queues.return_unparked(record);
+            }
+            if !lot.has_key(key) {
+                scheduler.queues_mut().unpark(key);
             }
         }
-        for request in self.scheduler.retries() {
-            self.parking.unload(&mut request.records);
+
+        self.publish();
+        if !self.moves.is_empty() {
+            self.update_holds(scheduler.queues_mut());
         }
-        self.parking.drained.extend(keys);
-        self.load_parked().await
+        scheduler.queues_mut().admit();
+        Ok(())
     }
 
-    fn unparked_in_requests(&mut self, keys: &HashSet<u64>) -> BTreeMap<RecordId, QueuedRecord> {
-        debug_assert!(self.scheduler.abandoned.is_empty(), "tasks have taken them");
-        let in_flight = self
-            .parking
-            .in_flight
-            .values()
-            .flat_map(|task| &task.records);
-        self.scheduler
-            .retries()
-            .flat_map(|request| &request.records)
-            .chain(in_flight)
-            .filter(|record| keys.contains(&record.ticket.key) && !self.parking.holds(record))
-            .map(|record| (record.ticket.id, record.clone()))
-            .collect()
-    }
-}
+    /// Notes the moves of records in log order. Returns whether later ones may have moved too.
+    async fn find_moves(
+        &mut self,
+        records: &[ParkedRecord],
+        queues: &mut KeyedQueues,
+    ) -> Result<bool, StopReason> {
+        let evaluator = ParkedEvaluator {
+            delivery: &self.delivery,
+            backlog_update: self.lot().map_or(0, ParkingLot::backlog_update),
+        };
+        if !records
+            .first()
+            .is_some_and(|first| may_have_moved(evaluator, &self.issuer, first))
+        {
+            return Ok(false);
+        }
 
-fn to_parked(
-    records: &[QueuedRecord],
-    buffer: &WorkflowBuffer,
-    scope: &str,
-    window: &DeliveryWindow,
-    backlog_update: u64,
-) -> Vec<ParkedRecord> {
-    // Only the log says whether a message is a replay, so most are ruled out first.
-    let replays = match buffer {
-        WorkflowBuffer::File(file) => pending_replays::range(file.log(), scope).unwrap_or_default(),
-        WorkflowBuffer::Ring(_) => 0..0,
-    };
-    records
-        .iter()
-        .map(|QueuedRecord { ticket, record, .. }| ParkedRecord {
-            id: ticket.id,
-            key: ticket.key,
-            definition: ticket.era.definition,
-            replay_of: replays
-                .contains(&record.seq)
-                .then(|| buffer.replay_of(record.seq))
-                .flatten(),
-            message: record.message.clone(),
-            backlog_update,
-            input: if window.has_one_record(record.seq) {
-                ParkedInput::Unchanged
-            } else {
-                ParkedInput::Unavailable
-            },
-        })
-        .collect()
+        let is_known = Box::pin(self.moves.add(evaluator, &self.issuer, records)).await?;
+        if !is_known {
+            queues.fence();
+        }
+        Ok(is_known)
+    }
+
+    fn update_holds(&mut self, queues: &mut KeyedQueues) {
+        let lot = self.lot.as_ref();
+        let mut holds: HashMap<u64, u64> = self.moves.holds(|key| lot?.oldest_seq(key));
+        holds.extend(self.earlier_keys.iter().map(|key| (*key, 0)));
+        queues.hold(holds);
+    }
+
+    fn may_write(&self, format: GatedFormat) -> bool {
+        self.gates
+            .as_ref()
+            .is_some_and(|gates| gates.is_open(format))
+    }
+
+    fn holds(&self, ticket: &RecordTicket) -> bool {
+        self.lot()
+            .is_some_and(|lot| lot.holds(ticket.key, ticket.id))
+    }
 }

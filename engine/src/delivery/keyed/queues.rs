@@ -1,22 +1,21 @@
 //! A queue of records for each key.
 //!
 //! Taking a key's records makes it *busy* until they are settled or put back, so a key is in at most
-//! one request (I4).
+//! one request (I4). A key can also be *held*, for earlier messages that are not in its queue.
+//!
+//! The messages of the records are a cache. A key that is *cold* keeps only references.
 
 mod parked;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
-use hermod_sdk::{SinkRecord, internal::MemoryBudget};
+use hermod_sdk::internal::MemoryBudget;
 use tokio::time::Instant;
 
+use super::record::{BARRIERS, KEYLESS, KeyEra, QueuedRecord, RecordTicket, Trouble};
 use crate::{plan::BatchPlan, primitives::limits::EngineLimits, storage::settled::RecordId};
-
-/// The queue of the messages that have no key.
-pub(super) const KEYLESS: u64 = 0;
-
-/// The queue of the barriers. It never exists together with another.
-pub(super) const BARRIERS: u64 = 1;
 
 /// The limits are raised for large batches, so that this many can be in flight.
 const BATCHES_IN_FLIGHT: usize = 4;
@@ -27,34 +26,6 @@ const STALLED_BYTES_MAX: usize = 256 << 10;
 /// Stalled queues hold this many large records, because that limits how many new keys are tried per second.
 const STALLED_RECORDS_MIN: usize = 4;
 
-/// What the queues know about a record.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct RecordTicket {
-    pub(super) id: RecordId,
-    pub(super) key: u64,
-    pub(super) era: KeyEra,
-    pub(super) bytes: usize,
-    pub(super) arrived: Instant,
-    /// Records with the same value must not share a batch, because the sink may accept the later
-    /// one alone.
-    pub(super) conflict: Option<u64>,
-    /// Whether it was in a batch that keeps crashing the process.
-    pub(super) is_isolated: bool,
-    /// Whether it was in a batch that an operator chose to evict a message from.
-    pub(super) is_chosen: bool,
-    /// Whether it failed by itself in an earlier run.
-    pub(super) is_blamed: bool,
-}
-
-/// What a record's key was computed from.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct KeyEra {
-    /// Identifies the settings that define the key.
-    pub(super) definition: u64,
-    /// The first sequence number of the graph version. Another version may give a message another key.
-    pub(super) version: u64,
-}
-
 /// What keeps the next record out of the queues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum QueueBlockage {
@@ -63,24 +34,6 @@ pub(super) enum QueueBlockage {
     /// The steps were edited, so all earlier records must be settled or parked.
     Edit,
     Capacity,
-}
-
-/// The message of a parked record is empty, except while a task has it.
-#[derive(Clone)]
-pub(super) struct QueuedRecord {
-    pub(super) ticket: RecordTicket,
-    pub(super) record: SinkRecord,
-    pub(super) rejections: u32,
-}
-
-impl QueuedRecord {
-    pub(super) fn is_table_event(&self) -> bool {
-        self.record.message.table_event().is_some()
-    }
-
-    fn goes_alone(&self) -> bool {
-        self.ticket.is_isolated || self.ticket.is_blamed || self.is_table_event()
-    }
 }
 
 /// The most that one request takes.
@@ -97,6 +50,9 @@ struct KeyQueue {
     taken: usize,
     /// Set if the key is parked. These records follow the parked ones, and have yet to join them.
     tail: Option<Vec<QueuedRecord>>,
+    /// Its records wait from this sequence number on.
+    held_from: u64,
+    is_cold: bool,
 }
 
 pub(super) struct KeyedQueues {
@@ -107,44 +63,148 @@ pub(super) struct KeyedQueues {
     ready: BTreeMap<RecordId, u64>,
     /// That of the newest record in the queues.
     era: KeyEra,
-    /// The number and size of the records that are not parked.
-    records: usize,
-    bytes: usize,
-    pub(super) records_max: usize,
-    pub(super) bytes_max: usize,
-    /// What `bytes_max` is unless memory is short or the sink is failing.
-    usual_bytes_max: usize,
+    /// Whether the next era must wait until the queues are empty.
+    is_fenced: bool,
+    holds: HashMap<u64, u64>,
+    /// The records that are not parked, and those of them whose messages are cached.
+    unparked: Tally,
+    cached: Tally,
+    /// Their limits, unless memory is short or the sink is failing.
+    usual_lookahead: usize,
+    usual_cache: Tally,
+    unparked_max: Tally,
+    cached_max: Tally,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Tally {
+    pub(super) records: usize,
+    pub(super) bytes: usize,
+}
+
+impl Tally {
+    fn add(&mut self, ticket: &RecordTicket) {
+        self.records += 1;
+        self.bytes += ticket.bytes;
+    }
+
+    fn remove(&mut self, ticket: &RecordTicket) {
+        self.records -= 1;
+        self.bytes -= ticket.bytes;
+    }
+
+    fn reaches(self, limit: Self) -> bool {
+        self.records >= limit.records || self.bytes >= limit.bytes
+    }
+
+    fn unload(&mut self, record: &mut QueuedRecord) {
+        if record.unload() {
+            self.remove(&record.ticket);
+        }
+    }
 }
 
 impl KeyedQueues {
     pub(super) fn new(batch: &BatchPlan, limits: &EngineLimits) -> Self {
-        let bytes_max = limits
-            .window_bytes
-            .max(batch.bytes.saturating_mul(BATCHES_IN_FLIGHT));
-        Self {
+        let cache = Tally {
+            records: limits
+                .window_records
+                .max(batch.messages.saturating_mul(BATCHES_IN_FLIGHT)),
+            bytes: limits
+                .window_bytes
+                .max(batch.bytes.saturating_mul(BATCHES_IN_FLIGHT)),
+        };
+        let mut queues = Self {
             held: VecDeque::new(),
             queues: HashMap::new(),
             ready: BTreeMap::new(),
             era: KeyEra::default(),
-            records: 0,
-            bytes: 0,
-            records_max: limits
-                .window_records
-                .max(batch.messages.saturating_mul(BATCHES_IN_FLIGHT)),
-            bytes_max,
-            usual_bytes_max: bytes_max,
-        }
+            is_fenced: false,
+            holds: HashMap::new(),
+            unparked: Tally::default(),
+            cached: Tally::default(),
+            usual_lookahead: limits.lookahead_records,
+            usual_cache: cache,
+            unparked_max: cache,
+            cached_max: cache,
+        };
+        queues.resize(false);
+        queues
     }
 
     /// Adapts the size of the queues to the memory budget, and to whether the sink takes records.
     pub(super) fn resize(&mut self, is_stalled: bool) {
-        self.bytes_max = MemoryBudget::share(self.usual_bytes_max);
+        self.cached_max.bytes = MemoryBudget::share(self.usual_cache.bytes);
+        self.unparked_max = Tally {
+            records: MemoryBudget::share(self.usual_lookahead).max(self.usual_cache.records),
+            bytes: usize::MAX,
+        };
         if is_stalled {
-            let record_bytes = self.bytes / self.records.max(1);
-            let stalled_bytes = STALLED_BYTES_MAX.max(record_bytes * STALLED_RECORDS_MIN);
-            self.bytes_max = self.bytes_max.min(stalled_bytes);
+            let record_bytes = self.unparked.bytes / self.unparked.records.max(1);
+            self.unparked_max.bytes = STALLED_BYTES_MAX.max(record_bytes * STALLED_RECORDS_MIN);
         }
         self.admit();
+    }
+
+    pub(super) fn cache_limit(&self) -> Tally {
+        self.cached_max
+    }
+
+    /// Drops the messages of the keys that cannot be sent now, and have waited since the given time.
+    pub(super) fn cool(&mut self, waiting_since: Instant) {
+        for queue in self.queues.values_mut() {
+            let is_behind = queue
+                .waiting
+                .front()
+                .is_some_and(|first| first.ticket.arrived <= waiting_since);
+            if is_behind && queue.ready_id().is_none() {
+                queue.is_cold = true;
+                queue
+                    .records()
+                    .for_each(|record| self.cached.unload(record));
+            }
+        }
+        self.admit();
+    }
+
+    /// Drops all messages that can be loaded again.
+    pub(super) fn unload_all(&mut self) {
+        for record in self.queues.values_mut().flat_map(KeyQueue::records) {
+            self.cached.unload(record);
+        }
+        for record in &mut self.held {
+            record.unload();
+        }
+    }
+
+    /// Drops the message of a record that was taken, if it can be loaded again.
+    pub(super) fn unload(&mut self, record: &mut QueuedRecord) {
+        self.cached.unload(record);
+    }
+
+    /// Makes the records of some keys wait from a sequence number on, and releases all others.
+    pub(super) fn hold(&mut self, holds: HashMap<u64, u64>) {
+        let before = std::mem::replace(&mut self.holds, holds);
+        let keys = before.keys().chain(self.holds.keys()).copied();
+        let changed: Vec<u64> = keys
+            .filter(|key| before.get(key) != self.holds.get(key))
+            .collect();
+        for key in changed {
+            let held_from = self.holds.get(&key).copied().unwrap_or(u64::MAX);
+            self.update(key, |queue| queue.held_from = held_from);
+        }
+    }
+
+    /// Returns whether a key has records that wait for a hold.
+    pub(super) fn has_held_key(&self) -> bool {
+        self.holds
+            .keys()
+            .filter_map(|key| self.queues.get(key))
+            .any(KeyQueue::is_held)
+    }
+
+    pub(super) fn has_key(&self, key: u64) -> bool {
+        self.queues.contains_key(&key)
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -183,7 +243,17 @@ impl KeyedQueues {
 
     /// Takes the records for a request, in log order. It passes over a fraction of the ready keys:
     /// with 0 it begins with the oldest, and with 1 with the newest.
-    pub(super) fn take(&mut self, size: RequestSize, passed_over: f64) -> Vec<QueuedRecord> {
+    pub(super) fn take(
+        &mut self,
+        size: RequestSize,
+        passed_over: f64,
+        is_blamed: impl Fn(u64) -> bool,
+    ) -> Vec<QueuedRecord> {
+        let goes_alone = |record: &QueuedRecord| {
+            record.ticket.trouble != Trouble::None
+                || record.ticket.is_isolated
+                || is_blamed(record.ticket.key)
+        };
         let mut records: Vec<QueuedRecord> = Vec::new();
         let mut bytes = 0;
         let mut conflicts = HashSet::new();
@@ -199,8 +269,8 @@ impl KeyedQueues {
                 let fits = taken.first().is_none_or(|first| {
                     taken.len() < size.messages
                         && bytes + record.ticket.bytes <= size.bytes
-                        && !first.goes_alone()
-                        && !record.goes_alone()
+                        && !goes_alone(first)
+                        && !goes_alone(record)
                 });
                 let is_taken = fits
                     && record
@@ -256,7 +326,13 @@ impl KeyedQueues {
         let keys: Vec<u64> = self.queues.keys().copied().collect();
         let mut records = Vec::new();
         for key in keys {
-            self.take_while(key, &mut records, |_, record| record.ticket.id.seq < seq);
+            self.update(key, |queue| {
+                let count = queue
+                    .waiting
+                    .partition_point(|record| record.ticket.id.seq < seq);
+                queue.taken += count;
+                records.extend(queue.waiting.drain(..count));
+            });
         }
         records
     }
@@ -287,7 +363,9 @@ impl KeyedQueues {
         mut accepts: impl FnMut(&[QueuedRecord], &QueuedRecord) -> bool,
     ) {
         self.update(key, |queue| {
-            while let Some(record) = queue.waiting.pop_front_if(|record| accepts(taken, record)) {
+            while let Some(record) = queue.waiting.pop_front_if(|record| {
+                record.ticket.id.seq < queue.held_from && accepts(taken, record)
+            }) {
                 queue.taken += 1;
                 taken.push(record);
             }
@@ -300,17 +378,19 @@ impl KeyedQueues {
         let is_edited = next.era.version != self.era.version;
 
         // I4: a barrier waits for all earlier records, and all later ones wait for it. So does a new
-        // definition of the key, and an edit that may have given keys to messages that had none.
+        // definition of the key, and an edit whose effect on the parked keys is unknown.
         if self.queues.contains_key(&BARRIERS) != (next.key == BARRIERS)
             || next.era.definition != self.era.definition
-            || (is_edited && self.queues.contains_key(&KEYLESS))
+            || (is_edited && self.is_fenced)
         {
             Some(QueueBlockage::Order)
-        } else if is_edited && self.records > 0 {
+        } else if is_edited && self.unparked.records > 0 {
             Some(QueueBlockage::Edit)
         } else {
-            (self.records >= self.records_max || self.bytes >= self.bytes_max)
-                .then_some(QueueBlockage::Capacity)
+            // The parts of a message are in memory anyway, and are better parked together.
+            let is_full =
+                self.unparked.reaches(self.unparked_max) || self.cached.reaches(self.cached_max);
+            (is_full && next.id.part == 0).then_some(QueueBlockage::Capacity)
         }
     }
 
@@ -324,11 +404,21 @@ impl KeyedQueues {
 
     pub(super) fn admit(&mut self) {
         while self.blockage().is_none()
-            && let Some(record) = self.held.pop_front()
+            && let Some(mut record) = self.held.pop_front()
         {
+            self.is_fenced &= !self.is_empty();
             self.era = record.ticket.era;
-            self.records += 1;
-            self.bytes += record.ticket.bytes;
+            if self
+                .queues
+                .get(&record.ticket.key)
+                .is_some_and(|queue| queue.is_cold)
+            {
+                record.unload();
+            }
+            self.unparked.add(&record.ticket);
+            if record.ticket.is_cached {
+                self.cached.add(&record.ticket);
+            }
             self.update(record.ticket.key, |queue| match &mut queue.tail {
                 Some(tail) => tail.push(record),
                 None => queue.waiting.push_back(record),
@@ -339,10 +429,12 @@ impl KeyedQueues {
     /// Changes a key's queue, and keeps the index of ready keys in step.
     fn update(&mut self, key: u64, change: impl FnOnce(&mut KeyQueue)) {
         let queue = self.queues.entry(key).or_insert_with(|| KeyQueue {
-            // Most keys have a single record, and a record is large.
+            // Most keys have a single record.
             waiting: VecDeque::with_capacity(1),
             taken: 0,
             tail: None,
+            held_from: self.holds.get(&key).copied().unwrap_or(u64::MAX),
+            is_cold: false,
         });
         let before = queue.ready_id();
         change(queue);
@@ -361,10 +453,22 @@ impl KeyedQueues {
 }
 
 impl KeyQueue {
+    fn records(&mut self) -> impl Iterator<Item = &mut QueuedRecord> {
+        self.waiting
+            .iter_mut()
+            .chain(self.tail.iter_mut().flatten())
+    }
+
+    fn is_held(&self) -> bool {
+        self.waiting
+            .front()
+            .is_some_and(|first| first.ticket.id.seq >= self.held_from)
+    }
+
     fn ready_id(&self) -> Option<RecordId> {
         self.waiting
             .front()
-            .filter(|_| self.taken == 0)
+            .filter(|_| self.taken == 0 && !self.is_held())
             .map(|record| record.ticket.id)
     }
 }

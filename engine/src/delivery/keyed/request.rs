@@ -2,7 +2,7 @@
 
 use tokio::time::Instant;
 
-use super::queues::{QueuedRecord, RecordTicket};
+use super::record::{QueuedRecord, RecordTicket};
 use crate::{
     delivery::judgment::{AttemptVerdict, WriteFailure},
     primitives::{

@@ -1,14 +1,18 @@
 //! Decides which records are sent next, and what follows a failure. It does no I/O and reads no clock.
 
+mod blame;
 mod hidden;
 mod retries;
+#[cfg(test)]
+mod tests;
 
 use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
 use tokio::time::Instant;
 
 use super::{
-    queues::{KeyedQueues, QueuedRecord, RequestSize},
+    queues::{KeyedQueues, RequestSize},
+    record::{QueuedRecord, RecordTicket, Trouble},
     request::{AbandonedRecords, KeyedRequest},
 };
 use crate::{
@@ -21,10 +25,14 @@ use crate::{
     },
     storage::{failure_clocks::FailureClocks, settled::RecordId},
 };
+use blame::KeyBlame;
 
 /// The waiting keys are spread over this many batches, so that a few are in flight even without a
 /// backlog. Their success is what tells one failing batch from an outage.
 const SPREAD: usize = 4;
+
+/// How long messages that cannot be sent may stay in memory, where that matters.
+const CACHE_PATIENCE: Duration = Duration::from_secs(1);
 
 pub(super) struct SchedulerOptions {
     pub(super) plan: DeliveryPlan,
@@ -34,6 +42,18 @@ pub(super) struct SchedulerOptions {
     pub(super) sends_each: bool,
     /// How long a message may fail while others succeed.
     pub(super) dead_letter_after: Option<Duration>,
+    /// Whether that time is counted once for all messages of a blamed key.
+    pub(super) isolates_keys: bool,
+}
+
+/// What waits for the failing messages.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum SinkWait {
+    Nothing,
+    /// A drain that is meant to deliver everything.
+    Drain,
+    /// All later messages, so one that would show if the service works may never come.
+    Starved,
 }
 
 pub(super) enum SchedulerStep {
@@ -46,12 +66,12 @@ pub(super) enum SchedulerStep {
 pub(super) struct KeyScheduler {
     options: SchedulerOptions,
     flow: Arc<FlowControl>,
-    pub(super) queues: KeyedQueues,
-    pub(super) pool: RequestPool,
+    queues: KeyedQueues,
+    pool: RequestPool,
     /// The requests that are backing off, by when they are due. Their keys stay busy.
     retries: BTreeMap<(Instant, RecordId), KeyedRequest>,
     /// Records for the caller to dead-letter, and then to settle.
-    pub(super) abandoned: Vec<AbandonedRecords>,
+    abandoned: Vec<AbandonedRecords>,
     /// How many requests ran out of retries one after the other, and when the last did.
     exhausted: Option<(u32, Instant)>,
     /// The requests in flight that are known to fail while others succeed.
@@ -59,11 +79,12 @@ pub(super) struct KeyScheduler {
     /// How many keys were taken out of refused batches since the last success.
     trial_keys: u32,
     /// The class of the latest failure, if nothing has succeeded since.
-    pub(super) last_failure: Option<FailureClass>,
+    last_failure: Option<FailureClass>,
     /// For how long each message has failed by itself, in this and earlier runs.
-    pub(super) clocks: FailureClocks,
-    /// Whether a message that would show if the service works may never come.
-    pub(super) is_starved: bool,
+    clocks: BTreeMap<RecordId, Duration>,
+    blame: KeyBlame,
+    /// When the first failure since the last success ended.
+    failing_since: Option<Instant>,
     /// The number of successes when a message last gave way to a barrier.
     yielded_after: Option<u64>,
     /// How many new requests have probed an outage.
@@ -71,7 +92,12 @@ pub(super) struct KeyScheduler {
 }
 
 impl KeyScheduler {
-    pub(super) fn new(options: SchedulerOptions, flow: Arc<FlowControl>, now: Instant) -> Self {
+    pub(super) fn new(
+        options: SchedulerOptions,
+        flow: Arc<FlowControl>,
+        clocks: FailureClocks,
+        now: Instant,
+    ) -> Self {
         Self {
             queues: KeyedQueues::new(&options.plan.batch, &options.limits),
             pool: RequestPool::new(options.pool, now),
@@ -83,10 +109,85 @@ impl KeyScheduler {
             suspects_in_flight: 0,
             trial_keys: 0,
             last_failure: None,
-            clocks: FailureClocks::new(),
-            is_starved: false,
+            blame: KeyBlame::resume(&clocks.keys),
+            clocks: clocks.records,
+            failing_since: None,
             yielded_after: None,
             probes: 0,
+        }
+    }
+
+    pub(super) fn queues(&self) -> &KeyedQueues {
+        &self.queues
+    }
+
+    pub(super) fn queues_mut(&mut self) -> &mut KeyedQueues {
+        &mut self.queues
+    }
+
+    pub(super) fn pool(&self) -> &RequestPool {
+        &self.pool
+    }
+
+    pub(super) fn last_failure(&self) -> Option<FailureClass> {
+        self.last_failure
+    }
+
+    /// Returns for how long nothing has succeeded since a failure.
+    pub(super) fn failing_for(&self, now: Instant) -> Duration {
+        now - self.failing_since.unwrap_or(now)
+    }
+
+    pub(super) fn take_abandoned(&mut self) -> Vec<AbandonedRecords> {
+        mem::take(&mut self.abandoned)
+    }
+
+    /// Gives a record that is read or loaded the blame of earlier runs.
+    pub(super) fn recall(&self, mut record: QueuedRecord) -> QueuedRecord {
+        if record.ticket.trouble == Trouble::None && self.clocks.contains_key(&record.ticket.id) {
+            record.ticket.trouble = Trouble::Blamed;
+        }
+        record
+    }
+
+    /// Forgets a record that was taken and is now settled.
+    pub(super) fn settle(&mut self, ticket: &RecordTicket, was_parked: bool, is_delivered: bool) {
+        self.queues.settle(ticket, was_parked);
+        self.clocks.remove(&ticket.id);
+        let inherits =
+            self.options.isolates_keys && !is_delivered && self.queues.has_key(ticket.key);
+        self.blame
+            .record_settled(ticket.key, is_delivered, inherits);
+    }
+
+    /// Returns what a checkpoint stores, given the oldest unsettled message.
+    pub(super) fn clocks(&mut self, seq: u64) -> FailureClocks {
+        self.clocks = self.clocks.split_off(&RecordId { seq, part: 0 });
+        FailureClocks {
+            records: self.clocks.clone(),
+            keys: self.blame.clocks().collect(),
+        }
+    }
+
+    /// I9: drops the messages that only keep others out of the queues, and all in an outage.
+    pub(super) fn free_memory(&mut self, is_blocked: bool, now: Instant) {
+        let is_outage = self.failing_for(now) >= CACHE_PATIENCE;
+        if !is_blocked && !is_outage {
+            return;
+        }
+
+        for record in self
+            .retries
+            .values_mut()
+            .flat_map(|request| &mut request.records)
+        {
+            self.queues.unload(record);
+        }
+        if is_outage {
+            self.queues.unload_all();
+        }
+        if is_blocked && let Some(since) = now.checked_sub(CACHE_PATIENCE) {
+            self.queues.cool(since);
         }
     }
 
@@ -230,7 +331,9 @@ impl KeyScheduler {
         } else {
             0.0
         };
-        let records = self.queues.take(size, passed_over);
+        let records = self
+            .queues
+            .take(size, passed_over, |key| self.blame.is_blamed(key));
         self.request_for(records, now)
     }
 

@@ -1,18 +1,23 @@
 //! Says what holds back a sink that is written per key (I14).
 
-use std::{ops::RangeInclusive, time::Duration};
+use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc, time::Duration};
 
+use prometheus::Counter;
 use tokio::time::Instant;
 
 use super::{
-    KeyedDelivery,
-    queues::{KEYLESS, QueueBlockage},
+    parking::KeyParking,
+    queues::{KeyedQueues, QueueBlockage},
+    record::KEYLESS,
     request::{AttemptEnd, KeyedRequest},
+    scheduler::KeyScheduler,
 };
 use crate::{
-    delivery::{flow::KeyedFlow, judgment::AttemptVerdict},
+    delivery::{SinkDelivery, flow::KeyedFlow, judgment::AttemptVerdict},
     observe::flow::BreakerState,
     plan::LaneKey,
+    primitives::request_pool::RequestPool,
+    storage::settled::RecordId,
 };
 
 /// While other requests are in flight, one is reported once it has failed this often before.
@@ -29,16 +34,59 @@ const LOG_INTERVAL: Duration = Duration::from_hours(1);
 const KEY_CHARS_MAX: usize = 100;
 
 /// A request whose error is in the sink's status until its first record is settled.
-pub(super) struct FailingRequest {
+struct FailingRequest {
     /// `None` for a table event, which cannot be evicted.
     seqs: Option<RangeInclusive<u64>>,
     key: Option<String>,
     is_batch: bool,
 }
 
-impl KeyedDelivery {
+pub(super) struct KeyedStatus {
+    delivery: Arc<SinkDelivery>,
+    failing: BTreeMap<RecordId, FailingRequest>,
+    rate_limit_waits: Option<Counter>,
+    /// When the rate limit or a pause last held back a record.
+    paced_at: Option<Instant>,
+    bottleneck_logged_at: Option<Instant>,
+}
+
+impl KeyedStatus {
+    pub(super) fn new(delivery: Arc<SinkDelivery>, has_rate_limit: bool) -> Self {
+        Self {
+            rate_limit_waits: has_rate_limit.then(|| delivery.reporter.rate_limit_waits()),
+            delivery,
+            failing: BTreeMap::new(),
+            paced_at: None,
+            bottleneck_logged_at: None,
+        }
+    }
+
+    pub(super) fn record_pacing(&mut self, now: Instant) {
+        self.paced_at = Some(now);
+    }
+
+    /// Records the start of a request with its share of the rate limit.
+    pub(super) fn record_start(&self, share: Duration, now: Instant) {
+        if let Some((waits, since)) = self.rate_limit_waits.as_ref().zip(self.paced_at)
+            && now - since <= 2 * share
+        {
+            waits.inc_by(share.as_secs_f64());
+        }
+    }
+
+    pub(super) fn record_settled(&mut self, id: RecordId) {
+        if self.failing.remove(&id).is_some() && self.failing.is_empty() {
+            self.delivery.reporter.set_error(None);
+        }
+    }
+
     /// Reports an attempt's error, unless it may be one of a few scattered ones.
-    pub(super) fn report_failure(&mut self, request: &KeyedRequest, end: AttemptEnd) {
+    pub(super) fn report_failure(
+        &mut self,
+        request: &KeyedRequest,
+        end: AttemptEnd,
+        pool: &RequestPool,
+    ) {
         let (Some(error), Some(first), Some(last)) = (
             &request.error,
             request.records.first(),
@@ -46,7 +94,6 @@ impl KeyedDelivery {
         ) else {
             return;
         };
-        let pool = &self.scheduler.pool;
         let pauses_all = match end {
             AttemptEnd::Judged(AttemptVerdict::Failed(failure)) => {
                 failure.retry_after > SILENT_PAUSE_MAX
@@ -71,7 +118,9 @@ impl KeyedDelivery {
         }
         reporter.set_error(Some(error.fault.clone()));
 
-        let key = self.issuer.key.lanes.value_of(&first.record.message);
+        let key = first
+            .message()
+            .and_then(|message| self.delivery.ordering.lanes.value_of(message));
         let failing = FailingRequest {
             seqs: (!first.is_table_event()).then_some(first.ticket.id.seq..=last.ticket.id.seq),
             key: key.map(|key| {
@@ -85,14 +134,10 @@ impl KeyedDelivery {
         self.failing.insert(first.ticket.id, failing);
     }
 
-    pub(super) fn publish_status(&mut self, now: Instant) {
+    pub(super) fn publish(&mut self, scheduler: &KeyScheduler, parking: &KeyParking, now: Instant) {
         let delivery = &self.delivery;
-        let pool = &self.scheduler.pool;
+        let pool = scheduler.pool();
         let oldest = self.failing.values().next();
-        let parked_ms = delivery.progress.oldest_parked_ms(delivery.index);
-        delivery
-            .reporter
-            .set_oldest_in_flight(self.window.oldest_ms().into_iter().chain(parked_ms).min());
         delivery
             .flow
             .eviction
@@ -105,18 +150,21 @@ impl KeyedDelivery {
         };
         let bottleneck = match oldest {
             _ if delivery.flow.is_paused() => None,
-            _ if pool.is_down() && self.parking.keys() == 0 => None,
+            _ if pool.is_down() && parking.keys() == 0 => None,
             Some(FailingRequest {
                 key: Some(key),
                 is_batch,
                 ..
-            }) => Some(self.describe_failing_key(key, *is_batch)),
-            None if self.parking.keys() > 0 => Some(format!(
+            }) => Some(self.describe_failing_key(key, *is_batch, scheduler.queues(), parking)),
+            None if parking.has_earlier_keys() && scheduler.queues().has_held_key() => Some(
+                "some keys wait for the older messages that a former owner still has".to_owned(),
+            ),
+            None if parking.keys() > 0 => Some(format!(
                 "keys that are behind the others: {}; their messages are parked",
-                self.parking.keys()
+                parking.keys()
             )),
             _ => self
-                .describe_order(oldest.is_some(), now)
+                .describe_order(scheduler, oldest.is_some(), now)
                 .map(str::to_owned),
         };
 
@@ -137,8 +185,13 @@ impl KeyedDelivery {
         };
     }
 
-    fn describe_failing_key(&self, key: &str, is_batch: bool) -> String {
-        let queues = &self.scheduler.queues;
+    fn describe_failing_key(
+        &self,
+        key: &str,
+        is_batch: bool,
+        queues: &KeyedQueues,
+        parking: &KeyParking,
+    ) -> String {
         let subject = if is_batch {
             "a batch that starts with"
         } else {
@@ -147,15 +200,17 @@ impl KeyedDelivery {
         let is_stalled = queues.is_holding() && queues.keys() <= self.failing.len();
         let effect = if is_stalled {
             "reading is paused until it succeeds or becomes a dead letter"
+        } else if queues.has_held_key() && !parking.has_earlier_keys() {
+            "later messages wait for it if they have that key, or the one that an edit has given it"
         } else {
             "later messages with that key wait for it"
         };
-        let cause = match (queues.blockage(), &self.parking.refusal) {
+        let cause = match (queues.blockage(), parking.refusal()) {
             (Some(QueueBlockage::Order), _) => {
                 " (a barrier or a new definition of the key follows it)".to_owned()
             }
             (_, Some(refusal)) => format!(" ({refusal})"),
-            _ if self.parking.keys() > 0 => format!(
+            _ if parking.keys() > 0 => format!(
                 " (parked messages: {})",
                 self.delivery.progress.parked_records(self.delivery.index)
             ),
@@ -164,11 +219,16 @@ impl KeyedDelivery {
         format!("{subject} key `{key}` is failing; {effect}{cause}")
     }
 
-    fn describe_order(&self, is_failing: bool, now: Instant) -> Option<&'static str> {
-        let queues = &self.scheduler.queues;
+    fn describe_order(
+        &self,
+        scheduler: &KeyScheduler,
+        is_failing: bool,
+        now: Instant,
+    ) -> Option<&'static str> {
+        let queues = scheduler.queues();
         let waiting = queues
             .waiting(KEYLESS)?
-            .get(self.scheduler.request_messages() - 1)?;
+            .get(scheduler.request_messages() - 1)?;
         let is_paced = self
             .paced_at
             .is_some_and(|time| now - time <= 2 * ORDER_WAIT);
@@ -176,12 +236,12 @@ impl KeyedDelivery {
             return None;
         }
 
-        Some(match self.issuer.key.lanes {
+        Some(match self.delivery.ordering.lanes {
             LaneKey::Total => {
                 "all messages are sent in order, one request at a time; to send them concurrently, \
                  allow several `lanes` and set `shard_key`, or `ordered: false` since edition 2"
             }
-            _ if self.is_adaptive() => {
+            _ if self.delivery.target.factory.terms().requests.is_some() => {
                 "messages without a key are sent in order, one request at a time; to send them \
                  concurrently, set `shard_key` to a field that they have, or `ordered: false` since edition 2"
             }

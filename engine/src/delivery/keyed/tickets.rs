@@ -1,45 +1,52 @@
-//! Assigns records to their queues.
+//! Gives records what their queues need to know about them.
 
 use std::sync::Arc;
 
-use hermod_sdk::{SinkFactory, SinkRecord, fingerprint};
+use hermod_sdk::Message;
 use tokio::time::Instant;
 
-use super::queues::{BARRIERS, KEYLESS, KeyEra, QueuedRecord, RecordTicket};
+use super::record::{Body, KeyEra, QueuedRecord, RecordTicket, Reload, Trouble};
 use crate::{
-    delivery::dispatcher::GraphVersions,
-    plan::{LaneKey, LaneRoute, OrderingKey},
-    storage::{failure_clocks::FailureClocks, key_history::KeyHistory, settled::RecordId},
+    delivery::SinkDelivery,
+    plan::LaneKey,
+    storage::{key_history::KeyHistory, settled::RecordId},
 };
 
-pub(crate) struct TicketIssuer {
-    pub(crate) key: OrderingKey,
-    pub(crate) sink: Arc<dyn SinkFactory>,
-    pub(crate) history: KeyHistory,
-    pub(crate) versions: GraphVersions,
+pub(super) struct TicketIssuer {
+    delivery: Arc<SinkDelivery>,
+    history: KeyHistory,
+    /// The fingerprint of the source's settings in the plan. An orphaned buffer may have no such messages.
+    planned_settings: u64,
     /// Whether order matters, and the sink can accept a later record of a batch without an earlier one.
-    pub(crate) may_reorder: bool,
+    may_reorder: bool,
 }
 
 impl TicketIssuer {
-    pub(super) fn era_of(&self, seq: u64) -> KeyEra {
-        let version = self
-            .versions
-            .for_seq(seq)
-            .filter(|version| version.from <= seq && self.key.lanes != LaneKey::Unordered);
-        KeyEra {
-            definition: self.key.definition(self.history.settings_at(seq)),
-            // A parked record can be older than all versions that the buffer still needs.
-            version: version.map_or(u64::MAX, |version| version.from),
+    pub(super) fn new(
+        delivery: Arc<SinkDelivery>,
+        history: KeyHistory,
+        planned_settings: u64,
+    ) -> Self {
+        Self {
+            may_reorder: delivery.plan.ordered && delivery.target.factory.spec().partial,
+            delivery,
+            history,
+            planned_settings,
         }
     }
 
-    pub(super) fn queue_of(&self, id: RecordId, record: &SinkRecord) -> u64 {
-        match self.key.route(&record.message, &*self.sink) {
-            LaneRoute::Key(hash) => hash,
-            LaneRoute::Keyless => KEYLESS,
-            LaneRoute::Barrier => BARRIERS,
-            LaneRoute::Free => own_queue(id),
+    pub(super) fn planned_definition(&self) -> u64 {
+        self.delivery.ordering.definition(self.planned_settings)
+    }
+
+    pub(super) fn era_of(&self, seq: u64) -> KeyEra {
+        let ordering = &self.delivery.ordering;
+        let version = self.delivery.steps.versions.for_seq(seq);
+        KeyEra {
+            definition: ordering.definition(self.history.settings_at(seq)),
+            version: version
+                .filter(|_| ordering.lanes != LaneKey::Unordered)
+                .map_or(0, |version| version.from),
         }
     }
 
@@ -47,12 +54,13 @@ impl TicketIssuer {
         &self,
         id: RecordId,
         key: u64,
-        record: SinkRecord,
-        clocks: &FailureClocks,
+        message: Message,
+        reload: Reload,
         arrived: Instant,
     ) -> QueuedRecord {
+        let ordering = &self.delivery.ordering;
         let mut era = self.era_of(id.seq);
-        if self.key.is_missing(&record.message) {
+        if ordering.is_missing(&message) {
             // I4: it may belong to any key, like a message of another definition.
             era.definition = !era.definition;
         }
@@ -61,29 +69,24 @@ impl TicketIssuer {
             id,
             key,
             era,
-            bytes: record.message.size(),
+            bytes: message.size(),
             arrived,
             conflict: self
                 .may_reorder
-                .then(|| self.key.conflict(&record.message, key))
+                .then(|| ordering.conflict(&message, key))
                 .flatten(),
+            reload,
+            is_cached: true,
+            trouble: message
+                .table_event()
+                .map_or(Trouble::None, |_| Trouble::TableEvent),
             is_isolated: false,
             is_chosen: false,
-            is_blamed: clocks.contains_key(&id),
         };
         QueuedRecord {
             ticket,
-            record,
+            body: Body::Loaded(Arc::new(message)),
             rejections: 0,
         }
     }
-}
-
-/// Returns a queue that a record has to itself.
-pub(super) fn own_queue(id: RecordId) -> u64 {
-    fingerprint(
-        [id.seq, id.part as u64]
-            .map(u64::to_le_bytes)
-            .as_flattened(),
-    )
 }

@@ -2,10 +2,11 @@
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
-use hermod_sdk::{Position, SinkRecord, fingerprint};
+use hermod_sdk::{Message, Position, SinkRecord};
 
 use crate::{
     buffer::progress::{DeliveryProgress, ProgressMark},
+    delivery::reload::digest_of,
     storage::{settled::RecordId, source_position},
 };
 
@@ -20,16 +21,40 @@ pub(super) struct DeliveryWindow {
     position_at_end: Option<Position>,
     /// While this is set, messages that the steps drop behind an unsettled one do not count as
     /// settled yet. A fix that is applied to the backlog of a paused sink then reaches them too.
-    pub(super) defers_gaps: bool,
+    defers_gaps: bool,
     deferred_gaps: Vec<Range<u64>>,
 }
 
 struct UnsettledMessage {
     records: usize,
-    digest: u64,
+    /// Set if the steps have made several records of it.
+    split: Option<Box<SplitMessage>>,
     ingest_time_ms: i64,
     /// The source positions from the previous unsettled message up to this one.
     position_before: Option<Position>,
+}
+
+pub(super) struct SplitMessage {
+    pub(super) digest: u64,
+    /// The key of each record, settled or not.
+    pub(super) keys: Vec<u64>,
+    /// How often its input has been parked.
+    pub(super) parked_copies: usize,
+}
+
+/// A record that no earlier run has settled.
+pub(super) struct UnsettledRecord {
+    pub(super) id: RecordId,
+    pub(super) key: u64,
+    pub(super) message: Message,
+    /// How many records the steps have made of its message.
+    pub(super) parts: usize,
+}
+
+impl UnsettledMessage {
+    fn digest(&self) -> u64 {
+        self.split.as_ref().map_or(0, |split| split.digest)
+    }
 }
 
 impl DeliveryWindow {
@@ -51,20 +76,36 @@ impl DeliveryWindow {
             .map_or(self.end, |(seq, _)| *seq)
     }
 
-    /// Returns whether the steps have made exactly one record of an unsettled message.
-    pub(super) fn has_one_record(&self, seq: u64) -> bool {
-        self.digest(seq) == Some(0)
+    /// Returns whether a message after the cursor is settled.
+    pub(super) fn is_overtaken(&self) -> bool {
+        self.progress
+            .with_settled(self.sink, |settled| settled.reaches(self.cursor()))
+    }
+
+    pub(super) fn split_mut(&mut self, seq: u64) -> Option<&mut SplitMessage> {
+        self.unsettled.get_mut(&seq)?.split.as_deref_mut()
+    }
+
+    pub(super) fn defer_gaps(&mut self, defers_gaps: bool) {
+        self.defers_gaps = defers_gaps;
     }
 
     /// Identifies the records of an unsettled message.
     pub(super) fn digest(&self, seq: u64) -> Option<u64> {
-        self.unsettled.get(&seq).map(|message| message.digest)
+        self.unsettled.get(&seq).map(UnsettledMessage::digest)
     }
 
+    /// Returns the ingest time of the oldest message that is unsettled or parked.
     pub(super) fn oldest_ms(&self) -> Option<i64> {
-        self.unsettled
-            .first_key_value()
-            .map(|(_, message)| message.ingest_time_ms)
+        let oldest = self
+            .unsettled
+            .values()
+            .next()
+            .map(|message| message.ingest_time_ms);
+        oldest
+            .into_iter()
+            .chain(self.progress.oldest_parked_ms(self.sink))
+            .min()
     }
 
     /// Adds the records of the messages up to a mark. Returns those that no earlier run has settled.
@@ -72,10 +113,11 @@ impl DeliveryWindow {
         &mut self,
         mut records: Vec<SinkRecord>,
         until: &ProgressMark,
-    ) -> Vec<(RecordId, SinkRecord)> {
+        key_of: impl Fn(RecordId, &Message) -> u64,
+    ) -> Vec<UnsettledRecord> {
         let mut ids = Vec::with_capacity(records.len());
         for parts in records.chunk_by_mut(|a, b| a.seq == b.seq) {
-            self.add_message(parts, &mut ids);
+            self.add_message(parts, &key_of, &mut ids);
         }
 
         self.add_gap(self.end..until.next);
@@ -87,7 +129,14 @@ impl DeliveryWindow {
 
         ids.into_iter()
             .zip(records)
-            .filter_map(|(id, record)| Some((id?, record)))
+            .filter_map(|(found, SinkRecord { message, .. })| {
+                found.map(|(id, key, parts)| UnsettledRecord {
+                    id,
+                    key,
+                    message,
+                    parts,
+                })
+            })
             .collect()
     }
 
@@ -113,29 +162,47 @@ impl DeliveryWindow {
         }
     }
 
-    fn add_message(&mut self, parts: &mut [SinkRecord], ids: &mut Vec<Option<RecordId>>) {
-        for record in &mut *parts {
-            record.message.payload.freeze();
-        }
+    /// Adds to `found` the ID, the key and the number of parts for each record that is unsettled.
+    fn add_message(
+        &mut self,
+        parts: &mut [SinkRecord],
+        key_of: impl Fn(RecordId, &Message) -> u64,
+        found: &mut Vec<Option<(RecordId, u64, usize)>>,
+    ) {
         let seq = parts[0].seq;
-        let digest = digest_of(parts);
+        let count = parts.len();
+        let first = found.len();
+        for (part, record) in parts.iter_mut().enumerate() {
+            record.message.payload.freeze();
+            let id = RecordId { seq, part };
+            found.push(Some((id, key_of(id, &record.message), count)));
+        }
+        let split = (count > 1).then(|| {
+            Box::new(SplitMessage {
+                digest: digest_of(parts.iter().map(|record| &record.message)),
+                keys: found[first..]
+                    .iter()
+                    .flatten()
+                    .map(|(_, key, _)| *key)
+                    .collect(),
+                parked_copies: 0,
+            })
+        });
 
-        let first = ids.len();
         self.add_gap(self.end..seq);
         self.progress.with_settled(self.sink, |settled| {
-            settled.verify_parts(seq, digest);
-            ids.extend((0..parts.len()).map(|part| {
-                let is_settled = settled.contains(seq) || settled.contains_part(seq, part);
-                (!is_settled).then_some(RecordId { seq, part })
-            }));
+            settled.verify_parts(seq, split.as_ref().map_or(0, |split| split.digest));
+            for (part, record) in found[first..].iter_mut().enumerate() {
+                record.take_if(|_| settled.contains(seq) || settled.contains_part(seq, part));
+            }
         });
         self.end = seq + 1;
 
-        let records = ids[first..].iter().flatten().count();
+        let records = found[first..].iter().flatten().count();
         if records > 0 {
             let message = UnsettledMessage {
                 records,
-                digest,
+                split,
                 ingest_time_ms: parts[0].message.ingest_time_ms,
                 position_before: self.position_at_end.take(),
             };
@@ -159,7 +226,7 @@ impl DeliveryWindow {
             message.records -= 1;
             if message.records > 0 {
                 self.progress.with_settled(self.sink, |settled| {
-                    settled.insert_part(seq, message.digest, part);
+                    settled.insert_part(seq, message.digest(), part);
                 });
                 continue;
             }
@@ -198,28 +265,8 @@ impl DeliveryWindow {
     }
 }
 
-/// Identifies the records of a message, which may differ when it is evaluated again.
-fn digest_of(parts: &[SinkRecord]) -> u64 {
-    if parts.len() == 1 {
-        return 0;
-    }
-    parts
-        .iter()
-        .fold(1, |digest: u64, SinkRecord { message, .. }| {
-            let hashes = [
-                digest,
-                fingerprint(message.id.as_bytes()),
-                fingerprint(message.key.as_deref().unwrap_or_default()),
-                fingerprint(&message.payload.bytes()),
-            ];
-            fingerprint(hashes.map(u64::to_le_bytes).as_flattened())
-        })
-}
-
 #[cfg(test)]
 mod tests {
-    use hermod_sdk::Message;
-
     use super::*;
 
     /// Starts a run that reads two records of message 0, and one of message 2.
@@ -238,8 +285,12 @@ mod tests {
                 next: 4,
                 position: None,
             },
+            |id, _| id.seq,
         );
-        (window, unsettled.into_iter().map(|(id, _)| id).collect())
+        (
+            window,
+            unsettled.into_iter().map(|record| record.id).collect(),
+        )
     }
 
     #[test]

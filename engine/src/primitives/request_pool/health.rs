@@ -31,6 +31,8 @@ pub(crate) struct RetryHistory {
     first_blamed: Option<(Instant, Duration)>,
     blamed_for: Option<Duration>,
     inherited: Option<Duration>,
+    /// Whether earlier messages of its key were refused while others succeeded.
+    has_blamed_key: bool,
 }
 
 impl RetryHistory {
@@ -42,6 +44,7 @@ impl RetryHistory {
             first_blamed: None,
             blamed_for: None,
             inherited: None,
+            has_blamed_key: false,
         }
     }
 
@@ -49,6 +52,15 @@ impl RetryHistory {
     pub(crate) fn resume(&mut self, elapsed: Duration) {
         self.failures_among_successes = 2;
         self.inherited = Some(elapsed);
+    }
+
+    pub(crate) fn blame_key(&mut self) {
+        self.has_blamed_key = true;
+    }
+
+    /// Returns whether a further failure is no sign of an outage.
+    pub(super) fn is_known_to_fail(&self) -> bool {
+        self.failures_among_successes > 0 || self.has_blamed_key
     }
 
     /// Returns how often the request failed again after another had succeeded.

@@ -2,10 +2,7 @@
 
 use std::{
     collections::{BTreeSet, HashMap},
-    sync::{
-        Arc, Once, Weak,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Once, Weak},
     time::Duration,
 };
 
@@ -13,6 +10,7 @@ use hermod_wal::Log;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{Engine, EngineInner};
+use crate::primitives::gates::GatedFormat;
 use crate::{
     dead_letter::{DeadLetterError, DeadLetterQueue},
     primitives::{panics, tasks::TaskGroup},
@@ -30,7 +28,6 @@ const FAILURE_BACKOFF: Duration = Duration::from_secs(30);
 
 /// An engine's compaction task, which ends after the engine is dropped.
 pub(super) struct DeadLetterCompactor {
-    is_allowed: AtomicBool,
     started: Once,
     tasks: TaskGroup,
 }
@@ -38,22 +35,10 @@ pub(super) struct DeadLetterCompactor {
 impl DeadLetterCompactor {
     pub(super) fn new() -> Self {
         Self {
-            is_allowed: AtomicBool::new(true),
             started: Once::new(),
             tasks: TaskGroup::new(),
         }
     }
-}
-
-/// Sets whether the engine compacts dead-letter queues, as it does by default. In a cluster, every
-/// member must be able to read the result. Must be called within a Tokio runtime.
-pub fn allow_dead_letter_compaction(engine: &Engine, is_allowed: bool) {
-    engine
-        .inner
-        .compactor
-        .is_allowed
-        .store(is_allowed, Ordering::Relaxed);
-    engine.start_dead_letter_compaction();
 }
 
 impl Engine {
@@ -68,7 +53,10 @@ impl Engine {
     }
 
     pub(super) fn may_compact_dead_letters(&self) -> bool {
-        self.inner.compactor.is_allowed.load(Ordering::Relaxed)
+        self.inner
+            .resources
+            .gates
+            .is_open(GatedFormat::KeptDeadLetters)
     }
 
     /// Returns the shared handles, whose locks keep replays and discards out of a compaction step.

@@ -6,13 +6,12 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    EngineResources, Pipeline, PipelineShared, gates::GatedFormat, inputs::open_inputs,
-    lag::SinkLags, tables,
+    EngineResources, Pipeline, PipelineShared, inputs::open_inputs, lag::SinkLags, tables,
 };
 use crate::{
     buffer::{
         WorkflowBuffer,
-        checkpoint::{CheckpointSetup, Checkpointer},
+        checkpoint::{CheckpointSetup, Checkpointer, HandoverTerms},
         intents::SinkIntents,
         outcomes::OutcomeLedger,
         progress::DeliveryProgress,
@@ -32,13 +31,13 @@ use crate::{
         status::WorkflowStatusReporter,
     },
     plan::ExecutionPlan,
-    primitives::{clock, compute::ComputePool, limits::EngineLimits},
+    primitives::{clock, compute::ComputePool, gates::GatedFormat, limits::EngineLimits},
     runtime::{
         options::EngineOptions,
         takeover::{StartError, WorkflowTakeover},
     },
     state::{self, OperatorRunner, savepoint},
-    storage::{failure_clocks, keys, log::DataLog},
+    storage::{failure_clocks::FailureClocks, keys, log::DataLog},
 };
 
 impl Pipeline {
@@ -94,6 +93,7 @@ impl Pipeline {
             ingresses,
             source_mailbox: Arc::new(SourceMailbox::new()),
             alignment: Arc::default(),
+            checkpoint: std::sync::OnceLock::new(),
             operator_statuses: Arc::default(),
             tables,
             dead_letter_census: std::sync::Mutex::default(),
@@ -113,6 +113,10 @@ impl Pipeline {
             intents.clone(),
             resources.limits,
         );
+        let checkpoint = shared
+            .checkpoint
+            .get_or_init(|| Arc::new(checkpoint))
+            .clone();
         let crash_registration = resources.crash_guard.as_ref().map(CrashGuard::register);
         let compute = resources.compute.clone();
         let registration = crash_registration.as_ref();
@@ -122,7 +126,7 @@ impl Pipeline {
             evaluator: evaluator(&shared, only_replays, compute, registration, metrics),
             shared: Arc::new(shared),
             source: source.filter(|_| !checkpoint.has_source_ended()),
-            checkpoint: Arc::new(checkpoint),
+            checkpoint,
             options,
             host: resources.host,
             intents,
@@ -158,6 +162,12 @@ fn checkpointer(
         log,
         plan,
         status: shared.status.clone(),
+        handover: HandoverTerms {
+            definition: plan
+                .handover_definition()
+                .filter(|_| shared.versions.ends_with_plan),
+            has_one_version: shared.versions.since(0).len() == 1,
+        },
         scope: shared.scope.clone(),
         epoch: shared.epoch,
         settled_bytes: limits.settled_bytes,
@@ -209,7 +219,7 @@ fn delivery_progress(
             let clocks = file
                 .log()
                 .register(&keys::failure_clocks(&takeover.scope, &sink.id));
-            progress.set_failure_clocks(index, failure_clocks::decode(&clocks.unwrap_or_default()));
+            progress.set_failure_clocks(index, FailureClocks::decode(&clocks.unwrap_or_default()));
         }
         if sink.factory.queue().is_some() {
             let register = file

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use hermod_sdk::{ResumeMode, SinkContext, SinkOwnership, internal::with_intent_log};
 use tokio::sync::{mpsc, watch};
 
-use super::{Pipeline, PipelineShared, gates::GatedFormat};
+use super::{Pipeline, PipelineShared};
 use crate::{
     delivery::{
-        self, FeedConsumer, FeedReadAhead, KeyParking, KeyedDelivery, KeyedSetup, SinkDelivery,
-        SinkShutdown, TicketIssuer,
+        self, FeedConsumer, FeedReadAhead, KeyedDelivery, KeyedSetup, SinkDelivery, SinkShutdown,
         dispatcher::{
             ChunkEvaluator, ChunkPrefetcher, Dispatcher, DispatcherMembership, ParallelEvaluator,
             SINK_QUEUE_CAPACITY, SinkFeed,
@@ -134,12 +133,7 @@ impl Pipeline {
 
     fn keyed_setup(&self, index: usize, requests_max: usize) -> KeyedSetup {
         let plan = &self.shared.plan;
-        let sink = &plan.sinks[index];
-        let gate = if plan.options.buffer_location.is_remote() {
-            Arc::default()
-        } else {
-            self.gates.flag(GatedFormat::Parking)
-        };
+        let is_local = !plan.options.buffer_location.is_remote();
         let redelivers = self
             .source
             .as_ref()
@@ -148,19 +142,13 @@ impl Pipeline {
         KeyedSetup {
             requests_max,
             checkpoint: self.checkpoint.clone(),
-            issuer: TicketIssuer {
-                key: plan.ordering_key(sink),
-                sink: sink.factory.clone(),
-                history: self.key_history.clone(),
-                versions: self.shared.versions.clone(),
-                may_reorder: sink.delivery.ordered && sink.factory.spec().partial,
-            },
-            parking: KeyParking::new(
-                self.parked.get(index).cloned(),
-                gate,
-                self.shared.scope.clone(),
-                self.limits,
-            ),
+            key_settings: plan.options.key_settings,
+            key_history: self.key_history.clone(),
+            lot: self.parked.get(index).cloned(),
+            may_reread: is_local && self.shared.buffer.ring().is_none(),
+            gates: self.gates.clone(),
+            limits: self.limits,
+            isolates_keys: plan.options.isolates_keys,
             source_awaits_delivery: redelivers
                 && plan.acknowledge == AcknowledgmentLevel::Delivered,
         }
@@ -203,6 +191,7 @@ impl Pipeline {
                     SinkOwnership::Owner
                 },
             },
+            ordering: plan.ordering_key(&sink),
             plan: sink,
             replica: self.shared.replica.clone(),
             host: match self.intents.of_sink(index) {

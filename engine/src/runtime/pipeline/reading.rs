@@ -8,7 +8,7 @@ use hermod_sdk::{
 };
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Pipeline, PipelineShared, gates::GatedFormat};
+use super::{Pipeline, PipelineShared};
 use crate::{
     buffer::WorkflowBuffer,
     delivery::probes::StartupProbes,
@@ -20,7 +20,9 @@ use crate::{
         stamp::IngestStamper,
     },
     plan::BufferLocation,
-    primitives::{panics, retry_log::RetryLog, stop::StopReason, tasks::TaskGroup},
+    primitives::{
+        gates::GatedFormat, panics, retry_log::RetryLog, stop::StopReason, tasks::TaskGroup,
+    },
     storage::keys,
 };
 

@@ -29,8 +29,6 @@ pub(super) struct GraphHistory {
     registers: BTreeMap<String, Bytes>,
     /// The ID of the latest backlog update that was applied, or 0.
     pub(super) backlog_update: u64,
-    /// Whether this start has given other steps to some of the backlog.
-    pub(super) has_replaced: bool,
 }
 
 impl GraphHistory {
@@ -60,7 +58,6 @@ impl GraphHistory {
             versions,
             registers,
             backlog_update,
-            has_replaced: false,
         })
     }
 
@@ -94,7 +91,6 @@ impl GraphHistory {
                 tracing::info!(workflow = %plan.id, from, removed_lookup = stranded, "the backlog gets the current steps");
             }
             graph.clone_from(&plan.graph);
-            self.has_replaced = true;
         }
     }
 
@@ -131,6 +127,7 @@ impl GraphHistory {
         }
 
         let mut versions = GraphVersions::new(compiled);
+        versions.ends_with_plan = self.versions.values().next_back() == Some(&plan.graph);
         for (document, end) in self.versions.values().zip(self.versions.keys().skip(1)) {
             if backlog_obstacle(document, &plan.graph).is_some() {
                 versions.locked_until = *end;

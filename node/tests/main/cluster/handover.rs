@@ -1,7 +1,11 @@
 //! A file buffer's backlog is delivered before the messages of the next owner.
 
-use std::sync::atomic::Ordering;
+use std::sync::{
+    Arc, Mutex,
+    atomic::{AtomicBool, Ordering},
+};
 
+use hermod_testkit::{MockHttpAction, MockHttpServer};
 use serde_json::{Value, json};
 
 use super::{
@@ -165,4 +169,48 @@ fn validation_warns_if_a_failover_could_leave_older_values() {
             "{bundle}"
         );
     }
+}
+
+#[test]
+fn i13_next_owner_holds_only_the_key_that_the_former_one_still_has() {
+    let is_broken = Arc::new(AtomicBool::new(true));
+    let accepted = Arc::new(Mutex::new(Vec::new()));
+    let service = MockHttpServer::start_with({
+        let is_broken = is_broken.clone();
+        let accepted = accepted.clone();
+        move |request| {
+            let message: Value = serde_json::from_slice(&request.body).unwrap_or_default();
+            if message["n"] == 1 && is_broken.load(Ordering::SeqCst) {
+                return MockHttpAction::status(500);
+            }
+            accepted.lock().unwrap().extend(message["n"].as_u64());
+            MockHttpAction::status(200)
+        }
+    });
+    let mut bundle = webhook_to_file();
+    bundle["workflow"]["edition"] = 3.into();
+    bundle["workflow"]["shard_key"] = "customer".into();
+    bundle["workflow"]["buffer"] = json!({"type": "file"});
+    bundle["sinks"][0] = json!({
+        "id": "file", "type": "http", "config": {"url": service.url("/")}, "retry": {"interval_max": "200ms"},
+    });
+    let cluster = NodeProcessCluster::start();
+    cluster.wait_for_fault_tolerance(1);
+    cluster.post("/api/workflows/import", &bundle);
+    cluster.post("/api/workflows/orders/start", &json!({}));
+    let owner = cluster.wait_for_owner();
+    let send_as =
+        |customer: &str, n: u64| send(&cluster, &json!({"customer": customer, "n": n}).to_string());
+    let wait_for_all =
+        |expected: &[u64]| wait_for("delivery", || *accepted.lock().unwrap() == expected);
+
+    send_as("broken", 1);
+    cluster.post(&format!("/api/workers/{}/drain", NAMES[owner]), &json!({}));
+    wait_until_blocked(&cluster, owner, owner);
+    send_as("broken", 2);
+    send_as("healthy", 3);
+    wait_for_all(&[3]);
+
+    is_broken.store(false, Ordering::SeqCst);
+    wait_for_all(&[3, 1, 2]);
 }

@@ -1,11 +1,12 @@
 //! The memory budget (I9).
 
 use std::{
+    cell::Cell,
     fs,
     ops::RangeInclusive,
     path::Path,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering::SeqCst},
     },
 };
@@ -29,29 +30,53 @@ fn used_mebibytes(platform: &TestPlatform) -> u64 {
     status["memory_used_bytes"].as_u64().unwrap() >> 20
 }
 
-/// Takes workflows through an outage, next to a healthy one. Returns the most memory seen, in MiB.
-fn outlast_outage(budget: &str, workflows: usize, messages: usize) -> u64 {
+/// Starts a service that counts each intact message by its path's number and its own.
+fn counting_service(
+    is_down: Arc<AtomicBool>,
+    arrivals: Arc<Mutex<Vec<u32>>>,
+    messages: usize,
+) -> MockHttpServer {
+    MockHttpServer::start_with(move |request| {
+        if request.body.is_empty() {
+            return MockHttpAction::status(200);
+        }
+        if is_down.load(SeqCst) {
+            return MockHttpAction::status(503);
+        }
+
+        let message: Value = serde_json::from_slice(&request.body).unwrap();
+        let workflow: usize = request.target[1..].parse().unwrap();
+        let index = workflow * messages + message["n"].as_u64().unwrap() as usize;
+        arrivals.lock().unwrap()[index] +=
+            u32::from(message["text"].as_str().unwrap().len() == 20_000);
+        MockHttpAction::status(200)
+    })
+}
+
+/// Takes workflows through an outage, next to a healthy one. Returns the most memory seen during it
+/// and overall, in MiB.
+fn outlast_outage(budget: &str, workflows: usize, messages: usize) -> (u64, u64) {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     let platform = TestPlatform::start(directory, &["--memory-budget", budget]);
     let is_down = Arc::new(AtomicBool::new(true));
-    let service = MockHttpServer::start_with({
-        let is_down = is_down.clone();
-        move |request| {
-            MockHttpAction::status(if is_down.load(SeqCst) && !request.body.is_empty() {
-                503
-            } else {
-                200
-            })
-        }
-    });
+    let arrivals = Arc::new(Mutex::new(vec![0; workflows * messages]));
+    let service = counting_service(is_down.clone(), arrivals.clone(), messages);
 
-    let line = format!("{{\"text\":\"{}\"}}\n", "x".repeat(20_000));
-    fs::write(directory.join("in.ndjson"), line.repeat(messages)).unwrap();
-    let mut peak = 0;
-    let mut wait_for_backlog = |number, expected: RangeInclusive<usize>| {
+    let text_field = "x".repeat(20_000);
+    let input: Vec<String> = (0..messages)
+        .map(|n| {
+            format!(
+                "{{\"text\":\"{text_field}\",\"n\":{n}}}
+"
+            )
+        })
+        .collect();
+    fs::write(directory.join("in.ndjson"), input.concat()).unwrap();
+    let peak = Cell::new(0);
+    let wait_for_backlog = |number, expected: RangeInclusive<usize>| {
         wait_for("the backlog", || {
-            peak = peak.max(used_mebibytes(&platform));
+            peak.set(peak.get().max(used_mebibytes(&platform)));
             let status = platform
                 .call(
                     "GET",
@@ -70,7 +95,7 @@ fn outlast_outage(budget: &str, workflows: usize, messages: usize) -> u64 {
         let mut bundle = workflow(
             &format!("w{number}"),
             ("file", json!({"local_path": "in.ndjson"})),
-            ("http", json!({"url": service.url("/")})),
+            ("http", json!({"url": service.url(&format!("/{number}"))})),
         );
         bundle["workflow"]["edition"] = 2.into();
         bundle["sinks"][0]["ordered"] = false.into();
@@ -88,6 +113,7 @@ fn outlast_outage(budget: &str, workflows: usize, messages: usize) -> u64 {
         lines(&directory.join("out.ndjson")).len() == 1
     });
 
+    let stalled_peak = peak.get();
     is_down.store(false, SeqCst);
     for number in 0..workflows {
         // All workflows drain at once, so the timeout applies to each part of a backlog.
@@ -95,7 +121,8 @@ fn outlast_outage(budget: &str, workflows: usize, messages: usize) -> u64 {
             wait_for_backlog(number, 0..=remaining);
         }
     }
-    peak
+    assert!(arrivals.lock().unwrap().iter().all(|count| *count == 1));
+    (stalled_peak, peak.get())
 }
 
 #[test]
@@ -106,8 +133,9 @@ fn i9_smallest_budget_stalls_nothing() {
 #[test]
 #[ignore = "long: buffers and delivers 2 GB"]
 fn i9_hundred_stalled_workflows_stay_within_the_budget() {
-    let peak = outlast_outage("512MiB", 100, 1_000);
-    eprintln!("{peak} MiB at most");
+    let (stalled_peak, peak) = outlast_outage("512MiB", 100, 1_000);
+    eprintln!("{stalled_peak} MiB at most in the outage, and {peak} MiB after it");
+    assert!(stalled_peak < 256);
     assert!(peak < 512);
 }
 

@@ -16,7 +16,10 @@ use tokio_util::sync::CancellationToken;
 use super::moved_backlog;
 use crate::{
     context::PlatformContext,
-    scheduler::{backlogs, handover},
+    scheduler::{
+        backlogs,
+        handover::{self, HandoverRecord},
+    },
 };
 
 /// Interval between counts of the orphaned messages.
@@ -31,8 +34,8 @@ type StrandedCounts = BTreeMap<String, u64>;
 /// What this worker knows about orphaned backlogs, by workflow.
 pub(super) struct BacklogStatus {
     stranded: Mutex<HashMap<String, StrandedCounts>>,
-    /// The node that a workflow is waiting for, and since when.
-    waits: Mutex<HashMap<String, (String, u64)>>,
+    /// The backlog that a workflow is waiting for, and since when.
+    waits: Mutex<HashMap<String, (HandoverRecord, u64)>>,
     gauge: IntGaugeVec,
 }
 
@@ -69,7 +72,7 @@ impl BacklogStatus {
             match handover::older_backlog(context, workflow, stream).await {
                 Ok(None) => return,
                 Ok(Some(older)) => {
-                    let wait = (older.node_name.clone(), since_ms);
+                    let wait = (older.clone(), since_ms);
                     if lock(&self.waits)
                         .insert(workflow.to_owned(), wait)
                         .is_none()
@@ -93,12 +96,14 @@ impl BacklogStatus {
 
     /// Marks the sinks of a workflow as blocked if it is waiting for an older backlog.
     pub(super) fn explain_wait(&self, status: &mut ExtendedWorkflowStatus) {
-        let Some((node, since_ms)) = lock(&self.waits).get(&status.workflow).cloned() else {
+        let Some((older, since_ms)) = lock(&self.waits).get(&status.workflow).cloned() else {
             return;
         };
+        let node = older.node_name;
+        let extent = older.keys.map_or("", |_| " of some keys");
         let outage = ConnectorOutageStatus {
             blocked: format!(
-                "node `{node}` must deliver its older messages first, which needs both that node \
+                "node `{node}` must deliver its older messages{extent} first, which needs both that node \
                  and the sink to be up; if the node will not return, declare its backlog lost"
             ),
             blocked_since_ms: since_ms,

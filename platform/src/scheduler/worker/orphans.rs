@@ -130,6 +130,7 @@ impl OrphanDrainer {
         let (context, registry) = (&self.context, self.context.registry());
         for drain in self.drains.values() {
             context.engine.sync_paused_sinks(&drain.workflow);
+            handover::record_keys(context, &drain.workflow, &drain.stream).await;
             let id = drain.workflow.id();
             let Ok(Some(entity)) = registry.find(ObjectKind::Workflow, id).await else {
                 continue;

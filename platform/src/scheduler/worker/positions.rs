@@ -8,7 +8,7 @@ use std::{
 use async_trait::async_trait;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
-use hermod_engine::{OwnerFenced, PositionReplica};
+use hermod_engine::{OwnerFenced, PositionReplica, internal::BacklogKeys};
 use hermod_replication::BufferGroup;
 use hermod_sdk::{Position, SourceOpener};
 use hermod_storage::{
@@ -23,6 +23,7 @@ use crate::{
     cluster::checkpoint::StoredSourceCheckpoint,
     context::{PlatformContext, workflow_lease_name},
     documents::compatibility::CONNECTORS,
+    scheduler::handover,
     scheduler::stored_tables,
 };
 
@@ -226,6 +227,10 @@ impl PositionReplica for StoreReplica {
 
     fn tables(&self) -> Option<Bytes> {
         self.tables.clone()
+    }
+
+    async fn keys_of_previous_owners(&self, stream: &str) -> Option<BacklogKeys> {
+        handover::older_keys(&self.context, &self.workflow, stream).await
     }
 
     async fn wait_for_previous_owners(&self, stream: &str) {

@@ -9,7 +9,9 @@ use crate::{
     dead_letter::{DeadLetterQueue, crash_guard::CrashWatch},
     delivery::{
         FlowControl,
-        dispatcher::{GraphVersions, TransactionalSources, failures::UnreadableMarks},
+        dispatcher::{
+            GraphVersion, GraphVersions, TransactionalSources, failures::UnreadableMarks,
+        },
     },
     observe::{
         activity::StepActivity, metrics::EngineMetrics, status::WorkflowStatusReporter,
@@ -49,6 +51,15 @@ impl EvaluatorContext {
             crash_watch: None,
             unreadable_marks: Arc::default(),
             ..self.clone()
+        }
+    }
+
+    /// Returns a context that shows what another version would make of messages.
+    pub(crate) fn as_if(&self, version: &GraphVersion) -> Self {
+        Self {
+            versions: GraphVersions::new(vec![(0, version.graph.clone())]),
+            metrics: EngineMetrics::new(),
+            ..self.out_of_turn()
         }
     }
 }

@@ -115,7 +115,7 @@ impl ConsumerQueue {
         // Attempts that wait for their record may wait for this one, if an edit has changed the keys.
         let has_room =
             self.attempts.len() < self.attempts_max || scheduler.hidden().next().is_none();
-        let has_first = has_room && scheduler.queues.ready().next().is_some();
+        let has_first = has_room && scheduler.queues().ready().next().is_some();
 
         if let Some((until, id)) = repeat
             && (self.prefers_repeat || !has_first)
@@ -141,13 +141,16 @@ impl ConsumerQueue {
             return Ok(None);
         }
 
-        self.fill(&mut request.records).await?;
+        self.keyed.fill(&mut request.records).await?;
         if let Some(output) = divert(&self.keyed.delivery, &request.records[0]).await? {
             self.settle(output).await?;
             return Ok(None);
         }
 
-        let mut message = request.records[0].record.message.clone();
+        let mut message = request.records[0]
+            .message()
+            .expect("it was just loaded")
+            .clone();
         ResendMark::take(&mut message);
         let body = match body_of(&message, self.settings.format) {
             Ok(body) => body,
@@ -182,8 +185,8 @@ impl ConsumerQueue {
             body,
             key: self
                 .keyed
-                .issuer
-                .key
+                .delivery
+                .ordering
                 .lanes
                 .value_of(&message)
                 .or_else(|| message.key.clone())

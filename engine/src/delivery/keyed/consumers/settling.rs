@@ -11,7 +11,7 @@ use crate::{
         judgment::WriteFailure,
         keyed::{
             attempt::{self, TaskOutput},
-            queues::QueuedRecord,
+            record::QueuedRecord,
             request::{AbandonedRecords, KeyedRequest},
         },
         queue_calls::{
@@ -22,7 +22,7 @@ use crate::{
     storage::settled::RecordId,
 };
 
-/// Parked records are read to be settled, so that is done in groups of this size (I9).
+/// Messages are loaded to be settled, so that is done in groups of this size (I9).
 const GROUP_BYTES: usize = 1 << 20;
 
 impl ConsumerQueue {
@@ -214,24 +214,15 @@ impl ConsumerQueue {
 
     /// I9: the dead letters may have to wait for space, which only deletes can free. So tasks write them.
     pub(super) fn give_up(&mut self, records: Vec<QueuedRecord>, reason: &str) {
-        for mut records in into_groups(records) {
-            let error = WriteFailure::new(ErrorKind::Rejected, reason.to_owned());
-            let delivery = self.keyed.delivery.clone();
-            let fetch = self.keyed.parking.fetch(&records);
-            let copy = self.keyed.parking.copy(&records, Instant::now(), false);
-
-            self.keyed.spawn(copy, async move {
-                let _memory = fetch.fill(&mut records).await?;
-                attempt::abandon(
-                    &delivery,
-                    AbandonedRecords {
-                        records,
-                        error,
-                        is_outage: false,
-                    },
-                )
-                .await
-            });
+        for records in into_groups(records) {
+            let abandoned = AbandonedRecords {
+                records,
+                error: WriteFailure::new(ErrorKind::Rejected, reason.to_owned()),
+                is_outage: false,
+            };
+            self.keyed
+                .tasks
+                .abandon(abandoned, self.keyed.parking.lot());
         }
     }
 
@@ -251,7 +242,7 @@ impl ConsumerQueue {
 
     async fn confirm(&mut self, records: Vec<QueuedRecord>) -> Result<(), StopReason> {
         for mut records in into_groups(records) {
-            self.fill(&mut records).await?;
+            self.keyed.fill(&mut records).await?;
             let output = attempt::confirm(
                 &self.keyed.delivery,
                 &mut *self.keyed.idle_writers[0],
@@ -263,16 +254,6 @@ impl ConsumerQueue {
         Ok(())
     }
 
-    /// Reads the messages of the records that are parked.
-    pub(super) async fn fill(&mut self, records: &mut [QueuedRecord]) -> Result<(), StopReason> {
-        self.keyed
-            .parking
-            .fetch(records)
-            .fill(records)
-            .await
-            .map(drop)
-    }
-
     pub(super) async fn settle(&mut self, output: TaskOutput) -> Result<(), StopReason> {
         for ticket in &output.settled {
             self.attempts.remove(&ticket.id);
@@ -280,7 +261,7 @@ impl ConsumerQueue {
         self.has_settled = true;
 
         self.keyed.apply(output);
-        self.keyed.load_parked().await
+        self.keyed.parking.load(&mut self.keyed.scheduler).await
     }
 }
 

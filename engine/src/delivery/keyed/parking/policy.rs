@@ -1,4 +1,4 @@
-//! Decides which keys are parked, and when.
+//! Decides which keys are parked. It does no I/O and reads no clock.
 //!
 //! A key is *stuck* if its request keeps failing or hangs, and *slow* if a long queue waits behind it.
 //! Either is parked once nothing else can be sent, because the queues or the quota are full. A stuck
@@ -6,33 +6,15 @@
 //! untried key is usually ready, so the backlog stays where it is. The exception is a service that
 //! refuses requests while the queues are full: each key that it refuses is parked, to reach others.
 
-use std::{
-    collections::{HashMap, HashSet},
-    sync::atomic::Ordering,
-    time::Duration,
-};
+use std::time::Duration;
 
-use tokio::time::Instant;
-
-use crate::{
-    buffer::parking::{ParkingLot, ParkingRefusal},
-    delivery::keyed::{
-        KeyedDelivery,
-        queues::{BARRIERS, KEYLESS, QueueBlockage},
-    },
-    primitives::{request_pool::FailureClass, stop::StopReason},
-};
-
-const REVIEW_INTERVAL: Duration = Duration::from_millis(100);
-
-/// No request starts during a review, so the next one waits this many times as long as it took.
-const REVIEW_PAUSE_FACTOR: u32 = 10;
+use crate::{delivery::keyed::queues::QueueBlockage, primitives::request_pool::FailureClass};
 
 /// How long a key may hold up all others.
 const BLOCKING_PATIENCE: Duration = Duration::from_secs(1);
 
 /// How long a key may hold the cursor, and how long a request may take before it counts as stuck.
-const PINNING_PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const PINNING_PATIENCE: Duration = Duration::from_secs(5);
 
 /// The share of the queues from which a key can count as slow.
 const SLOW_SHARE: f64 = 1.0 / 16.0;
@@ -40,183 +22,153 @@ const SLOW_SHARE: f64 = 1.0 / 16.0;
 /// The share of the quota from which no key may keep delivered messages in the buffer.
 const SHORT_QUOTA_SHARE: f64 = 0.5;
 
-impl KeyedDelivery {
-    /// Returns when to look for keys to park.
-    pub(in crate::delivery::keyed) fn next_review(&self) -> Option<Instant> {
-        let queues = &self.scheduler.queues;
-        if queues.is_empty() || self.delivery.flow.is_paused() {
-            return None;
-        }
+/// The state of a sink.
+#[derive(Clone, Copy, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
+pub(super) struct Pressure {
+    pub(super) blockage: Option<QueueBlockage>,
+    /// The class of the latest failure, if nothing has succeeded since.
+    pub(super) last_failure: Option<FailureClass>,
+    pub(super) is_down: bool,
+    /// Whether every key in memory has a request, is held or is parked.
+    pub(super) has_tried_all: bool,
+    /// Whether messages after the cursor are settled.
+    pub(super) is_overtaken: bool,
+    /// Whether a next owner may be waiting to learn which keys are left.
+    pub(super) is_handing_over: bool,
+    pub(super) quota_share: f64,
+}
 
-        // Tails that have filled the queues are parked at once.
-        let is_urgent = self.is_blocked()
-            && self.parking.refusal.is_none()
-            && self.keys_with_tails().next().is_some();
-        Some(if is_urgent {
-            self.parking.reviewed_at
-        } else {
-            self.parking.review_at
-        })
-    }
+/// A key that is not parked.
+#[derive(Clone, Copy)]
+pub(in crate::delivery::keyed) struct KeyLoad {
+    pub(in crate::delivery::keyed) key: u64,
+    /// Its share of the records in the queues or of their bytes, whichever is larger.
+    pub(in crate::delivery::keyed) share: f64,
+    /// For how long its first record that is in no request has waited.
+    pub(in crate::delivery::keyed) waited: Duration,
+    pub(in crate::delivery::keyed) stuck_for: Option<Duration>,
+}
 
-    pub(in crate::delivery::keyed) async fn review(
-        &mut self,
-        now: Instant,
-    ) -> Result<(), StopReason> {
-        self.parking.quota_share = self
-            .parking
-            .lot
-            .as_ref()
-            .map_or(0.0, ParkingLot::quota_share);
-        let mut candidates = self.candidates(now);
-        let parking = &mut self.parking;
-        parking.refusal = None;
-
-        if !candidates.is_empty() {
-            let lot = parking
-                .lot
-                .as_ref()
-                .filter(|_| parking.gate.load(Ordering::Relaxed));
-            let free = lot.map_or(0, |lot| lot.free_keys(parking.limits.parked_keys));
-            if candidates.len() > free {
-                parking.refusal = Some(lot.map_or(ParkingRefusal::Unsupported, |lot| {
-                    ParkingRefusal::Keys(lot.keys() + free)
-                }));
-                candidates.truncate(free);
-            }
-        }
-        if !candidates.is_empty() && parking.keys() == 0 {
-            tracing::info!(
-                workflow = %self.delivery.workflow, sink = %self.delivery.id, keys = candidates.len(),
-                "parking the messages of failing or slow keys, so that other keys can continue"
-            );
-        }
-
-        let keys: HashSet<u64> = self.keys_with_tails().chain(candidates).collect();
-        if !keys.is_empty() {
-            self.park(keys).await?;
-        }
-
-        self.parking.reviewed_at = now;
-        self.parking.review_at = now
-            + REVIEW_INTERVAL
-                .max(REVIEW_PAUSE_FACTOR * now.elapsed())
-                .min(PINNING_PATIENCE);
-        Ok(())
-    }
-
+impl Pressure {
     /// Returns whether nothing more can be sent until some records leave the queues.
-    fn is_blocked(&self) -> bool {
-        let queues = &self.scheduler.queues;
+    pub(super) fn is_blocked(&self) -> bool {
         matches!(
-            queues.blockage(),
+            self.blockage,
             Some(QueueBlockage::Capacity | QueueBlockage::Edit)
-        ) && self.has_tried_all()
-    }
-
-    /// Returns whether every key in memory has a request or is parked.
-    fn has_tried_all(&self) -> bool {
-        self.scheduler.queues.ready_keys().all(|key| {
-            self.parking
-                .lot
-                .as_ref()
-                .is_some_and(|lot| lot.has_key(key))
-        })
-    }
-
-    fn keys_with_tails(&self) -> impl Iterator<Item = u64> {
-        self.parking
-            .lot
-            .iter()
-            .flat_map(ParkingLot::definitions)
-            .map(|(key, _)| key)
-            .filter(|key| self.scheduler.queues.has_tail(*key))
+        ) && self.has_tried_all
     }
 
     /// Returns the keys to park, beginning with the longest queue.
-    fn candidates(&mut self, now: Instant) -> Vec<u64> {
-        // No message is to blame without a connection, and an untried key can tell whether there is an outage.
-        let is_down = self.scheduler.pool.is_down();
-        let failure = self.scheduler.last_failure;
+    pub(super) fn choose(&self, loads: impl FnOnce() -> Vec<KeyLoad>) -> Vec<u64> {
         // The queues may hold nothing but a run of keys that the service refuses.
-        let must_read_on = is_down
-            && failure == Some(FailureClass::Refused)
-            && self.scheduler.queues.blockage() == Some(QueueBlockage::Capacity);
-        if failure == Some(FailureClass::Unreachable)
-            || (is_down && !must_read_on && !self.has_tried_all())
+        let must_read_on = self.is_down
+            && self.last_failure == Some(FailureClass::Refused)
+            && self.blockage == Some(QueueBlockage::Capacity);
+        // No message is to blame without a connection, and an untried key can tell whether there is an outage.
+        if self.last_failure == Some(FailureClass::Unreachable)
+            || (self.is_down && !must_read_on && !self.has_tried_all)
         {
             return Vec::new();
         }
 
-        let is_overtaken = self
-            .delivery
-            .progress
-            .with_settled(self.delivery.index, |settled| {
-                settled.reaches(self.window.cursor())
-            });
-        let is_short_of_space =
-            is_overtaken && self.has_tried_all() && self.parking.quota_share >= SHORT_QUOTA_SHARE;
-        let is_pressed = must_read_on || is_short_of_space || self.is_blocked();
-        if !is_pressed && !is_overtaken {
+        let is_short_of_space = self.is_overtaken && self.quota_share >= SHORT_QUOTA_SHARE;
+        let is_pressed = must_read_on
+            || self.is_blocked()
+            || (self.has_tried_all && (is_short_of_space || self.is_handing_over));
+        if !is_pressed && !self.is_overtaken {
             return Vec::new();
         }
+
         let patience = if is_pressed {
             BLOCKING_PATIENCE
         } else {
             PINNING_PATIENCE
         };
-
-        let stuck = self.stuck_keys(now);
-        // After an edit, only a stuck key lets later messages pass.
-        let parks_slow =
-            is_pressed && self.scheduler.queues.blockage() != Some(QueueBlockage::Edit);
-        if stuck.is_empty() && !parks_slow {
-            return Vec::new();
-        }
-
-        let mut shares: Vec<(u64, f64)> = self.scheduler.queues.shares().collect();
-        shares.retain(|(key, share)| {
-            let is_stuck = stuck.get(key).is_some_and(|age| *age >= patience);
-            let is_slow = parks_slow && *share >= SLOW_SHARE && self.has_long_queue(*key, now);
-            // A stream without keys has nobody to make way for.
-            let is_movable = *key != BARRIERS && (*key != KEYLESS || self.has_seen_keys);
-            is_movable && (is_stuck || is_slow)
+        let mut loads = loads();
+        loads.retain(|load| {
+            let is_slow =
+                is_pressed && load.share >= SLOW_SHARE && load.waited >= BLOCKING_PATIENCE;
+            is_slow || load.stuck_for >= Some(patience)
         });
-        shares.sort_unstable_by(|a, b| b.1.total_cmp(&a.1));
+        loads.sort_unstable_by(|a, b| b.share.total_cmp(&a.share));
 
         // In an outage, park just enough to read on.
-        if is_down && !is_overtaken {
-            shares.truncate(1);
+        if self.is_down && !self.is_overtaken {
+            loads.truncate(1);
         }
-        shares.into_iter().map(|(key, _)| key).collect()
+        loads.into_iter().map(|load| load.key).collect()
     }
+}
 
-    fn has_long_queue(&self, key: u64, now: Instant) -> bool {
-        let first = self
-            .scheduler
-            .queues
-            .waiting(key)
-            .and_then(|records| records.front());
-        first.is_some_and(|record| now - record.ticket.arrived >= BLOCKING_PATIENCE)
-    }
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    /// Returns the age of each stuck key's request.
-    fn stuck_keys(&mut self, now: Instant) -> HashMap<u64, Duration> {
-        let in_flight = self
-            .parking
-            .in_flight
-            .values()
-            .filter(|task| task.has_failed || now - task.created >= PINNING_PATIENCE)
-            .map(|task| (&task.records, task.created));
-        self.scheduler
-            .retries()
-            .map(|request| (&request.records, request.created))
-            .chain(in_flight)
-            .flat_map(|(records, created)| {
-                records
-                    .iter()
-                    .map(move |record| (record.ticket.key, now - created))
-            })
-            .collect()
+    #[test]
+    fn i13_a_key_is_parked_only_if_that_frees_something() {
+        let load = |key, share, stuck_seconds: Option<u64>| KeyLoad {
+            key,
+            share,
+            waited: BLOCKING_PATIENCE,
+            stuck_for: stuck_seconds.map(Duration::from_secs),
+        };
+        let loads = [
+            load(5, 0.9, None),
+            load(6, 0.02, Some(2)),
+            load(7, 0.01, Some(9)),
+            load(8, 0.01, None),
+        ];
+        let idle = Pressure {
+            has_tried_all: true,
+            ..Pressure::default()
+        };
+        let full = Pressure {
+            blockage: Some(QueueBlockage::Capacity),
+            ..idle
+        };
+        let table: [(Pressure, &[u64]); 7] = [
+            (idle, &[]),
+            (
+                Pressure {
+                    is_overtaken: true,
+                    ..idle
+                },
+                &[7],
+            ),
+            (full, &[5, 6, 7]),
+            (
+                Pressure {
+                    is_handing_over: true,
+                    ..idle
+                },
+                &[5, 6, 7],
+            ),
+            (
+                Pressure {
+                    has_tried_all: false,
+                    ..full
+                },
+                &[],
+            ),
+            (
+                Pressure {
+                    is_down: true,
+                    ..full
+                },
+                &[5],
+            ),
+            (
+                Pressure {
+                    last_failure: Some(FailureClass::Unreachable),
+                    ..full
+                },
+                &[],
+            ),
+        ];
+
+        for (row, (pressure, keys)) in table.into_iter().enumerate() {
+            assert_eq!(pressure.choose(|| loads.into()), keys, "row {row}");
+        }
     }
 }

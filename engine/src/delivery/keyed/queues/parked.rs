@@ -3,7 +3,10 @@
 
 use std::mem;
 
+use tokio::time::Instant;
+
 use super::{KeyEra, KeyedQueues, QueuedRecord, RecordTicket};
+use crate::delivery::keyed::parking::KeyLoad;
 
 impl KeyedQueues {
     /// Adds a key that an earlier run has parked.
@@ -11,9 +14,22 @@ impl KeyedQueues {
         self.update(key, |queue| queue.tail = Some(Vec::new()));
     }
 
-    /// Sets the era of the restored keys.
-    pub(in crate::delivery::keyed) fn resume(&mut self, era: KeyEra) {
-        self.era = era;
+    /// Sets the definition of the restored keys.
+    pub(in crate::delivery::keyed) fn resume(&mut self, definition: u64) {
+        self.era = KeyEra {
+            definition,
+            version: u64::MAX,
+        };
+    }
+
+    /// Makes the records of the next era wait for the parked ones too.
+    pub(in crate::delivery::keyed) fn fence(&mut self) {
+        self.is_fenced = true;
+    }
+
+    /// Returns whether new records of this definition can be told from the parked ones by their keys.
+    pub(in crate::delivery::keyed) fn compares_with(&self, definition: u64) -> bool {
+        !self.is_fenced && self.era.definition == definition
     }
 
     /// Marks a key as parked, and removes its records that are neither on disk nor in a request.
@@ -43,8 +59,10 @@ impl KeyedQueues {
 
     /// Frees a record's share of the limits.
     pub(in crate::delivery::keyed) fn discount(&mut self, ticket: &RecordTicket) {
-        self.records -= 1;
-        self.bytes -= ticket.bytes;
+        self.unparked.remove(ticket);
+        if ticket.is_cached {
+            self.cached.remove(ticket);
+        }
     }
 
     pub(in crate::delivery::keyed) fn push_loaded(&mut self, record: QueuedRecord) {
@@ -65,18 +83,24 @@ impl KeyedQueues {
             .is_some_and(|tail| !tail.is_empty())
     }
 
-    /// Returns the keys that are not parked, each with its share of the records in memory or of
-    /// their bytes, whichever is larger.
-    pub(in crate::delivery::keyed) fn shares(&self) -> impl Iterator<Item = (u64, f64)> {
-        self.queues
-            .iter()
-            .filter(|(_, queue)| queue.tail.is_none())
-            .map(|(key, queue)| {
-                let bytes: usize = queue.waiting.iter().map(|record| record.ticket.bytes).sum();
-                let of_bytes = bytes as f64 / self.bytes.max(1) as f64;
-                let of_records =
-                    (queue.waiting.len() + queue.taken) as f64 / self.records.max(1) as f64;
-                (*key, of_bytes.max(of_records))
-            })
+    /// Describes the keys that are not parked. Those that are held count as stuck.
+    pub(in crate::delivery::keyed) fn loads(&self, now: Instant) -> impl Iterator<Item = KeyLoad> {
+        let unparked = self.queues.iter().filter(|(_, queue)| queue.tail.is_none());
+        unparked.map(move |(key, queue)| {
+            let bytes: usize = queue.waiting.iter().map(|record| record.ticket.bytes).sum();
+            let of_bytes = bytes as f64 / self.unparked.bytes.max(1) as f64;
+            let of_records =
+                (queue.waiting.len() + queue.taken) as f64 / self.unparked.records.max(1) as f64;
+            let waited = queue
+                .waiting
+                .front()
+                .map(|first| now - first.ticket.arrived);
+            KeyLoad {
+                key: *key,
+                share: of_bytes.max(of_records),
+                waited: waited.unwrap_or_default(),
+                stuck_for: waited.filter(|_| queue.is_held()),
+            }
+        })
     }
 }

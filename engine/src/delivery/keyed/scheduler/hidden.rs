@@ -19,6 +19,7 @@ impl KeyScheduler {
                 keys: 1,
             },
             0.0,
+            |_| false,
         );
         (!records.is_empty()).then(|| self.request_for(records, now))
     }

@@ -4,13 +4,13 @@ use std::{collections::BTreeSet, mem, time::Duration};
 
 use tokio::time::Instant;
 
-use super::KeyScheduler;
+use super::{KeyScheduler, SinkWait};
 use crate::{
     delivery::{
         flow::EXHAUSTED_BEFORE_OUTAGE,
         judgment::AttemptVerdict,
         keyed::{
-            queues::{KEYLESS, QueuedRecord},
+            record::{KEYLESS, QueuedRecord},
             request::{AbandonedRecords, AttemptEnd, KeyedRequest},
         },
     },
@@ -33,6 +33,7 @@ impl KeyScheduler {
         &mut self,
         mut request: KeyedRequest,
         end: AttemptEnd,
+        wait: SinkWait,
         started: Instant,
         now: Instant,
     ) {
@@ -52,7 +53,9 @@ impl KeyScheduler {
                     self.pool.record_recovery(now);
                 }
                 self.pool.record_success(started, now);
+                self.blame.record_success(started);
                 self.last_failure = None;
+                self.failing_since = None;
                 self.pool.pause(now + pause);
                 self.exhausted = None;
                 self.trial_keys = 0;
@@ -78,12 +81,15 @@ impl KeyScheduler {
                 }
                 self.split(request, now);
             }
-            AttemptVerdict::Failed(failure) => self.handle_failure(request, failure, started, now),
+            AttemptVerdict::Failed(failure) => {
+                self.handle_failure(request, failure, wait, started, now);
+            }
             AttemptVerdict::Deferred(retry_after) => {
                 let class = FailureClass::Refused;
                 self.handle_failure(
                     request,
                     TransientFailure { class, retry_after },
+                    wait,
                     started,
                     now,
                 );
@@ -96,10 +102,13 @@ impl KeyScheduler {
         &mut self,
         mut request: KeyedRequest,
         failure: TransientFailure,
+        wait: SinkWait,
         started: Instant,
         now: Instant,
     ) {
         self.last_failure = Some(failure.class);
+        self.failing_since.get_or_insert(now);
+        self.judge_key(&mut request, failure.class, started);
 
         let first = request.first();
         // Messages without a key have nothing in common that could make them all fail.
@@ -125,15 +134,19 @@ impl KeyScheduler {
 
         let is_exhausted = self.gives_up_in_outage()
             && request.failures > self.options.plan.retry.outage_retries();
-        let is_expired = self.is_expired(&request, failure.class, now);
+        let is_key_expired = self.is_key_expired(&request, failure.class, wait, now);
+        let is_expired = is_key_expired
+            || self.is_expired(&request, failure.class, wait == SinkWait::Starved, now);
 
         if request.records[0].is_table_event() {
             // I4: later rows would overtake its dead letter.
             self.schedule(request, due);
-        } else if self.is_refused_batch(
-            &request,
-            is_exhausted || is_expired || is_persistently_refused(&request, now),
-        ) {
+        } else if (is_key_expired && request.records.len() > 1)
+            || self.is_refused_batch(
+                &request,
+                is_exhausted || is_expired || is_persistently_refused(&request, now),
+            )
+        {
             self.split(request, now);
         } else if is_exhausted {
             self.exhaust(request, failure.class, now);
@@ -149,6 +162,49 @@ impl KeyScheduler {
         }
     }
 
+    /// Adds a failure to the evidence against the request's key.
+    fn judge_key(&mut self, request: &mut KeyedRequest, class: FailureClass, started: Instant) {
+        if let Some(key) = self
+            .blameable_key(request)
+            .filter(|_| class == FailureClass::Refused)
+        {
+            self.blame.record_refusal(key, started);
+            if self.blame.is_blamed(key) {
+                request.history.blame_key();
+            }
+        }
+    }
+
+    fn blameable_key(&self, request: &KeyedRequest) -> Option<u64> {
+        let key = request.records.first()?.ticket.key;
+        let is_alone = request
+            .records
+            .iter()
+            .all(|record| record.ticket.key == key);
+        (is_alone && self.options.dead_letter_after.is_some()).then_some(key)
+    }
+
+    /// Returns whether the request's key has held up the sink for too long.
+    fn is_key_expired(
+        &mut self,
+        request: &KeyedRequest,
+        class: FailureClass,
+        wait: SinkWait,
+        now: Instant,
+    ) -> bool {
+        let key = request.first().key;
+        let is_blamed = self.blameable_key(request).is_some() && self.blame.is_blamed(key);
+        if !is_blamed && !request.history.is_to_blame() {
+            self.blame.record_unexplained(key);
+        }
+
+        let may_run = is_blamed && class == FailureClass::Refused && wait != SinkWait::Nothing;
+        let elapsed = self.blame.tick(key, may_run, now);
+        elapsed
+            .zip(self.options.dead_letter_after)
+            .is_some_and(|(elapsed, limit)| elapsed >= limit)
+    }
+
     fn update_clock(&mut self, request: &KeyedRequest, now: Instant) {
         if request.records.len() == 1
             && request.history.is_to_blame()
@@ -158,7 +214,13 @@ impl KeyScheduler {
         }
     }
 
-    fn is_expired(&self, request: &KeyedRequest, class: FailureClass, now: Instant) -> bool {
+    fn is_expired(
+        &self,
+        request: &KeyedRequest,
+        class: FailureClass,
+        is_starved: bool,
+        now: Instant,
+    ) -> bool {
         let history = &request.history;
         let Some((blamed_for, limit)) = history.blamed_for().zip(self.options.dead_letter_after)
         else {
@@ -166,12 +228,12 @@ impl KeyScheduler {
         };
 
         // Weaker evidence is enough if this request alone has paused reading, so that no more can come.
-        let blocks_all = self.is_starved
+        let blocks_all = is_starved
             && self.queues.is_holding()
             && self.retries.is_empty()
             && self.pool.in_flight() == 0;
         // I9: if nothing can disprove a suspected outage, only the errors of a gateway still count as one.
-        let elapsed = if self.is_starved && class != FailureClass::Uncertain {
+        let elapsed = if is_starved && class != FailureClass::Uncertain {
             Some(blamed_for)
         } else {
             self.pool.proven_blame(history, now)
@@ -337,6 +399,10 @@ impl KeyScheduler {
             };
             half.refused_since = request.refused_since;
             half.is_half = true;
+            // If the other half succeeds, this one was the cause.
+            if let Some(key) = self.blameable_key(&half).filter(|_| request.refusals > 0) {
+                self.blame.suspect(key, now);
+            }
             self.schedule(half, now);
         }
     }

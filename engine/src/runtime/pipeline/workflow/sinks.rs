@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use super::Workflow;
+use crate::buffer::ownership::BacklogKeys;
 use crate::{
     delivery::{
         FlowControl,
@@ -13,6 +14,13 @@ use crate::{
 };
 
 impl Workflow {
+    /// Returns the keys that are left of the backlog, once the workflow accepts no more messages. No
+    /// release promises this.
+    #[doc(hidden)]
+    pub async fn backlog_keys(&self) -> Option<BacklogKeys> {
+        self.shared.checkpoint.get()?.backlog_keys().await
+    }
+
     /// Returns the workflow's lag, or `None` if it keeps up. It is behind if that exceeds `limit`.
     pub fn lag(&self, limit: Duration) -> Option<WorkflowLag> {
         self.shared.lag(limit)

@@ -1,0 +1,190 @@
+//! Keeps parked messages ahead of the later ones to which an edit has given the same key (I4).
+//!
+//! A parked message stays in the queue of its old key. The later steps are rehearsed on its input to find
+//! the keys that they would give it. The queues that share such a key are then served in log order.
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    time::Duration,
+};
+
+use hermod_sdk::Message;
+use tokio::time::timeout;
+
+use crate::{
+    buffer::BufferEntry,
+    delivery::{
+        keyed::{record::BARRIERS, tickets::TicketIssuer},
+        reload::{ParkedEvaluator, rehearse},
+    },
+    plan::LaneKey,
+    primitives::stop::StopReason,
+    storage::parked::ParkedRecord,
+};
+
+/// I9: an edit that moves more keys holds all.
+const MOVES_MAX: usize = 16_384;
+
+/// How long the steps may take for one read of parked records. Lookups can hang (I14).
+const REHEARSAL_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// For each new key, the parked keys with messages that now have it, and the last such message.
+#[derive(Default)]
+pub(super) struct KeyMoves(HashMap<u64, HashMap<u64, u64>>);
+
+impl KeyMoves {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn new_keys(&self) -> impl Iterator<Item = u64> {
+        self.0.keys().copied()
+    }
+
+    /// Notes the moves of some records. Returns whether all are known.
+    pub(super) async fn add(
+        &mut self,
+        evaluator: ParkedEvaluator<'_>,
+        issuer: &TicketIssuer,
+        records: &[ParkedRecord],
+    ) -> Result<bool, StopReason> {
+        match timeout(REHEARSAL_TIMEOUT, self.rehearse(evaluator, issuer, records)).await {
+            Ok(is_known) => Ok(is_known? && self.0.len() <= MOVES_MAX),
+            Err(_) => Ok(false),
+        }
+    }
+
+    async fn rehearse(
+        &mut self,
+        evaluator: ParkedEvaluator<'_>,
+        issuer: &TicketIssuer,
+        records: &[ParkedRecord],
+    ) -> Result<bool, StopReason> {
+        let delivery = evaluator.delivery;
+        let mut is_known = true;
+
+        let redefined: Vec<&ParkedRecord> = records
+            .iter()
+            .filter(|record| is_redefined(evaluator, issuer, record))
+            .collect();
+        let evaluated = evaluator.rehearse(&redefined).await?;
+        for record in redefined {
+            for output in evaluator.outputs_of(record, &evaluated) {
+                is_known &= self.insert(evaluator, record, &output.message);
+            }
+        }
+
+        let cursor = delivery.progress.cursors()[delivery.index];
+        for version in delivery.steps.versions.since(cursor) {
+            let earlier = &records[..records.partition_point(|record| record.seq < version.from)];
+            let inputs: Vec<BufferEntry> =
+                earlier.iter().filter_map(BufferEntry::of_parked).collect();
+            is_known &= inputs.len() == earlier.len();
+            if inputs.is_empty() {
+                continue;
+            }
+
+            let evaluated = rehearse(delivery.steps.as_if(version), delivery.index, inputs).await?;
+            for record in earlier {
+                let outputs = evaluated.get(&record.seq).map_or(&[][..], Vec::as_slice);
+                for index in evaluator.share(record, outputs) {
+                    is_known &= self.insert(evaluator, record, &outputs[index]);
+                }
+            }
+        }
+        Ok(is_known)
+    }
+
+    /// Returns `false` if the message must now precede those of all keys.
+    fn insert(
+        &mut self,
+        evaluator: ParkedEvaluator<'_>,
+        record: &ParkedRecord,
+        message: &Message,
+    ) -> bool {
+        let key = evaluator.delivery.queue_of(record.id(), message);
+        if key == record.key {
+            return true;
+        }
+
+        let last = self
+            .0
+            .entry(key)
+            .or_default()
+            .entry(record.key)
+            .or_default();
+        *last = record.seq.max(*last);
+        key != BARRIERS && !evaluator.delivery.ordering.is_missing(message)
+    }
+
+    /// Forgets the moves of delivered messages, given each parked key's oldest. Returns from which
+    /// sequence number on the records of a key must wait.
+    pub(super) fn holds(&mut self, oldest: impl Fn(u64) -> Option<u64>) -> HashMap<u64, u64> {
+        let mut holds: HashMap<u64, u64> = HashMap::new();
+        self.0.retain(|&new_key, old_keys| {
+            old_keys.retain(|key, last| oldest(*key).is_some_and(|seq| seq <= *last));
+            let keys = || old_keys.keys().copied().chain([new_key]);
+            let heads: BTreeSet<(u64, u64)> =
+                keys().filter_map(|key| Some((oldest(key)?, key))).collect();
+
+            for key in keys().filter(|_| !old_keys.is_empty()) {
+                if let Some((seq, _)) = heads.iter().find(|(_, other)| *other != key) {
+                    let held_from = holds.entry(key).or_insert(u64::MAX);
+                    *held_from = (seq + 1).min(*held_from);
+                }
+            }
+            !old_keys.is_empty()
+        });
+        holds
+    }
+}
+
+/// Returns whether a later message may have another key than a record would have had in its place.
+pub(super) fn may_have_moved(
+    evaluator: ParkedEvaluator<'_>,
+    issuer: &TicketIssuer,
+    record: &ParkedRecord,
+) -> bool {
+    let delivery = evaluator.delivery;
+    let is_edited = delivery
+        .steps
+        .versions
+        .since(record.seq)
+        .last()
+        .is_some_and(|last| record.seq < last.from);
+    !matches!(delivery.ordering.lanes, LaneKey::Unordered)
+        && (is_edited || is_redefined(evaluator, issuer, record))
+}
+
+/// Returns whether a record has got other steps or another `shard_key` since it was parked.
+fn is_redefined(
+    evaluator: ParkedEvaluator<'_>,
+    issuer: &TicketIssuer,
+    record: &ParkedRecord,
+) -> bool {
+    let definition = issuer.era_of(record.seq).definition;
+    record.backlog_update < evaluator.backlog_update
+        || ![definition, !definition].contains(&record.definition)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn i4_keys_that_an_edit_has_merged_take_turns_until_their_messages_are_delivered() {
+        let mut moves = KeyMoves([(9, [(5, 30), (6, 20)].into())].into());
+        let mut holds = |oldest: &[(u64, u64)]| {
+            let oldest: HashMap<u64, u64> = oldest.iter().copied().collect();
+            moves.holds(|key| oldest.get(&key).copied())
+        };
+
+        assert_eq!(
+            holds(&[(5, 10), (6, 20)]),
+            [(5, 21), (6, 11), (9, 11)].into()
+        );
+        assert_eq!(holds(&[(5, 30), (6, 40)]), [(9, 31)].into());
+        assert_eq!(holds(&[(5, 31)]), [].into());
+        assert!(moves.is_empty());
+    }
+}

@@ -1,0 +1,340 @@
+//! Makes a sink's records again, from inputs in the buffer or from parked ones.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, HashMap};
+
+use hermod_sdk::{Message, SinkRecord, fingerprint};
+use hermod_wal::LogReadLimit;
+
+use super::{
+    SinkDelivery,
+    dispatcher::{ChunkEvaluator, EvaluatorContext},
+};
+use crate::{
+    buffer::{
+        BufferEntry, BufferRead, ChunkLimit, WorkflowBuffer,
+        parking::{ParkedRead, ParkingLot},
+    },
+    graph::SinkSet,
+    primitives::stop::StopReason,
+    storage::{parked::ParkedRecord, settled::RecordId},
+};
+
+/// Messages that are at most this far apart are read together.
+const READ_GAP_MAX: u64 = 16;
+
+/// An output that new steps have made of a split message has its index in these bits of its part, and
+/// its parked record in the others. Several records may get the same output.
+const INDEX_BITS: u32 = 32;
+
+/// What the steps have made of some messages for one sink, by sequence number.
+pub(super) type StepOutputs = BTreeMap<u64, Vec<Message>>;
+
+/// An output of a parked record.
+pub(super) struct ParkedOutput {
+    pub(super) id: RecordId,
+    pub(super) message: Message,
+    /// Whether its record gives the same output again.
+    pub(super) is_reproducible: bool,
+}
+
+/// Identifies the outputs of a message, which may differ when it is evaluated again.
+pub(super) fn digest_of<'a>(outputs: impl IntoIterator<Item = &'a Message>) -> u64 {
+    outputs.into_iter().fold(1, |digest: u64, message| {
+        let hashes = [
+            digest,
+            fingerprint(message.id.as_bytes()),
+            fingerprint(message.key.as_deref().unwrap_or_default()),
+            fingerprint(&message.payload.bytes()),
+        ];
+        fingerprint(hashes.map(u64::to_le_bytes).as_flattened())
+    })
+}
+
+/// Returns the output with a digest. Where several have it, the record's part decides.
+pub(super) fn find_output(outputs: &[Message], id: RecordId, digest: u64) -> Option<&Message> {
+    let usual = outputs.get(id.part % (1 << INDEX_BITS));
+    usual
+        .into_iter()
+        .chain(outputs)
+        .find(|output| digest_of([*output]) == digest)
+}
+
+/// Reads the first of some ascending sequence numbers, and maybe more. None is returned if it is damaged.
+pub(super) async fn read_inputs(
+    buffer: &WorkflowBuffer,
+    seqs: &[u64],
+) -> Result<Vec<BufferEntry>, StopReason> {
+    let run = seqs
+        .chunk_by(|a, b| b - a <= READ_GAP_MAX)
+        .next()
+        .unwrap_or(seqs);
+    let limit = ChunkLimit {
+        messages: (run[run.len() - 1] - run[0]) as usize + 1,
+        bytes: 1 << 20,
+    };
+    let BufferRead::Entries(mut entries) = buffer.reader(run[0], None).read(limit).await? else {
+        return Ok(Vec::new());
+    };
+
+    entries.retain(|entry| run.binary_search(&entry.seq).is_ok());
+    Ok(entries)
+}
+
+/// Runs the steps on entries without recording anything.
+pub(super) async fn rehearse(
+    context: EvaluatorContext,
+    sink: usize,
+    entries: Vec<BufferEntry>,
+) -> Result<StepOutputs, StopReason> {
+    run_steps(context, sink, entries, false)
+        .await
+        .map(by_message)
+}
+
+async fn run_steps(
+    context: EvaluatorContext,
+    sink: usize,
+    mut entries: Vec<BufferEntry>,
+    records_failures: bool,
+) -> Result<Vec<SinkRecord>, StopReason> {
+    entries.sort_by_key(|entry| entry.seq);
+    entries.dedup_by_key(|entry| entry.seq);
+
+    let mut evaluator = ChunkEvaluator::new(context);
+    let mut records = Vec::new();
+    while !entries.is_empty() {
+        let later = entries.split_off(evaluator.chunk_len(&entries));
+        let mut chunk = if records_failures {
+            evaluator.evaluate(entries, SinkSet::of(sink)).await?
+        } else {
+            evaluator.rehearse(entries, SinkSet::of(sink)).await?
+        };
+        records.append(&mut chunk.records[sink]);
+        entries = chunk.rest;
+        entries.extend(later);
+    }
+    Ok(records)
+}
+
+fn by_message(records: Vec<SinkRecord>) -> StepOutputs {
+    let mut outputs = StepOutputs::new();
+    for SinkRecord { seq, mut message } in records {
+        message.position = None;
+        message.payload.freeze();
+        outputs.entry(seq).or_default().push(message);
+    }
+    outputs
+}
+
+/// Evaluates the records of a lot.
+#[derive(Clone, Copy)]
+pub(super) struct ParkedEvaluator<'a> {
+    pub(super) delivery: &'a SinkDelivery,
+    /// The latest update of the backlog's steps.
+    pub(super) backlog_update: u64,
+}
+
+impl ParkedEvaluator<'_> {
+    /// Loads a key's next records, and returns their outputs. Returns `None` at the end of its stream.
+    pub(super) async fn load(
+        self,
+        lot: &mut ParkingLot,
+        key: u64,
+        limit: LogReadLimit,
+    ) -> Result<Option<Vec<ParkedOutput>>, StopReason> {
+        let delivery = self.delivery;
+        let records = match lot.read(key, limit).await? {
+            None => return Ok(None),
+            Some(ParkedRead::Records(records)) => records,
+            Some(ParkedRead::Lost(damage)) => {
+                delivery.dead_letters.report_lost(&damage).await?;
+                return Ok(Some(Vec::new()));
+            }
+        };
+
+        let wanted: Vec<&ParkedRecord> =
+            records.iter().filter(|record| lot.wants(record)).collect();
+        let mut evaluated = self.rehearse(&wanted).await?;
+        let changed: Vec<BufferEntry> = wanted
+            .iter()
+            .filter(|record| {
+                evaluated
+                    .get(&record.seq)
+                    .is_none_or(|all| digest_of(all) != record.digest)
+            })
+            .filter_map(|record| self.due_input(record))
+            .collect();
+        if !changed.is_empty() {
+            evaluated.retain(|seq, _| {
+                changed
+                    .binary_search_by_key(seq, |entry| entry.seq)
+                    .is_err()
+            });
+            evaluated.extend(self.evaluate_anew(changed).await?);
+        }
+
+        let mut loaded = Vec::new();
+        for record in &records {
+            let mut outputs = self.outputs_of(record, &evaluated);
+            outputs.retain(|_| lot.wants(record));
+            if outputs.is_empty() && lot.wants(record) {
+                delivery
+                    .progress
+                    .outcomes()
+                    .record_uncertain(&delivery.id, record.seq);
+            }
+            lot.load(key, record, outputs.iter().map(|output| output.id));
+            loaded.append(&mut outputs);
+        }
+        Ok(Some(loaded))
+    }
+
+    /// Runs the steps on the records that need them.
+    pub(super) async fn rehearse(
+        self,
+        records: &[&ParkedRecord],
+    ) -> Result<StepOutputs, StopReason> {
+        let inputs: Vec<BufferEntry> = records
+            .iter()
+            .filter_map(|record| self.due_input(record))
+            .collect();
+        if inputs.is_empty() {
+            return Ok(StepOutputs::new());
+        }
+        rehearse(
+            self.delivery.steps.out_of_turn(),
+            self.delivery.index,
+            inputs,
+        )
+        .await
+    }
+
+    /// Treats inputs whose outputs have changed like new messages. One that fails becomes a dead letter.
+    async fn evaluate_anew(self, inputs: Vec<BufferEntry>) -> Result<StepOutputs, StopReason> {
+        let delivery = self.delivery;
+        let mut records =
+            run_steps(delivery.steps.out_of_turn(), delivery.index, inputs, true).await?;
+        if let Some(reason) = delivery.stops.cut(&mut records) {
+            return Err(reason);
+        }
+
+        delivery.tables.screen(&mut records).await?;
+        Ok(by_message(records))
+    }
+
+    /// Returns a record's outputs: the stored ones, or its share of what the steps have made of its input.
+    pub(super) fn outputs_of(
+        self,
+        record: &ParkedRecord,
+        evaluated: &StepOutputs,
+    ) -> Vec<ParkedOutput> {
+        let seq = record.seq;
+        if !self.needs_steps(record) {
+            let stored = record.parts.iter().zip(record.outputs.iter().cloned());
+            return stored
+                .map(|(&part, message)| ParkedOutput {
+                    id: RecordId { seq, part },
+                    message,
+                    is_reproducible: true,
+                })
+                .collect();
+        }
+
+        let all = evaluated.get(&seq).map_or(&[][..], Vec::as_slice);
+        let is_changed = !record.split_keys.is_empty() && digest_of(all) != record.digest;
+        let first = if is_changed {
+            (record.parts[0] + 1) << INDEX_BITS
+        } else {
+            0
+        };
+        let is_reproducible = self.delivery.is_reproducible(seq);
+        let share = self
+            .share(record, all)
+            .into_iter()
+            .map(|index| ParkedOutput {
+                id: RecordId {
+                    seq,
+                    part: first + index,
+                },
+                message: all[index].clone(),
+                is_reproducible,
+            });
+        share.collect()
+    }
+
+    /// Returns the indexes of those of its message's outputs that a record stands for.
+    pub(super) fn share(self, record: &ParkedRecord, outputs: &[Message]) -> Vec<usize> {
+        if record.split_keys.is_empty() {
+            return (0..outputs.len()).collect();
+        }
+
+        let is_positional = self.delivery.ordering.is_positional();
+        if digest_of(outputs) == record.digest
+            || (is_positional && outputs.len() == record.split_keys.len())
+        {
+            return record.parts.clone();
+        }
+        if is_positional {
+            return (0..outputs.len()).collect();
+        }
+
+        let seq = record.seq;
+        let keys: Vec<u64> = outputs
+            .iter()
+            .map(|output| self.delivery.queue_of(RecordId { seq, part: 0 }, output))
+            .collect();
+        share_by_key(&record.parts, &record.split_keys, &keys)
+    }
+
+    fn needs_steps(self, record: &ParkedRecord) -> bool {
+        let Some(input) = &record.input else {
+            return false;
+        };
+        // I3: a message that enters at a step which no longer exists would be dropped.
+        let version = self.delivery.steps.versions.for_seq(record.seq);
+        record.outputs.is_empty()
+            || (record.backlog_update < self.backlog_update
+                && version.is_some_and(|version| version.graph.has_entry_for(&input.message)))
+    }
+
+    fn due_input(self, record: &ParkedRecord) -> Option<BufferEntry> {
+        BufferEntry::of_parked(record).filter(|_| self.needs_steps(record))
+    }
+}
+
+/// Chooses among the new outputs of a split message, given the keys of all old and new ones.
+///
+/// The parts of other keys are delivered or parked elsewhere. I3: a key that has gained outputs may have
+/// got one of `parts`, so all of its outputs are taken, although some may be repeats.
+fn share_by_key(parts: &[usize], old_keys: &[u64], new_keys: &[u64]) -> Vec<usize> {
+    let old = indexes_by_key(old_keys);
+    let own_key = old_keys[parts[0]];
+
+    let mut share = Vec::new();
+    for (key, new) in indexes_by_key(new_keys) {
+        let old = old.get(&key).map_or(&[][..], Vec::as_slice);
+        if new.len() == old.len() {
+            let pairs = old.iter().zip(new);
+            share.extend(
+                pairs
+                    .filter(|(old, _)| parts.contains(old))
+                    .map(|(_, new)| new),
+            );
+        } else if new.len() > old.len() || key == own_key {
+            share.extend(new);
+        }
+    }
+    share.sort_unstable();
+    share
+}
+
+fn indexes_by_key(keys: &[u64]) -> HashMap<u64, Vec<usize>> {
+    let mut indexes: HashMap<u64, Vec<usize>> = HashMap::new();
+    for (index, key) in keys.iter().enumerate() {
+        indexes.entry(*key).or_default().push(index);
+    }
+    indexes
+}

@@ -1,0 +1,188 @@
+//! Edits and fixes while a key is parked.
+
+use std::time::Duration;
+
+use hermod_engine::{AcknowledgmentLevel, Workflow};
+use hermod_sdk::{Message, RequestFailure::Answered, RequestUnit};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{
+    per_key::{KeyedScenario, until},
+    service::KeyedService,
+};
+use crate::kit::{edge, node};
+
+const AS_IS: &str = ".team = .team";
+
+const SPLIT: &str = ". = map_values(unnest!(.items)) -> |part| { part.items }";
+
+async fn stop(workflow: &Workflow) {
+    workflow.abort();
+    workflow.ended().await;
+}
+
+fn set_steps(scenario: &mut KeyedScenario, programs: &[&str]) {
+    let graph = &mut scenario.plan.graph;
+    graph.nodes.truncate(2);
+    graph.edges.clear();
+    let mut last = "source".to_owned();
+    for (index, program) in programs.iter().enumerate() {
+        let id = format!("step{index}");
+        graph
+            .nodes
+            .push(node(&id, "mapping", "", json!({"vrl": program})));
+        graph.edges.push(edge(&last, &id, ""));
+        last = id;
+    }
+    graph.edges.push(edge(&last, "to-out", ""));
+}
+
+fn message(n: usize, team: &str) -> Message {
+    Message::new(
+        n.to_string(),
+        json!({"n": n, "team": team, "city": format!("city {team}")}).to_string(),
+    )
+}
+
+/// Returns a stopped workflow that has parked what the service refuses: the numbers 0 to 9.
+fn parked(steps: &[&str], messages: Vec<Message>) -> (KeyedService, KeyedScenario) {
+    let service = KeyedService::new(RequestUnit::Message, 1000);
+    let mut scenario = KeyedScenario::new(&service, 0, 4);
+    scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+    scenario.set("shard_key", "team");
+    set_steps(&mut scenario, steps);
+    scenario.source.add(messages);
+    service.fail(|numbers| (numbers[0] < 10).then_some(Answered));
+
+    scenario.run(async |workflow| {
+        until(workflow, || workflow.flows()[0].parked == 2).await;
+        stop(workflow).await;
+    });
+    service.state().payloads.clear();
+    (service, scenario)
+}
+
+fn parked_team(steps: &[&str]) -> (KeyedService, KeyedScenario) {
+    parked(
+        steps,
+        vec![message(0, "A"), message(1, "A"), message(10, "B")],
+    )
+}
+
+/// Checks that of two new messages, only the second passes the parked ones, also after a restart.
+fn assert_holds_first(service: &KeyedService, scenario: &KeyedScenario, teams: [&str; 2]) {
+    scenario
+        .source
+        .add([message(20, teams[0]), message(21, teams[1])]);
+    let accepted = scenario.run(async |workflow| {
+        until(workflow, || !service.state().accepted.is_empty()).await;
+        until(workflow, || workflow.flows()[0].parked == 3).await;
+        stop(workflow).await;
+    });
+    assert_eq!(accepted, [21]);
+
+    let accepted = scenario.run(async |workflow| {
+        sleep(Duration::from_secs(5)).await;
+        service.fail(|_| None);
+        until(workflow, || workflow.status().buffered == 0).await;
+    });
+    assert_eq!(accepted, [0, 1, 20]);
+}
+
+#[test]
+fn i13_an_edit_that_reads_the_key_holds_no_other() {
+    let (service, mut scenario) = parked_team(&[AS_IS]);
+    set_steps(&mut scenario, &[".title = string!(.team)"]);
+    assert_holds_first(&service, &scenario, ["A", "C"]);
+}
+
+#[test]
+fn i4_an_edit_holds_the_key_that_it_moves() {
+    for steps in [AS_IS, ".at = now()"] {
+        let (service, mut scenario) = parked_team(&[steps]);
+        set_steps(&mut scenario, &[".team = downcase!(.team)"]);
+        assert_holds_first(&service, &scenario, ["A", "C"]);
+    }
+}
+
+#[test]
+fn i4_a_fix_holds_the_key_that_it_gives_to_parked_messages() {
+    let (service, mut scenario) = parked_team(&[AS_IS]);
+    set_steps(&mut scenario, &[r#"if .team == "A" { .team = "D" }"#]);
+    scenario.backlog_update = 1;
+    assert_holds_first(&service, &scenario, ["D", "C"]);
+}
+
+#[test]
+fn i4_a_new_shard_key_holds_only_the_values_of_parked_messages() {
+    let (service, mut scenario) = parked_team(&[AS_IS]);
+    scenario.set("shard_key", "city");
+    assert_holds_first(&service, &scenario, ["A", "C"]);
+}
+
+#[test]
+fn i4_parked_messages_keep_the_steps_that_accepted_them() {
+    let (service, mut scenario) = parked_team(&[".version = 1"]);
+    set_steps(&mut scenario, &[".version = 2"]);
+    service.fail(|_| None);
+    scenario.run(async |workflow| until(workflow, || workflow.status().buffered == 0).await);
+
+    assert_eq!(accepted_field(&service, "version"), [1, 1]);
+}
+
+#[test]
+fn i3_a_fix_reaches_the_parked_parts_of_a_split_message() {
+    let order =
+        |id: usize, items: Value| Message::new(id.to_string(), json!({"items": items}).to_string());
+    let item = |n: usize, team: &str| json!({"n": n, "team": team});
+    let fixes: [(&str, &[usize]); 3] = [
+        (".n = int!(.n) + 100", &[100, 101, 102]),
+        (
+            r#".n = int!(.n) + 100; if .team == "A" { .team = "D" }"#,
+            &[100, 101, 102],
+        ),
+        ("if .n == 0 { abort }; .n = int!(.n) + 100", &[101, 102]),
+    ];
+
+    for (fix, expected) in fixes {
+        let orders = vec![
+            order(50, json!([item(0, "A"), item(10, "B"), item(1, "A")])),
+            order(51, json!([item(11, "B"), item(2, "A")])),
+            order(52, json!([item(12, "B")])),
+        ];
+        let (service, mut scenario) = parked(&[SPLIT], orders);
+        set_steps(&mut scenario, &[SPLIT, fix]);
+        scenario.backlog_update = 1;
+        scenario.run(async |workflow| until(workflow, || workflow.status().buffered == 0).await);
+
+        assert_eq!(accepted_field(&service, "n"), expected, "{fix}");
+    }
+}
+
+#[test]
+fn i3_a_parked_message_that_a_fix_fails_becomes_a_dead_letter() {
+    let (_, mut scenario) = parked_team(&[AS_IS]);
+    set_steps(&mut scenario, &[".n = int!(.missing)"]);
+    scenario.backlog_update = 1;
+
+    scenario.run(async |workflow| {
+        until(workflow, || workflow.status().buffered == 0).await;
+        assert_eq!(workflow.status().dead_letters, Some(2));
+    });
+}
+
+fn accepted_field(service: &KeyedService, field: &str) -> Vec<usize> {
+    let state = service.state();
+    let accepted = state
+        .payloads
+        .iter()
+        .filter(|(_, is_accepted)| *is_accepted);
+    accepted
+        .map(|(payload, _)| {
+            serde_json::from_str::<Value>(payload).unwrap()[field]
+                .as_u64()
+                .unwrap() as usize
+        })
+        .collect()
+}

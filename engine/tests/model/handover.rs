@@ -1,0 +1,165 @@
+//! A workflow with a file buffer moves to another node while keys are failing.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use hermod_engine::{
+    AcknowledgmentLevel, Engine, OwnerFenced, PositionReplica, Workflow, WorkflowPlan,
+    internal::BacklogKeys,
+};
+use hermod_sdk::{Message, Position, RequestFailure::Answered};
+use hermod_testkit::is_long_run;
+use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
+use tokio::time::sleep;
+
+use super::{
+    limits,
+    per_key::{KeyedScenario, UNITS, check_order, until},
+    run::{runtime, with_ticking_clock},
+    service::KeyedService,
+};
+use crate::{
+    kit::{MemorySource, open_log, pull_source},
+    ownership::MemoryCheckpointStore,
+};
+
+const KEYS: usize = 10;
+
+/// Shows the next owner the run that drains the former owner's backlog.
+struct FormerOwner(Mutex<Workflow>);
+
+impl FormerOwner {
+    fn run(&self) -> Workflow {
+        self.0.lock().unwrap().clone()
+    }
+}
+
+#[async_trait]
+impl PositionReplica for FormerOwner {
+    async fn keep(&self, _: &Position) -> Result<(), OwnerFenced> {
+        Ok(())
+    }
+
+    async fn wait_for_previous_owners(&self, _: &str) {
+        while self.run().status().buffered > 0 {
+            sleep(Duration::from_millis(250)).await;
+        }
+    }
+
+    async fn keys_of_previous_owners(&self, _: &str) -> Option<BacklogKeys> {
+        self.run().backlog_keys().await
+    }
+}
+
+/// Returns the plan of the next owner, whose source has the messages from 50 on.
+fn next_plan(scenario: &KeyedScenario) -> WorkflowPlan {
+    let later =
+        (50..100).map(|n| Message::new(n.to_string(), "{}").with_key((n % KEYS).to_string()));
+    let mut plan = scenario.plan.clone();
+    plan.source = pull_source(&MemorySource::new(later));
+    plan
+}
+
+fn scenario(service: &KeyedService, edition: u8) -> KeyedScenario {
+    let mut scenario = KeyedScenario::new(service, 50, 4);
+    scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
+    scenario.set_edition(edition);
+    if edition == 2 {
+        scenario.set("dead_letter_after", 60_000);
+    }
+    scenario
+}
+
+async fn drain_orphan(engine: &Engine, scenario: &KeyedScenario) -> Workflow {
+    engine
+        .retire_if_fenced("w", "another store", 5)
+        .await
+        .unwrap();
+    let scope = engine.backlogs().remove(0).scope;
+    engine
+        .drain_orphaned(scenario.plan.clone(), &scope, 6)
+        .await
+        .unwrap()
+}
+
+fn play(seed: u64) {
+    let mut rng = StdRng::seed_from_u64(seed);
+    let edition = if seed.is_multiple_of(3) { 2 } else { 3 };
+    let service = KeyedService::new(UNITS[rng.random_range(0..2)], KEYS);
+    let mut scenario = scenario(&service, edition);
+    scenario.plan.sinks[0].delivery.batch.messages = rng.random_range(1..5);
+    scenario.limits = limits::shrink(&mut rng);
+    scenario.limits.parked_keys = 64;
+
+    let bad: BTreeSet<usize> = (0..rng.random_range(1..4))
+        .map(|_| rng.random_range(1..6))
+        .collect();
+    let is_bad = move |n: &usize| bad.contains(&(n % KEYS));
+    let healthy: Vec<usize> = (0..100).filter(|n| !is_bad(n)).collect();
+    let fails = is_bad.clone();
+    service.fail(move |numbers| {
+        numbers
+            .iter()
+            .any(|n| *n < 50 && fails(n))
+            .then_some(Answered)
+    });
+
+    let next_dir = tempfile::tempdir().unwrap();
+    let logs = [scenario.dir.path(), next_dir.path()].map(open_log);
+    runtime().block_on(with_ticking_clock(async {
+        let engines = logs
+            .each_ref()
+            .map(|log| limits::engine(log, scenario.limits));
+        let store = MemoryCheckpointStore::default();
+        let first = engines[0]
+            .start_owned(scenario.plan.clone(), store.ownership(1, 1))
+            .await
+            .unwrap();
+        until(&first, || {
+            service.state().accepted.len() == healthy.len() / 2
+        })
+        .await;
+        first
+            .drain(Duration::from_secs(rng.random_range(1..10)))
+            .await;
+        service.state().in_flight.clear();
+
+        let former = Arc::new(FormerOwner(Mutex::new(first)));
+        let mut ownership = MemoryCheckpointStore::default().ownership(2, 2);
+        ownership.replica = former.clone();
+        let next = engines[1]
+            .start_owned(next_plan(&scenario), ownership)
+            .await
+            .unwrap();
+
+        *former.0.lock().unwrap() = drain_orphan(&engines[0], &scenario).await;
+        until(&next, || {
+            healthy.iter().all(|n| service.state().accepted.contains(n))
+        })
+        .await;
+
+        if edition == 3 {
+            sleep(Duration::from_secs(10)).await;
+            assert!(
+                !service.state().accepted.iter().any(&is_bad),
+                "I4, seed {seed}"
+            );
+            service.fail(|_| None);
+            until(&next, || service.state().accepted.len() == 100).await;
+            check_order(
+                &mut (0..KEYS).collect::<Vec<_>>(),
+                &service.state().accepted,
+                seed,
+            );
+        }
+    }));
+}
+
+#[test]
+fn i13_a_failing_key_does_not_hold_up_the_next_owner() {
+    (0..if is_long_run() { 100 } else { 6 }).for_each(play);
+}
