@@ -39,6 +39,8 @@ pub(crate) struct ParkingLot {
     spare_streams: Vec<ParkedStream>,
     /// Whether only replayed dead letters are delivered, because the source has all other messages.
     only_replays: bool,
+    /// How many parts the records have besides their first.
+    further_parts: u64,
     unpublished: ParkedUpdate,
     is_changed: bool,
     /// The latest update of the backlog's steps, which all records that are parked from now on have.
@@ -156,7 +158,7 @@ impl ParkingLot {
             self.buffer.remember_parked_replay(record.seq, origin);
         }
         if !has_outputs {
-            self.finish(record.seq);
+            self.finish(record.seq, record.parts.len());
         }
         self.trim(key);
     }
@@ -181,7 +183,7 @@ impl ParkingLot {
     /// Removes an output that is confirmed, durably dead-lettered or skipped. Returns whether it was
     /// parked.
     pub(crate) fn release(&mut self, key: u64, id: RecordId) -> bool {
-        let Some(was_last) = self
+        let Some(finished_parts) = self
             .queues
             .get_mut(&key)
             .and_then(|queue| queue.release(id))
@@ -189,14 +191,15 @@ impl ParkingLot {
             return false;
         };
 
-        if was_last {
-            self.finish(id.seq);
+        if finished_parts > 0 {
+            self.finish(id.seq, finished_parts);
         }
         self.trim(key);
         true
     }
 
-    fn finish(&mut self, seq: u64) {
+    fn finish(&mut self, seq: u64, parts: usize) {
+        self.further_parts = self.further_parts.saturating_sub(parts as u64 - 1);
         if self.buffer.forget_parked_replay(seq) {
             self.unpublished.finished_replays.push(seq);
         }
@@ -216,10 +219,16 @@ impl ParkingLot {
             .map(|queue| (queue.oldest_seq, queue.oldest_ms))
             .min();
 
+        if self.queues.is_empty() {
+            // Records that a restart has dropped, or that were damaged, are still counted.
+            self.further_parts = 0;
+        }
+
         let update = ParkedUpdate {
+            further_parts: self.further_parts,
             oldest: oldest.map(|(seq, _)| seq),
             oldest_ms: oldest.map(|(_, ms)| ms),
-            records: self.queues.values().map(ParkedQueue::len).sum(),
+            records: self.queues.values().map(ParkedQueue::len).sum::<u64>() + self.further_parts,
             ..std::mem::take(&mut self.unpublished)
         };
         progress.update_parked(sink, update);

@@ -305,9 +305,9 @@ impl DeliveryProgress {
         self.lock().sinks[sink].failure_clocks.clone()
     }
 
-    /// Sets the times that the next checkpoint stores, and returns the previous ones.
-    pub(crate) fn set_failure_clocks(&self, sink: usize, clocks: FailureClocks) -> FailureClocks {
-        std::mem::replace(&mut self.lock().sinks[sink].failure_clocks, clocks)
+    /// Sets the times that the next checkpoint stores.
+    pub(crate) fn set_failure_clocks(&self, sink: usize, clocks: FailureClocks) {
+        self.lock().sinks[sink].failure_clocks = clocks;
     }
 
     pub(crate) fn receipts(&self, sink: usize) -> Option<Vec<u8>> {
@@ -357,7 +357,8 @@ impl DeliveryProgress {
                 ),
                 (
                     keys::oldest_parked(scope, id),
-                    sink.oldest_parked.map(|seq| seq.to_le_bytes().into()),
+                    sink.oldest_parked
+                        .map(|seq| [seq, sink.further_parts].map(u64::to_le_bytes).concat()),
                 ),
                 (
                     keys::failure_clocks(scope, id),

@@ -174,6 +174,19 @@ fn judge_outcomes(
     }
 }
 
+impl RecordFate {
+    /// Returns whether an outage makes the record a dead letter.
+    pub(super) fn is_given_up(&self) -> bool {
+        matches!(
+            self,
+            Self::DeadLetter {
+                kind: ErrorKind::Unavailable,
+                ..
+            }
+        )
+    }
+}
+
 impl Judgment {
     fn of(verdict: AttemptVerdict) -> Self {
         Self {

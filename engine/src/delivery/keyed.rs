@@ -117,8 +117,10 @@ pub(crate) struct KeyedDelivery {
     idle_writers: Vec<Box<dyn Sink>>,
     /// Whether any record of this run had a key.
     has_seen_keys: bool,
-    /// How many units of work were taken in the current outage.
+    /// How many units of work were taken since the queues last had room.
     absorbed: usize,
+    /// Keys whose next messages are about to be needed.
+    served: Vec<u64>,
     clocks_saved_at: Instant,
 }
 
@@ -178,6 +180,7 @@ impl KeyedDelivery {
             idle_writers: Vec::new(),
             has_seen_keys: false,
             absorbed: 0,
+            served: Vec::new(),
             clocks_saved_at: Instant::now(),
             issuer,
             setup,
@@ -219,12 +222,16 @@ impl KeyedDelivery {
         loop {
             let is_stalled = self.is_stalled();
             self.scheduler.queues_mut().resize(is_stalled);
-            self.parking.load(&mut self.scheduler).await?;
+            self.load().await?;
             self.skip_requested().await?;
             let mut send_at = self.dispatch(Instant::now());
-            if self.review(Instant::now()).await? {
-                self.save_clocks(Instant::now());
+            let is_reviewed = self.review(Instant::now()).await?;
+            if is_reviewed {
                 send_at = self.dispatch(Instant::now());
+            }
+            let has_new_blame = self.scheduler.take_blame_change();
+            if is_reviewed || has_new_blame {
+                self.save_clocks(has_new_blame, Instant::now());
             }
 
             let now = Instant::now();
@@ -247,7 +254,7 @@ impl KeyedDelivery {
                     }
                 }
                 work = feed.next(wants_work) => {
-                    self.absorbed += 1;
+                    self.absorbed = if self.expects_more() { 0 } else { self.absorbed + 1 };
                     self.accept(work).await?;
                 }
                 Ok(()) = self.earlier_keys.changed(), if self.parking.has_earlier_keys() => self.hold_earlier_keys(),
@@ -306,12 +313,9 @@ impl KeyedDelivery {
     }
 
     /// I9: in an outage, the work that the dispatcher has queued is taken too, and becomes references.
-    fn absorbs_work(&mut self, now: Instant) -> bool {
-        if self.scheduler.failing_for(now) < ABSORB_DELAY {
-            self.absorbed = 0;
-            return false;
-        }
-        self.setup.may_reread
+    fn absorbs_work(&self, now: Instant) -> bool {
+        self.scheduler.failing_for(now) >= ABSORB_DELAY
+            && self.setup.may_reread
             && matches!(self.input, FeedState::Open)
             && self.absorbed <= SINK_QUEUE_CAPACITY
     }
@@ -355,7 +359,7 @@ impl KeyedDelivery {
     }
 
     /// Hands the times of the failing messages to the next checkpoint, and prompts one now and then.
-    fn save_clocks(&mut self, now: Instant) {
+    fn save_clocks(&mut self, is_urgent: bool, now: Instant) {
         let Some(limit) = self.scheduler.dead_letter_after() else {
             return;
         };
@@ -365,8 +369,8 @@ impl KeyedDelivery {
         let is_due =
             !clocks.is_empty() && now - self.clocks_saved_at >= limit / CLOCK_SAVES_PER_PERIOD;
 
-        let blamed = clocks.keys.len();
-        if progress.set_failure_clocks(index, clocks).keys.len() != blamed || is_due {
+        progress.set_failure_clocks(index, clocks);
+        if is_urgent || is_due {
             self.clocks_saved_at = now;
             progress.notify_moved();
         }
@@ -396,9 +400,14 @@ impl KeyedDelivery {
 
         let arrived = Instant::now();
         self.window.defer_gaps(self.delivery.flow.is_paused());
-        for record in self.window.extend(records, &until, |id, message| {
+        let records = self.window.extend(records, &until, |id, message| {
             self.delivery.queue_of(id, message)
-        }) {
+        });
+        let disputed = self.parking.disputed(&records).await?;
+        for mut record in records {
+            if disputed.contains(&record.id.seq) {
+                record.key = BARRIERS;
+            }
             self.has_seen_keys |= ![KEYLESS, BARRIERS].contains(&record.key);
             let record = self.scheduler.recall(self.issue(record, arrived));
             self.scheduler.queues_mut().push(record);
@@ -471,15 +480,18 @@ impl KeyedDelivery {
     fn apply(&mut self, output: TaskOutput) {
         let end = output.attempt.as_ref().map(|attempt| attempt.verdict);
         let is_delivered = matches!(end, Some(AttemptEnd::Judged(AttemptVerdict::Accepted(_))));
+        let now = Instant::now();
         let mut ids = Vec::with_capacity(output.settled.len());
         for ticket in &output.settled {
             let was_parked = self.parking.release(ticket);
-            self.scheduler.settle(ticket, was_parked, is_delivered);
+            self.scheduler.settle(ticket, was_parked, is_delivered, now);
             self.status.record_settled(ticket.id);
             if !was_parked {
                 ids.push(ticket.id);
             }
         }
+        self.served
+            .extend(output.settled.last().map(|ticket| ticket.key));
         self.parking.publish();
         self.window.settle(&ids);
 
@@ -489,14 +501,22 @@ impl KeyedDelivery {
                 .report_failure(&attempt.request, attempt.verdict, self.scheduler.pool());
             self.parking.unload(&mut attempt.request.records);
             let wait = self.wait();
-            self.scheduler.finish(
-                attempt.request,
-                attempt.verdict,
-                wait,
-                attempt.started,
-                Instant::now(),
-            );
+            self.scheduler
+                .finish(attempt.request, attempt.verdict, wait, attempt.started, now);
         }
+    }
+
+    /// Loads what follows the records that have been settled.
+    async fn load(&mut self) -> Result<(), StopReason> {
+        self.parking.load(&mut self.scheduler).await?;
+        for key in mem::take(&mut self.served) {
+            let records = self.scheduler.queues_mut().unloaded_run(key);
+            if !records.is_empty() {
+                let fetch = MessageFetch::new(self.parking.lot(), records);
+                Box::pin(fetch.fill(&self.delivery, records)).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Loads the messages of some records in log order.

@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashSet};
 
 use hermod_sdk::{Message, SinkRecord, fingerprint};
 use hermod_wal::LogReadLimit;
@@ -19,7 +19,10 @@ use crate::{
     },
     graph::SinkSet,
     primitives::stop::StopReason,
-    storage::{parked::ParkedRecord, settled::RecordId},
+    storage::{
+        parked::{ParkedRecord, SplitPart},
+        settled::RecordId,
+    },
 };
 
 /// Messages that are at most this far apart are read together.
@@ -28,6 +31,8 @@ const READ_GAP_MAX: u64 = 16;
 /// An output that new steps have made of a split message has its index in these bits of its part, and
 /// its parked record in the others. Several records may get the same output.
 const INDEX_BITS: u32 = 32;
+
+pub(super) const EMPTY_DIGEST: u64 = 1;
 
 /// What the steps have made of some messages for one sink, by sequence number.
 pub(super) type StepOutputs = BTreeMap<u64, Vec<Message>>;
@@ -42,15 +47,23 @@ pub(super) struct ParkedOutput {
 
 /// Identifies the outputs of a message, which may differ when it is evaluated again.
 pub(super) fn digest_of<'a>(outputs: impl IntoIterator<Item = &'a Message>) -> u64 {
-    outputs.into_iter().fold(1, |digest: u64, message| {
-        let hashes = [
-            digest,
-            fingerprint(message.id.as_bytes()),
-            fingerprint(message.key.as_deref().unwrap_or_default()),
-            fingerprint(&message.payload.bytes()),
-        ];
-        fingerprint(hashes.map(u64::to_le_bytes).as_flattened())
+    outputs.into_iter().fold(EMPTY_DIGEST, |digest, message| {
+        add_to_digest(digest, message, payload_hash(message))
     })
+}
+
+pub(super) fn add_to_digest(digest: u64, message: &Message, payload_hash: u64) -> u64 {
+    let hashes = [
+        digest,
+        fingerprint(message.id.as_bytes()),
+        fingerprint(message.key.as_deref().unwrap_or_default()),
+        payload_hash,
+    ];
+    fingerprint(hashes.map(u64::to_le_bytes).as_flattened())
+}
+
+pub(super) fn payload_hash(message: &Message) -> u64 {
+    fingerprint(&message.payload.bytes())
 }
 
 /// Returns the output with a digest. Where several have it, the record's part decides.
@@ -92,6 +105,22 @@ pub(super) async fn rehearse(
     run_steps(context, sink, entries, false)
         .await
         .map(by_message)
+}
+
+/// The same for messages in the buffer, by their ascending sequence numbers. It ends at a damaged one.
+pub(super) async fn rehearse_buffered(
+    context: EvaluatorContext,
+    delivery: &SinkDelivery,
+    mut seqs: &[u64],
+) -> Result<StepOutputs, StopReason> {
+    let mut outputs = StepOutputs::new();
+    while !seqs.is_empty() {
+        let entries = read_inputs(&delivery.buffer, seqs).await?;
+        let Some(last) = entries.last() else { break };
+        seqs = &seqs[seqs.partition_point(|seq| *seq <= last.seq)..];
+        outputs.extend(rehearse(context.clone(), delivery.index, entries).await?);
+    }
+    Ok(outputs)
 }
 
 async fn run_steps(
@@ -157,6 +186,17 @@ impl ParkedEvaluator<'_> {
 
         let wanted: Vec<&ParkedRecord> =
             records.iter().filter(|record| lot.wants(record)).collect();
+        if wanted
+            .iter()
+            .any(|record| record.input.is_none() && record.backlog_update < self.backlog_update)
+        {
+            tracing::warn!(
+                name: "parked messages keep their old steps",
+                workflow = %delivery.workflow, sink = %delivery.id,
+                "some parked messages keep their old steps, because their originals are not stored"
+            );
+        }
+
         let mut evaluated = self.rehearse(&wanted).await?;
         let changed: Vec<BufferEntry> = wanted
             .iter()
@@ -244,7 +284,7 @@ impl ParkedEvaluator<'_> {
         }
 
         let all = evaluated.get(&seq).map_or(&[][..], Vec::as_slice);
-        let is_changed = !record.split_keys.is_empty() && digest_of(all) != record.digest;
+        let is_changed = !record.split.is_empty() && digest_of(all) != record.digest;
         let first = if is_changed {
             (record.parts[0] + 1) << INDEX_BITS
         } else {
@@ -267,26 +307,28 @@ impl ParkedEvaluator<'_> {
 
     /// Returns the indexes of those of its message's outputs that a record stands for.
     pub(super) fn share(self, record: &ParkedRecord, outputs: &[Message]) -> Vec<usize> {
-        if record.split_keys.is_empty() {
+        if record.split.is_empty() {
             return (0..outputs.len()).collect();
         }
 
-        let is_positional = self.delivery.ordering.is_positional();
-        if digest_of(outputs) == record.digest
-            || (is_positional && outputs.len() == record.split_keys.len())
-        {
+        if digest_of(outputs) == record.digest {
             return record.parts.clone();
         }
-        if is_positional {
-            return (0..outputs.len()).collect();
-        }
 
-        let seq = record.seq;
-        let keys: Vec<u64> = outputs
-            .iter()
-            .map(|output| self.delivery.queue_of(RecordId { seq, part: 0 }, output))
+        let new: Vec<SplitPart> = (0..)
+            .zip(outputs)
+            .map(|(part, output)| SplitPart {
+                key: self.delivery.queue_of(
+                    RecordId {
+                        seq: record.seq,
+                        part,
+                    },
+                    output,
+                ),
+                payload: payload_hash(output),
+            })
             .collect();
-        share_by_key(&record.parts, &record.split_keys, &keys)
+        share_of_changed(&record.parts, &record.split, &new)
     }
 
     fn needs_steps(self, record: &ParkedRecord) -> bool {
@@ -305,36 +347,24 @@ impl ParkedEvaluator<'_> {
     }
 }
 
-/// Chooses among the new outputs of a split message, given the keys of all old and new ones.
+/// Chooses among the new outputs of a split message, of which `parts` are parked here.
 ///
-/// The parts of other keys are delivered or parked elsewhere. I3: a key that has gained outputs may have
-/// got one of `parts`, so all of its outputs are taken, although some may be repeats.
-fn share_by_key(parts: &[usize], old_keys: &[u64], new_keys: &[u64]) -> Vec<usize> {
-    let old = indexes_by_key(old_keys);
-    let own_key = old_keys[parts[0]];
+/// I3: an output is left out only if it is evidently another part, which is delivered or parked elsewhere.
+/// It then has that part's payload, or its key and its position among as many outputs.
+fn share_of_changed(parts: &[usize], old: &[SplitPart], new: &[SplitPart]) -> Vec<usize> {
+    let own: HashSet<u64> = parts.iter().map(|part| old[*part].payload).collect();
+    let all: HashSet<u64> = old.iter().map(|part| part.payload).collect();
 
-    let mut share = Vec::new();
-    for (key, new) in indexes_by_key(new_keys) {
-        let old = old.get(&key).map_or(&[][..], Vec::as_slice);
-        if new.len() == old.len() {
-            let pairs = old.iter().zip(new);
-            share.extend(
-                pairs
-                    .filter(|(old, _)| parts.contains(old))
-                    .map(|(_, new)| new),
-            );
-        } else if new.len() > old.len() || key == own_key {
-            share.extend(new);
+    let is_own = |index: &usize| {
+        let output = new[*index];
+        let counterpart = old.get(*index).filter(|_| new.len() == old.len());
+        if counterpart.is_some() && parts.binary_search(index).is_ok() {
+            return true;
         }
-    }
-    share.sort_unstable();
-    share
-}
-
-fn indexes_by_key(keys: &[u64]) -> HashMap<u64, Vec<usize>> {
-    let mut indexes: HashMap<u64, Vec<usize>> = HashMap::new();
-    for (index, key) in keys.iter().enumerate() {
-        indexes.entry(*key).or_default().push(index);
-    }
-    indexes
+        if own.contains(&output.payload) {
+            return counterpart != Some(&output);
+        }
+        !all.contains(&output.payload) && counterpart.is_none_or(|part| part.key != output.key)
+    };
+    (0..new.len()).filter(is_own).collect()
 }

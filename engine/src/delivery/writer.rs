@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use super::{
     SinkDelivery,
-    judgment::{AttemptVerdict, WriteFailure},
+    judgment::{AttemptVerdict, RecordFate, WriteFailure},
     pending_batch::PendingBatch,
     write::JudgedWrite,
 };
@@ -178,7 +178,7 @@ impl<'a> BatchWriter<'a> {
             reporter.mark_unreachable();
         }
         if !judgment.fates.is_empty() {
-            if gives_up {
+            if judgment.fates.iter().any(RecordFate::is_given_up) {
                 reporter.record_retries_exhausted();
             }
             reporter.set_error(judgment.failure.clone().map(|failure| failure.fault));

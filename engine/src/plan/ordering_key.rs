@@ -81,11 +81,6 @@ impl OrderingKey {
         self.orders_keyless_events && self.lanes == LaneKey::Key
     }
 
-    /// Returns whether the keys of a split message's parts depend on their positions.
-    pub(crate) fn is_positional(&self) -> bool {
-        matches!(self.lanes, LaneKey::Id | LaneKey::Unordered)
-    }
-
     /// Returns whether an event lacks the message key by which others are ordered. The rows of a table
     /// without a key are different: they have nothing to do with those of other tables.
     pub(crate) fn is_missing(&self, message: &Message) -> bool {

@@ -188,7 +188,8 @@ pub(crate) async fn take_over(
     )
     .await?;
     let mut key_history = KeyHistory::read(log.log(), &plan.id);
-    key_history.continue_with(plan.options.key_settings, &(oldest..end));
+    let has_steps = !versions.are_direct();
+    key_history.continue_with(plan.options.key_settings, has_steps, &(oldest..end));
     let watermarks = sink_watermark::registers(log.log(), plan, &buffer, epoch, end);
     let savepoint = ownership.filter(|_| fresh);
     let savepoint = savepoint.and_then(|owner| owner.replica.remembered());

@@ -35,12 +35,19 @@ pub(crate) struct ParkedRecord {
     pub(crate) input: Option<MessageEnvelope>,
     /// Identifies all outputs that the steps made of it. 0 if that is unknown.
     pub(crate) digest: u64,
-    /// The key of each of those, if there were several.
-    pub(crate) split_keys: Vec<u64>,
+    /// Each of those, if there were several.
+    pub(crate) split: Vec<SplitPart>,
     /// One for each part, unless the steps can make them again.
     pub(crate) outputs: Vec<Message>,
     /// A replay always has its outputs.
     pub(crate) replay_of: Option<ReplayOf>,
+}
+
+/// The hashes of one output of a split message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SplitPart {
+    pub(crate) key: u64,
+    pub(crate) payload: u64,
 }
 
 impl ParkedRecord {
@@ -68,12 +75,13 @@ impl ParkedRecord {
 
     pub(crate) fn size(&self) -> usize {
         let input = self.input.iter().map(|input| &input.message);
-        input.chain(&self.outputs).map(Message::size).sum::<usize>() + 8 * self.split_keys.len()
+        input.chain(&self.outputs).map(Message::size).sum::<usize>()
+            + size_of_val(self.split.as_slice())
     }
 
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         let only_output = match self.outputs.as_slice() {
-            [output] if self.split_keys.is_empty() => Some(output),
+            [output] if self.split.is_empty() => Some(output),
             _ => None,
         };
         out.push(only_output.map_or(FORMAT, |_| FORMAT_WITH_OUTPUT));
@@ -107,7 +115,10 @@ impl ParkedRecord {
             out,
             &to_bytes(self.parts[1..].iter().map(|part| *part as u64)),
         );
-        put_bytes(out, &to_bytes(self.split_keys.iter().copied()));
+        put_bytes(
+            out,
+            &to_bytes(self.split.iter().flat_map(|part| [part.key, part.payload])),
+        );
         for output in &self.outputs {
             put_bytes(out, &to_envelope(output, replay.as_ref()));
         }
@@ -142,7 +153,14 @@ impl ParkedRecord {
             record
                 .parts
                 .extend(to_numbers(&fields.bytes()?).map(|part| part as usize));
-            record.split_keys.extend(to_numbers(&fields.bytes()?));
+            let hashes: Vec<u64> = to_numbers(&fields.bytes()?).collect();
+            record.split.extend(
+                hashes
+                    .as_chunks()
+                    .0
+                    .iter()
+                    .map(|&[key, payload]| SplitPart { key, payload }),
+            );
             while !fields.is_empty() {
                 record.add_output(&fields.bytes()?)?;
             }
@@ -206,6 +224,14 @@ pub(crate) fn oldest(log: &Log, scope: &str, sink: &str) -> Option<u64> {
     value.first_chunk().copied().map(u64::from_le_bytes)
 }
 
+/// Returns how many parts those records had besides their first.
+pub(crate) fn further_parts(log: &Log, scope: &str, sink: &str) -> u64 {
+    let value = log
+        .register(&keys::oldest_parked(scope, sink))
+        .unwrap_or_default();
+    to_numbers(&value).nth(1).unwrap_or(0)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -267,7 +293,7 @@ mod tests {
                 parts: vec![0, 2],
                 input: Some(input("[1,2,3]")),
                 digest: 5,
-                split_keys: vec![3, 8, 3],
+                split: [3, 8, 3].map(|key| SplitPart { key, payload: 1 }).into(),
                 outputs,
                 ..ParkedRecord::default()
             };

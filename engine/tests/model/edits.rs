@@ -46,7 +46,7 @@ fn message(n: usize, team: &str) -> Message {
 }
 
 /// Returns a stopped workflow that has parked what the service refuses: the numbers 0 to 9.
-fn parked(steps: &[&str], messages: Vec<Message>) -> (KeyedService, KeyedScenario) {
+fn parked(steps: &[&str], messages: Vec<Message>, count: u64) -> (KeyedService, KeyedScenario) {
     let service = KeyedService::new(RequestUnit::Message, 1000);
     let mut scenario = KeyedScenario::new(&service, 0, 4);
     scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
@@ -56,7 +56,7 @@ fn parked(steps: &[&str], messages: Vec<Message>) -> (KeyedService, KeyedScenari
     service.fail(|numbers| (numbers[0] < 10).then_some(Answered));
 
     scenario.run(async |workflow| {
-        until(workflow, || workflow.flows()[0].parked == 2).await;
+        until(workflow, || workflow.flows()[0].parked == count).await;
         stop(workflow).await;
     });
     service.state().payloads.clear();
@@ -67,6 +67,7 @@ fn parked_team(steps: &[&str]) -> (KeyedService, KeyedScenario) {
     parked(
         steps,
         vec![message(0, "A"), message(1, "A"), message(10, "B")],
+        2,
     )
 }
 
@@ -142,7 +143,7 @@ fn i3_a_fix_reaches_the_parked_parts_of_a_split_message() {
             r#".n = int!(.n) + 100; if .team == "A" { .team = "D" }"#,
             &[100, 101, 102],
         ),
-        ("if .n == 0 { abort }; .n = int!(.n) + 100", &[101, 102]),
+        ("if int!(.n) < 2 { abort }; if .n == 2 { .n = 102 }", &[102]),
     ];
 
     for (fix, expected) in fixes {
@@ -151,12 +152,51 @@ fn i3_a_fix_reaches_the_parked_parts_of_a_split_message() {
             order(51, json!([item(11, "B"), item(2, "A")])),
             order(52, json!([item(12, "B")])),
         ];
-        let (service, mut scenario) = parked(&[SPLIT], orders);
+        let (service, mut scenario) = parked(&[SPLIT], orders, 3);
         set_steps(&mut scenario, &[SPLIT, fix]);
         scenario.backlog_update = 1;
         scenario.run(async |workflow| until(workflow, || workflow.status().buffered == 0).await);
 
         assert_eq!(accepted_field(&service, "n"), expected, "{fix}");
+    }
+}
+
+#[test]
+fn i4_an_edit_is_checked_on_new_messages_if_parked_ones_have_no_input() {
+    let order = |id: usize, items: Vec<Value>| {
+        Message::new(
+            format!("order {id}"),
+            json!({"items": items, "text": "x".repeat(100_000)}).to_string(),
+        )
+    };
+    let item = |n: usize, team: usize| json!({"n": n, "team": format!("T{team}")});
+
+    for (edit, expected) in [
+        (".version = 2", vec![20, 22]),
+        (".team = downcase!(.team)", vec![20]),
+    ] {
+        // Only four keys get a copy of so large an input.
+        let orders = vec![
+            order(0, (0..6).map(|n| item(n, n)).collect()),
+            order(1, vec![item(10, 10)]),
+        ];
+        let (service, mut scenario) = parked(&[SPLIT], orders, 6);
+        set_steps(&mut scenario, &[SPLIT, edit]);
+        let last_parked = (0..6)
+            .max_by_key(|team| hermod_sdk::fingerprint(format!("T{team}").as_bytes()))
+            .unwrap();
+        scenario.source.add(
+            [(20, 20), (21, last_parked), (22, 22)].map(|(n, team)| order(n, vec![item(n, team)])),
+        );
+
+        let accepted = scenario.run(async |workflow| {
+            until(workflow, || {
+                service.state().accepted.len() == expected.len()
+            })
+            .await;
+            sleep(Duration::from_secs(5)).await;
+        });
+        assert_eq!(accepted, expected);
     }
 }
 

@@ -69,7 +69,7 @@ fn scenario(service: &KeyedService, edition: u8) -> KeyedScenario {
     scenario.plan.acknowledge = AcknowledgmentLevel::Durable;
     scenario.set_edition(edition);
     if edition == 2 {
-        scenario.set("dead_letter_after", 60_000);
+        scenario.set("dead_letter_after", 10_000);
     }
     scenario
 }

@@ -40,7 +40,7 @@ pub struct GrpcConfig {
     #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
     pub body_bytes_max: usize,
     /// Dotted path of the JSON payload field to use as the ordering key. A message without this
-    /// field has no key, and is ordered relative to the whole stream.
+    /// field has no key, and is ordered with the others that have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_field: Option<String>,

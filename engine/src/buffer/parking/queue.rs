@@ -24,6 +24,7 @@ pub(super) struct ParkedQueue {
 #[derive(Clone, Copy)]
 pub(super) struct LoadedRecord {
     pub(super) position: u64,
+    parts: usize,
     ingest_time_ms: i64,
 }
 
@@ -54,6 +55,7 @@ impl ParkedQueue {
     ) -> bool {
         let loaded = LoadedRecord {
             position: self.unread.start,
+            parts: record.parts.len(),
             ingest_time_ms: record.ingest_time_ms(),
         };
         let before = self.loaded.len();
@@ -65,9 +67,11 @@ impl ParkedQueue {
         has_outputs
     }
 
-    /// Removes a loaded output, and returns whether it was its record's last.
-    pub(super) fn release(&mut self, id: RecordId) -> Option<bool> {
-        let position = self.loaded.remove(&id)?.position;
+    /// Removes a loaded output, and returns the number of its record's parts if it was the last, or else 0.
+    pub(super) fn release(&mut self, id: RecordId) -> Option<usize> {
+        let LoadedRecord {
+            position, parts, ..
+        } = self.loaded.remove(&id)?;
         let neighbors = [
             self.loaded.range(..id).next_back(),
             self.loaded.range(id..).next(),
@@ -77,7 +81,7 @@ impl ParkedQueue {
             .flatten()
             .all(|(_, other)| other.position != position);
         self.loaded_records -= u64::from(was_last);
-        Some(was_last)
+        Some(if was_last { parts } else { 0 })
     }
 
     /// Notes which record is now the oldest, and returns its position.

@@ -67,6 +67,7 @@ impl RecoveredProgress {
                 queues: HashMap::new(),
                 spare_streams: Vec::new(),
                 only_replays,
+                further_parts: parked::further_parts(log, scope, &sink.id),
                 unpublished: ParkedUpdate::default(),
                 is_changed: false,
                 backlog_update,

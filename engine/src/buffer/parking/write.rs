@@ -71,6 +71,7 @@ impl ParkingLot {
                 .expect("the key has a stream");
             queue.unread.end += 1;
             queue.last = record.ids().next_back().unwrap_or_default();
+            self.further_parts += record.parts.len() as u64 - 1;
             self.unpublished.parked.push(record.seq);
             self.is_changed = true;
             if is_in_request(record) {

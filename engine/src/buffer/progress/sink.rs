@@ -23,7 +23,9 @@ const LISTED_MAX: usize = 65_536;
 pub(crate) struct ParkedUpdate {
     pub(crate) oldest: Option<u64>,
     pub(crate) oldest_ms: Option<i64>,
+    /// The number of parts, and how many of them are not their record's first.
     pub(crate) records: u64,
+    pub(crate) further_parts: u64,
     /// The sequence number of each record that was added.
     pub(crate) parked: Vec<u64>,
     /// The same for each record that was removed.
@@ -50,6 +52,7 @@ pub(super) struct SinkProgress {
     pub(super) oldest_parked: Option<u64>,
     pub(super) oldest_parked_ms: Option<i64>,
     pub(super) parked_records: u64,
+    pub(super) further_parts: u64,
     pub(super) parked_keys: Option<BTreeSet<u64>>,
     pub(super) trims: HashMap<StreamId, u64>,
     withheld: VecDeque<ProgressMark>,
@@ -85,6 +88,7 @@ impl SinkProgress {
         self.oldest_parked = update.oldest;
         self.oldest_parked_ms = update.oldest_ms;
         self.parked_records = update.records;
+        self.further_parts = update.further_parts;
         self.trims.extend(update.trims);
         self.unlisted_until = self.unlisted_until.max(update.unlisted_until);
 

@@ -180,7 +180,7 @@ impl ConsumerQueue {
     /// Does everything that is due.
     async fn advance(&mut self, now: Instant) -> Result<(), StopReason> {
         self.keyed.scheduler.queues_mut().resize(false);
-        self.keyed.parking.load(&mut self.keyed.scheduler).await?;
+        self.keyed.load().await?;
         self.skip_requested().await?;
         self.keyed.review(now).await?;
 

@@ -10,7 +10,7 @@ use crate::{
     buffer::parking::{ParkedLocations, ParkingLot},
     delivery::{
         SinkDelivery,
-        reload::{ParkedEvaluator, StepOutputs, find_output, read_inputs, rehearse},
+        reload::{ParkedEvaluator, StepOutputs, find_output, rehearse_buffered},
     },
     primitives::stop::StopReason,
 };
@@ -92,12 +92,9 @@ impl MessageFetch {
         }
         take_messages(&outputs, records);
 
-        let mut seqs = self.buffered.as_slice();
-        while !seqs.is_empty() {
-            let entries = read_inputs(&delivery.buffer, seqs).await?;
-            let Some(last) = entries.last() else { break };
-            seqs = &seqs[seqs.partition_point(|seq| *seq <= last.seq)..];
-            let outputs = rehearse(delivery.steps.out_of_turn(), delivery.index, entries).await?;
+        if !self.buffered.is_empty() {
+            let outputs =
+                rehearse_buffered(delivery.steps.out_of_turn(), delivery, &self.buffered).await?;
             take_messages(&outputs, records);
         }
 

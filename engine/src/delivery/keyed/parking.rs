@@ -21,6 +21,7 @@ use super::{
     record::{BARRIERS, KEYLESS, QueuedRecord, RecordTicket, Reload},
     scheduler::KeyScheduler,
     tickets::TicketIssuer,
+    window::UnsettledRecord,
 };
 use crate::{
     buffer::parking::{ParkedReadError, ParkingLot, ParkingRefusal},
@@ -62,7 +63,7 @@ pub(super) struct KeyParking {
     drained: Vec<u64>,
     /// How much of its quota the workflow used at the last review.
     quota_share: f64,
-    reviewed_at: Instant,
+    urgent_review_at: Instant,
     review_at: Instant,
     /// Why keys that hold up others are not parked.
     refusal: Option<ParkingRefusal>,
@@ -86,7 +87,7 @@ impl KeyParking {
             earlier_keys: BTreeSet::new(),
             drained: Vec::new(),
             quota_share: 0.0,
-            reviewed_at: Instant::now(),
+            urgent_review_at: Instant::now(),
             review_at: Instant::now(),
             refusal: None,
         }
@@ -243,7 +244,7 @@ impl KeyParking {
                 }
             }
             if !lot.has_key(key) {
-                scheduler.queues_mut().unpark(key);
+                scheduler.unpark(key, Instant::now());
             }
         }
 
@@ -253,6 +254,18 @@ impl KeyParking {
         }
         scheduler.queues_mut().admit();
         Ok(())
+    }
+
+    /// Returns the messages that must wait for all earlier ones, because an edit has taken them from a
+    /// parked key whose own moves are unknown (I4).
+    pub(super) async fn disputed(
+        &self,
+        records: &[UnsettledRecord],
+    ) -> Result<BTreeSet<u64>, StopReason> {
+        if self.moves.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        Box::pin(self.moves.disputed(&self.delivery, records)).await
     }
 
     /// Notes the moves of records in log order. Returns whether later ones may have moved too.

@@ -26,6 +26,10 @@ const STALLED_BYTES_MAX: usize = 256 << 10;
 /// Stalled queues hold this many large records, because that limits how many new keys are tried per second.
 const STALLED_RECORDS_MIN: usize = 4;
 
+/// Messages are loaded ahead for queues that are this long, while there are at most this many keys.
+const RUN_RECORDS_MIN: usize = 16;
+const RUN_KEYS_MAX: usize = 16;
+
 /// What keeps the next record out of the queues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum QueueBlockage {
@@ -161,10 +165,38 @@ impl KeyedQueues {
                 queue.is_cold = true;
                 queue
                     .records()
+                    .filter(|record| record.ticket.is_cached)
                     .for_each(|record| self.cached.unload(record));
             }
         }
         self.admit();
+    }
+
+    /// Returns a key's next records if they are better loaded together: those of one of a few long queues,
+    /// or the many parts of a message, each of which would run the steps on all (I9).
+    pub(super) fn unloaded_run(&mut self, key: u64) -> &mut [QueuedRecord] {
+        let keys = self.keys();
+        let Some(KeyQueue { waiting, .. }) = self.queues.get_mut(&key) else {
+            return &mut [];
+        };
+        let is_due = waiting
+            .front()
+            .zip(waiting.get(RUN_RECORDS_MIN))
+            .is_some_and(|(first, later)| {
+                first.message().is_none()
+                    && (keys <= RUN_KEYS_MAX || first.ticket.id.seq == later.ticket.id.seq)
+            });
+        if !is_due {
+            return &mut [];
+        }
+
+        let mut bytes = 0;
+        let fitting = waiting.iter().take_while(|record| {
+            bytes += record.ticket.bytes;
+            bytes <= self.cached_max.bytes / 4 / keys.max(4)
+        });
+        let count = fitting.count();
+        &mut waiting.make_contiguous()[..count]
     }
 
     /// Drops all messages that can be loaded again.

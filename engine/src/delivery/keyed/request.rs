@@ -17,6 +17,8 @@ pub(super) struct KeyedRequest {
     /// In log order.
     pub(super) records: Vec<QueuedRecord>,
     pub(super) created: Instant,
+    /// The number of its latest attempt among all of the sink's.
+    pub(super) serial: u64,
     pub(super) history: RetryHistory,
     /// The sink's number of successes when the request was created.
     pub(super) successes_before: u64,
@@ -42,6 +44,7 @@ impl KeyedRequest {
         Self {
             records,
             created: now,
+            serial: 0,
             history: RetryHistory::new(backoff),
             successes_before,
             failures: 0,

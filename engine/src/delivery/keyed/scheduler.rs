@@ -89,6 +89,7 @@ pub(super) struct KeyScheduler {
     yielded_after: Option<u64>,
     /// How many new requests have probed an outage.
     probes: u32,
+    attempts: u64,
 }
 
 impl KeyScheduler {
@@ -114,6 +115,7 @@ impl KeyScheduler {
             failing_since: None,
             yielded_after: None,
             probes: 0,
+            attempts: 0,
         }
     }
 
@@ -151,13 +153,35 @@ impl KeyScheduler {
     }
 
     /// Forgets a record that was taken and is now settled.
-    pub(super) fn settle(&mut self, ticket: &RecordTicket, was_parked: bool, is_delivered: bool) {
+    pub(super) fn settle(
+        &mut self,
+        ticket: &RecordTicket,
+        was_parked: bool,
+        is_delivered: bool,
+        now: Instant,
+    ) {
         self.queues.settle(ticket, was_parked);
         self.clocks.remove(&ticket.id);
-        let inherits =
-            self.options.isolates_keys && !is_delivered && self.queues.has_key(ticket.key);
         self.blame
-            .record_settled(ticket.key, is_delivered, inherits);
+            .record_settled(ticket.key, is_delivered, self.options.isolates_keys);
+        self.note_if_idle(ticket.key, now);
+    }
+
+    /// Lets a key continue in memory, because it has nothing left on disk.
+    pub(super) fn unpark(&mut self, key: u64, now: Instant) {
+        self.queues.unpark(key);
+        self.note_if_idle(key, now);
+    }
+
+    fn note_if_idle(&mut self, key: u64, now: Instant) {
+        if self.blame.is_blamed(key) && !self.queues.has_key(key) {
+            self.blame.record_idle(key, now);
+        }
+    }
+
+    /// Returns whether other keys are blamed than at the last call.
+    pub(super) fn take_blame_change(&mut self) -> bool {
+        self.blame.take_change()
     }
 
     /// Returns what a checkpoint stores, given the oldest unsettled message.
@@ -199,7 +223,7 @@ impl KeyScheduler {
 
         // I13: messages that hang must leave slots for the others.
         let must_yield = is_first_due && self.suspects_in_flight * 2 >= self.pool.limit();
-        let (kind, request) = if retry_at.is_some_and(|due| due <= now)
+        let (kind, mut request) = if retry_at.is_some_and(|due| due <= now)
             && !must_yield
             && let Some((_, request)) = self.retries.pop_first()
         {
@@ -211,6 +235,8 @@ impl KeyScheduler {
         };
 
         self.suspects_in_flight += usize::from(request.history.failures_among_successes() > 0);
+        self.attempts += 1;
+        request.serial = self.attempts;
         let share = self.pool.start(kind, request.records.len(), now);
         SchedulerStep::Send(Box::new(request), share)
     }

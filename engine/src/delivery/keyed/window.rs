@@ -6,8 +6,8 @@ use hermod_sdk::{Message, Position, SinkRecord};
 
 use crate::{
     buffer::progress::{DeliveryProgress, ProgressMark},
-    delivery::reload::digest_of,
-    storage::{settled::RecordId, source_position},
+    delivery::reload::{EMPTY_DIGEST, add_to_digest, payload_hash},
+    storage::{parked::SplitPart, settled::RecordId, source_position},
 };
 
 /// I9: its size depends only on the number of unsettled messages, however far apart they are.
@@ -36,8 +36,8 @@ struct UnsettledMessage {
 
 pub(super) struct SplitMessage {
     pub(super) digest: u64,
-    /// The key of each record, settled or not.
-    pub(super) keys: Vec<u64>,
+    /// Each record, settled or not.
+    pub(super) parts: Vec<SplitPart>,
     /// How often its input has been parked.
     pub(super) parked_copies: usize,
 }
@@ -49,6 +49,23 @@ pub(super) struct UnsettledRecord {
     pub(super) message: Message,
     /// How many records the steps have made of its message.
     pub(super) parts: usize,
+}
+
+impl SplitMessage {
+    fn new(records: &[SinkRecord], keys: impl Iterator<Item = u64>) -> Self {
+        let mut digest = EMPTY_DIGEST;
+        let mut parts = Vec::with_capacity(records.len());
+        for (SinkRecord { message, .. }, key) in records.iter().zip(keys) {
+            let payload = payload_hash(message);
+            digest = add_to_digest(digest, message, payload);
+            parts.push(SplitPart { key, payload });
+        }
+        Self {
+            digest,
+            parts,
+            parked_copies: 0,
+        }
+    }
 }
 
 impl UnsettledMessage {
@@ -177,17 +194,8 @@ impl DeliveryWindow {
             let id = RecordId { seq, part };
             found.push(Some((id, key_of(id, &record.message), count)));
         }
-        let split = (count > 1).then(|| {
-            Box::new(SplitMessage {
-                digest: digest_of(parts.iter().map(|record| &record.message)),
-                keys: found[first..]
-                    .iter()
-                    .flatten()
-                    .map(|(_, key, _)| *key)
-                    .collect(),
-                parked_copies: 0,
-            })
-        });
+        let keys = found[first..].iter().flatten().map(|(_, key, _)| *key);
+        let split = (count > 1).then(|| Box::new(SplitMessage::new(parts, keys)));
 
         self.add_gap(self.end..seq);
         self.progress.with_settled(self.sink, |settled| {

@@ -178,7 +178,7 @@ pub struct LocalFilesConfig {
     #[schemars(extend("x-advanced" = true))]
     pub line_end: Option<LineEnd>,
     /// NDJSON and CSV: dotted path of the field to use as the ordering key. A record without this
-    /// field has no key and is ordered relative to the whole stream.
+    /// field has no key and is ordered with the others that have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_field: Option<String>,

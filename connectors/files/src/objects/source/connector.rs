@@ -139,7 +139,7 @@ pub struct ObjectSourceConfig<S> {
     #[schemars(extend("x-advanced" = true))]
     pub line_end: Option<LineEnd>,
     /// The field to use as the ordering key, as a dotted path. A record without this field has no
-    /// key and is ordered relative to the whole stream.
+    /// key and is ordered with the others that have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_field: Option<String>,

@@ -33,7 +33,7 @@ pub struct WebhookConfig {
     #[schemars(extend("x-advanced" = true))]
     pub id_header: String,
     /// Dotted path of the JSON body field to use as the ordering key. A message without this field
-    /// has no key, and is ordered relative to the whole stream.
+    /// has no key, and is ordered with the others that have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_field: Option<String>,

@@ -261,7 +261,7 @@ impl ConsumerQueue {
         self.has_settled = true;
 
         self.keyed.apply(output);
-        self.keyed.parking.load(&mut self.keyed.scheduler).await
+        self.keyed.load().await
     }
 }
 

@@ -2,9 +2,11 @@
 //!
 //! A parked message stays in the queue of its old key. The later steps are rehearsed on its input to find
 //! the keys that they would give it. The queues that share such a key are then served in log order.
+//!
+//! If it has no input, its own steps are rehearsed on the later messages instead.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     time::Duration,
 };
 
@@ -14,12 +16,13 @@ use tokio::time::timeout;
 use crate::{
     buffer::BufferEntry,
     delivery::{
-        keyed::{record::BARRIERS, tickets::TicketIssuer},
-        reload::{ParkedEvaluator, rehearse},
+        SinkDelivery,
+        keyed::{record::BARRIERS, tickets::TicketIssuer, window::UnsettledRecord},
+        reload::{ParkedEvaluator, rehearse, rehearse_buffered},
     },
     plan::LaneKey,
     primitives::stop::StopReason,
-    storage::parked::ParkedRecord,
+    storage::{parked::ParkedRecord, settled::RecordId},
 };
 
 /// I9: an edit that moves more keys holds all.
@@ -28,17 +31,57 @@ const MOVES_MAX: usize = 16_384;
 /// How long the steps may take for one read of parked records. Lookups can hang (I14).
 const REHEARSAL_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// For each new key, the parked keys with messages that now have it, and the last such message.
 #[derive(Default)]
-pub(super) struct KeyMoves(HashMap<u64, HashMap<u64, u64>>);
+pub(super) struct KeyMoves {
+    /// For each new key, the parked keys with messages that now have it, and the last such message.
+    moved: HashMap<u64, HashMap<u64, u64>>,
+    /// For each version, the parked keys with messages of it that have no input, and the last such message.
+    opaque: BTreeMap<u64, HashMap<u64, u64>>,
+}
 
 impl KeyMoves {
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.moved.is_empty() && self.are_known()
+    }
+
+    pub(super) fn are_known(&self) -> bool {
+        self.opaque.is_empty()
+    }
+
+    /// Returns the messages that earlier steps would have given an opaque key, and their own have not.
+    pub(super) async fn disputed(
+        &self,
+        delivery: &SinkDelivery,
+        records: &[UnsettledRecord],
+    ) -> Result<BTreeSet<u64>, StopReason> {
+        let mut disputed = BTreeSet::new();
+        for (&from, opaque) in &self.opaque {
+            let [version, next, ..] = delivery.steps.versions.since(from) else {
+                continue;
+            };
+            let later = records.iter().filter(|record| record.id.seq >= next.from);
+            let keys: BTreeSet<(u64, u64)> =
+                later.map(|record| (record.id.seq, record.key)).collect();
+            let seqs: Vec<u64> = keys.iter().map(|(seq, _)| *seq).collect();
+
+            let outputs = rehearse_buffered(delivery.steps.as_if(version), delivery, &seqs);
+            let Ok(outputs) = timeout(REHEARSAL_TIMEOUT, outputs).await else {
+                return Ok(seqs.into_iter().collect());
+            };
+            for (seq, outputs) in outputs? {
+                let mut old_keys = outputs
+                    .iter()
+                    .map(|output| delivery.queue_of(RecordId { seq, part: 0 }, output));
+                if old_keys.any(|key| opaque.contains_key(&key) && !keys.contains(&(seq, key))) {
+                    disputed.insert(seq);
+                }
+            }
+        }
+        Ok(disputed)
     }
 
     pub(super) fn new_keys(&self) -> impl Iterator<Item = u64> {
-        self.0.keys().copied()
+        self.moved.keys().copied()
     }
 
     /// Notes the moves of some records. Returns whether all are known.
@@ -49,7 +92,7 @@ impl KeyMoves {
         records: &[ParkedRecord],
     ) -> Result<bool, StopReason> {
         match timeout(REHEARSAL_TIMEOUT, self.rehearse(evaluator, issuer, records)).await {
-            Ok(is_known) => Ok(is_known? && self.0.len() <= MOVES_MAX),
+            Ok(is_known) => Ok(is_known? && self.moved.len() <= MOVES_MAX),
             Err(_) => Ok(false),
         }
     }
@@ -79,15 +122,31 @@ impl KeyMoves {
             let earlier = &records[..records.partition_point(|record| record.seq < version.from)];
             let inputs: Vec<BufferEntry> =
                 earlier.iter().filter_map(BufferEntry::of_parked).collect();
-            is_known &= inputs.len() == earlier.len();
+            for record in earlier.iter().filter(|record| record.input.is_none()) {
+                let from = delivery
+                    .steps
+                    .versions
+                    .for_seq(record.seq)
+                    .map_or(0, |version| version.from);
+                self.opaque
+                    .entry(from)
+                    .or_default()
+                    .insert(record.key, record.seq);
+                is_known &= !is_redefined(evaluator, issuer, record);
+            }
             if inputs.is_empty() {
                 continue;
             }
 
             let evaluated = rehearse(delivery.steps.as_if(version), delivery.index, inputs).await?;
-            for record in earlier {
+            for record in earlier.iter().filter(|record| record.input.is_some()) {
                 let outputs = evaluated.get(&record.seq).map_or(&[][..], Vec::as_slice);
-                for index in evaluator.share(record, outputs) {
+                let share = if outputs.len() == record.split.len() && !outputs.is_empty() {
+                    record.parts.clone()
+                } else {
+                    evaluator.share(record, outputs)
+                };
+                for index in share {
                     is_known &= self.insert(evaluator, record, &outputs[index]);
                 }
             }
@@ -108,7 +167,7 @@ impl KeyMoves {
         }
 
         let last = self
-            .0
+            .moved
             .entry(key)
             .or_default()
             .entry(record.key)
@@ -120,9 +179,15 @@ impl KeyMoves {
     /// Forgets the moves of delivered messages, given each parked key's oldest. Returns from which
     /// sequence number on the records of a key must wait.
     pub(super) fn holds(&mut self, oldest: impl Fn(u64) -> Option<u64>) -> HashMap<u64, u64> {
+        let is_parked = |key: &u64, last: &mut u64| oldest(*key).is_some_and(|seq| seq <= *last);
+        self.opaque.retain(|_, keys| {
+            keys.retain(is_parked);
+            !keys.is_empty()
+        });
+
         let mut holds: HashMap<u64, u64> = HashMap::new();
-        self.0.retain(|&new_key, old_keys| {
-            old_keys.retain(|key, last| oldest(*key).is_some_and(|seq| seq <= *last));
+        self.moved.retain(|&new_key, old_keys| {
+            old_keys.retain(is_parked);
             let keys = || old_keys.keys().copied().chain([new_key]);
             let heads: BTreeSet<(u64, u64)> =
                 keys().filter_map(|key| Some((oldest(key)?, key))).collect();
@@ -173,7 +238,10 @@ mod tests {
 
     #[test]
     fn i4_keys_that_an_edit_has_merged_take_turns_until_their_messages_are_delivered() {
-        let mut moves = KeyMoves([(9, [(5, 30), (6, 20)].into())].into());
+        let mut moves = KeyMoves {
+            moved: [(9, [(5, 30), (6, 20)].into())].into(),
+            ..KeyMoves::default()
+        };
         let mut holds = |oldest: &[(u64, u64)]| {
             let oldest: HashMap<u64, u64> = oldest.iter().copied().collect();
             moves.holds(|key| oldest.get(&key).copied())

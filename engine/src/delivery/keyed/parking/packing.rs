@@ -88,11 +88,11 @@ impl RecordPacker<'_> {
     }
 
     fn describe_split(&self, record: &mut ParkedRecord, split: &mut SplitMessage) {
-        let bytes = split.parked_copies * (record.size() + 8 * split.keys.len());
+        let bytes = split.parked_copies * (record.size() + size_of_val(split.parts.as_slice()));
         if self.parks_inputs && (split.parked_copies < INPUT_COPIES || bytes < INPUT_COPIES_BYTES) {
             split.parked_copies += 1;
             record.digest = split.digest;
-            record.split_keys.clone_from(&split.keys);
+            record.split.clone_from(&split.parts);
         } else {
             record.input = None;
         }
@@ -111,7 +111,7 @@ impl RecordPacker<'_> {
             parts: vec![part],
             outputs: vec![output],
             input: None,
-            split_keys: Vec::new(),
+            split: Vec::new(),
             ..record
         });
         records.collect()

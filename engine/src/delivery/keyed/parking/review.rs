@@ -66,7 +66,7 @@ impl KeyParking {
             && self.has_tried_all(queues)
             && self.keys_with_tails(queues).next().is_some();
         Some(if is_urgent {
-            self.reviewed_at
+            self.urgent_review_at
         } else {
             self.review_at
         })
@@ -94,6 +94,7 @@ impl KeyParking {
             .keys_with_tails(subjects.scheduler.queues())
             .chain(candidates)
             .collect();
+        let wanted = keys.len();
         for task in subjects
             .tasks
             .in_flight()
@@ -103,6 +104,7 @@ impl KeyParking {
                 keys.remove(&record.ticket.key);
             }
         }
+        let is_postponed = keys.len() < wanted;
         if !keys.is_empty() {
             Box::pin(self.park(keys, &mut subjects)).await?;
         }
@@ -110,7 +112,11 @@ impl KeyParking {
             self.publish_keys(subjects.scheduler.queues());
         }
 
-        self.reviewed_at = now;
+        self.urgent_review_at = if is_postponed {
+            now + REVIEW_INTERVAL
+        } else {
+            now
+        };
         self.review_at =
             now + (REVIEW_PAUSE_FACTOR * now.elapsed()).clamp(REVIEW_INTERVAL, PINNING_PATIENCE);
         Ok(())
@@ -175,6 +181,7 @@ impl KeyParking {
             .map(|(key, _)| key);
         let keys: BTreeSet<u64> = parked.chain(self.moves.new_keys()).collect();
         let is_known = keys.len() <= HANDOVER_KEYS_MAX
+            && self.moves.are_known()
             && queues.compares_with(self.issuer.planned_definition());
         self.delivery
             .progress

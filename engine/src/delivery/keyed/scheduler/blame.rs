@@ -1,8 +1,8 @@
 //! Finds the keys that a working service refuses, so that they cannot hold up the sink for good.
 //!
 //! While a sink waits for all earlier messages, no success can show that the service works. A key is
-//! *blamed* on earlier evidence: it was refused, a request that started no earlier succeeded afterward,
-//! and it was refused again. An outage never gives that sequence. The blame lasts until the key succeeds.
+//! *blamed* on earlier evidence: it was refused, a request that was sent later succeeded afterward,
+//! and it was refused again. The blame lasts until the key succeeds, or has had no message for a while.
 //!
 //! A blamed key's clock runs between its refusals, while the sink waits. Any other failure stops it, and
 //! so does any failure of a key that is not blamed, because that may be an outage.
@@ -19,19 +19,23 @@ const BLAMED_MAX: usize = 16_384;
 
 #[derive(Default)]
 pub(super) struct KeyBlame {
-    /// When the first refused request of each key started.
-    suspects: HashMap<u64, Instant>,
+    /// For each key, the serial number of its first attempt that was refused.
+    suspects: HashMap<u64, u64>,
     /// The suspects that a success has overtaken.
     overtaken: HashSet<u64>,
     blamed: BTreeMap<u64, BlameClock>,
     /// The keys whose failures since the last success may be an outage.
     unexplained: HashSet<u64>,
+    /// Whether a checkpoint should store other keys than before.
+    is_changed: bool,
 }
 
 #[derive(Default)]
 struct BlameClock {
     elapsed: Duration,
     running_since: Option<Instant>,
+    /// When the key's last message was given up.
+    idle_since: Option<Instant>,
 }
 
 impl KeyBlame {
@@ -41,7 +45,7 @@ impl KeyBlame {
                 *key,
                 BlameClock {
                     elapsed,
-                    running_since: None,
+                    ..BlameClock::default()
                 },
             )
         });
@@ -52,37 +56,79 @@ impl KeyBlame {
     }
 
     pub(super) fn clocks(&self) -> impl Iterator<Item = (u64, Duration)> {
-        self.blamed.iter().map(|(key, clock)| (*key, clock.elapsed))
+        let active = self
+            .blamed
+            .iter()
+            .filter(|(_, clock)| clock.idle_since.is_none());
+        active.map(|(key, clock)| (*key, clock.elapsed))
+    }
+
+    pub(super) fn take_change(&mut self) -> bool {
+        std::mem::take(&mut self.is_changed)
     }
 
     pub(super) fn is_blamed(&self, key: u64) -> bool {
         self.blamed.contains_key(&key)
     }
 
-    pub(super) fn record_success(&mut self, started: Instant) {
+    pub(super) fn record_success(&mut self, serial: u64) {
         if !self.suspects.is_empty() {
-            let overtaken = self.suspects.extract_if(|_, since| *since <= started);
+            let overtaken = self.suspects.extract_if(|_, refused| *refused < serial);
             self.overtaken.extend(overtaken.map(|(key, _)| key));
         }
         self.unexplained.clear();
     }
 
-    /// Suspects a key of the refusal of a request that started at the given time.
-    pub(super) fn suspect(&mut self, key: u64, started: Instant) {
+    /// Suspects a key of the refusal of an attempt.
+    pub(super) fn suspect(&mut self, key: u64, serial: u64) {
         if !self.is_blamed(key) && !self.overtaken.contains(&key) {
-            self.suspects.entry(key).or_insert(started);
+            self.suspects.entry(key).or_insert(serial);
         }
     }
 
-    pub(super) fn record_refusal(&mut self, key: u64, started: Instant) {
+    pub(super) fn record_refusal(&mut self, key: u64, serial: u64) {
         if self.overtaken.remove(&key) {
-            if self.blamed.len() >= BLAMED_MAX {
-                self.blamed.pop_first();
-            }
-            self.blamed.insert(key, BlameClock::default());
-            self.unexplained.remove(&key);
+            self.blame(key);
         }
-        self.suspect(key, started);
+        self.suspect(key, serial);
+    }
+
+    pub(super) fn blame(&mut self, key: u64) {
+        if self.is_blamed(key) {
+            return;
+        }
+
+        if self.blamed.len() >= BLAMED_MAX {
+            self.blamed.pop_first();
+        }
+        self.blamed.insert(key, BlameClock::default());
+        self.unexplained.remove(&key);
+        self.is_changed = true;
+    }
+
+    /// Records that a key has no message left.
+    pub(super) fn record_idle(&mut self, key: u64, now: Instant) {
+        if let Some(clock) = self.blamed.get_mut(&key) {
+            *clock = BlameClock {
+                idle_since: Some(now),
+                ..BlameClock::default()
+            };
+            self.is_changed = true;
+        }
+    }
+
+    /// Records that a key has a message again. It is forgiven if it had none for `memory`.
+    pub(super) fn record_active(&mut self, key: u64, memory: Duration, now: Instant) {
+        if let Some(since) = self
+            .blamed
+            .get_mut(&key)
+            .and_then(|clock| clock.idle_since.take())
+        {
+            self.is_changed = true;
+            if now - since > memory {
+                self.blamed.remove(&key);
+            }
+        }
     }
 
     pub(super) fn record_unexplained(&mut self, key: u64) {
@@ -108,7 +154,7 @@ impl KeyBlame {
         self.overtaken.remove(&key);
         self.unexplained.remove(&key);
         if is_delivered {
-            self.blamed.remove(&key);
+            self.is_changed |= self.blamed.remove(&key).is_some();
         } else if !inherits && let Some(clock) = self.blamed.get_mut(&key) {
             *clock = BlameClock::default();
         }
@@ -123,19 +169,32 @@ mod tests {
 
     #[test]
     fn i14_only_a_later_request_shows_that_the_service_works() {
-        let start = Instant::now();
         let mut blame = KeyBlame::default();
-        blame.record_refusal(7, start + SECOND);
-        blame.record_success(start);
-        blame.record_refusal(7, start + 2 * SECOND);
+        blame.record_refusal(7, 2);
+        blame.record_success(1);
+        blame.record_refusal(7, 4);
         assert!(!blame.is_blamed(7));
 
-        blame.record_success(start + SECOND);
+        blame.record_success(3);
         assert!(!blame.is_blamed(7));
-        blame.record_refusal(7, start + 3 * SECOND);
+        blame.record_refusal(7, 5);
         assert!(blame.is_blamed(7));
 
         blame.record_settled(7, true, true);
+        assert!(!blame.is_blamed(7));
+    }
+
+    #[test]
+    fn i14_a_key_without_messages_loses_its_time_and_then_its_blame() {
+        let start = Instant::now();
+        let mut blame = KeyBlame::resume(&[(7, SECOND)].into());
+        blame.record_idle(7, start);
+        assert_eq!(blame.clocks().count(), 0);
+        blame.record_active(7, SECOND, start);
+        assert_eq!(blame.tick(7, true, start), Some(Duration::ZERO));
+
+        blame.record_idle(7, start);
+        blame.record_active(7, SECOND, start + 2 * SECOND);
         assert!(!blame.is_blamed(7));
     }
 
@@ -149,7 +208,7 @@ mod tests {
 
         blame.record_unexplained(8);
         assert_eq!(blame.tick(7, true, start + 10 * SECOND), None);
-        blame.record_success(start);
+        blame.record_success(1);
         blame.tick(7, true, start + 20 * SECOND);
         assert_eq!(blame.tick(7, true, start + 21 * SECOND), Some(2 * SECOND));
     }

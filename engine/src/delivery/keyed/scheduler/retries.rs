@@ -10,7 +10,7 @@ use crate::{
         flow::EXHAUSTED_BEFORE_OUTAGE,
         judgment::AttemptVerdict,
         keyed::{
-            record::{KEYLESS, QueuedRecord},
+            record::{KEYLESS, QueuedRecord, Trouble},
             request::{AbandonedRecords, AttemptEnd, KeyedRequest},
         },
     },
@@ -53,7 +53,7 @@ impl KeyScheduler {
                     self.pool.record_recovery(now);
                 }
                 self.pool.record_success(started, now);
-                self.blame.record_success(started);
+                self.blame.record_success(request.serial);
                 self.last_failure = None;
                 self.failing_since = None;
                 self.pool.pause(now + pause);
@@ -108,7 +108,7 @@ impl KeyScheduler {
     ) {
         self.last_failure = Some(failure.class);
         self.failing_since.get_or_insert(now);
-        self.judge_key(&mut request, failure.class, started);
+        self.judge_key(&mut request, failure.class, now);
 
         let first = request.first();
         // Messages without a key have nothing in common that could make them all fail.
@@ -163,15 +163,25 @@ impl KeyScheduler {
     }
 
     /// Adds a failure to the evidence against the request's key.
-    fn judge_key(&mut self, request: &mut KeyedRequest, class: FailureClass, started: Instant) {
-        if let Some(key) = self
+    fn judge_key(&mut self, request: &mut KeyedRequest, class: FailureClass, now: Instant) {
+        let Some((key, limit)) = self
             .blameable_key(request)
-            .filter(|_| class == FailureClass::Refused)
-        {
-            self.blame.record_refusal(key, started);
-            if self.blame.is_blamed(key) {
-                request.history.blame_key();
-            }
+            .zip(self.options.dead_letter_after)
+        else {
+            return;
+        };
+        self.blame.record_active(key, limit, now);
+        if class != FailureClass::Refused {
+            return;
+        }
+
+        // Release 0.5.0 has stored only the blame of messages.
+        if request.first().trouble == Trouble::Blamed {
+            self.blame.blame(key);
+        }
+        self.blame.record_refusal(key, request.serial);
+        if self.blame.is_blamed(key) {
+            request.history.blame_key();
         }
     }
 
@@ -401,7 +411,7 @@ impl KeyScheduler {
             half.is_half = true;
             // If the other half succeeds, this one was the cause.
             if let Some(key) = self.blameable_key(&half).filter(|_| request.refusals > 0) {
-                self.blame.suspect(key, now);
+                self.blame.suspect(key, self.attempts);
             }
             self.schedule(half, now);
         }

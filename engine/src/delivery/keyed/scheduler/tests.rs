@@ -45,13 +45,13 @@ fn give_up_times(isolates_keys: bool, wait: SinkWait) -> Vec<u64> {
                     retry_after: Duration::ZERO,
                 })
             } else {
-                scheduler.settle(&request.records.remove(0).ticket, false, true);
+                scheduler.settle(&request.records.remove(0).ticket, false, true, now);
                 AttemptVerdict::Accepted(Duration::ZERO)
             };
             scheduler.finish(*request, AttemptEnd::Judged(verdict), wait, now, now);
         }
         for abandoned in scheduler.take_abandoned() {
-            scheduler.settle(&abandoned.records[0].ticket, false, false);
+            scheduler.settle(&abandoned.records[0].ticket, false, false, now);
             times.push(second / 60);
         }
     }
