@@ -75,13 +75,15 @@ fn dead_letters(workflow: &Workflow) -> BTreeSet<usize> {
         .collect()
 }
 
+/// Picks keys against which there will be evidence: a success that follows their refusal.
 fn bad_keys(rng: &mut StdRng, unit: RequestUnit) -> BTreeSet<usize> {
-    // Two failing keys may share a batch until nothing else is left, which then looks like an outage.
-    let count = if unit == RequestUnit::Batch {
-        1
-    } else {
-        rng.random_range(1..5)
-    };
+    if unit == RequestUnit::Batch {
+        // Two failing keys may share a batch until nothing else is left, and the slow key 3 may be
+        // refused only after all others are done. Either looks like an outage.
+        return [[1, 2, 4, 5][rng.random_range(0..4)]].into();
+    }
+
+    let count = rng.random_range(1..5);
     (0..count).map(|_| rng.random_range(1..6)).collect()
 }
 
