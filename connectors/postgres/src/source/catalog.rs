@@ -143,7 +143,8 @@ impl PgCatalog {
         query: PgQuery<'_>,
     ) -> Result<Result<Vec<PgTextRow>, PgWireError>, ConnectorError> {
         if let Some(transaction) = &mut self.transaction {
-            // I11: the rollback releases the statement's locks, and undoes its settings.
+            // I11: the rollback undoes the statement's settings and releases its locks. Those on
+            // sequences stay, but the copy yields to any session that it blocks.
             let sql = query.to_sql();
             let result = transaction.query(&format!("SAVEPOINT lookup; {sql}")).await;
             transaction

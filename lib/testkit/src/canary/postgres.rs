@@ -19,12 +19,14 @@ const WRITES: &str = "DO $$ DECLARE t record; BEGIN \
     END; END LOOP; END $$";
 
 /// Finds Hermod's locks on the schema's tables that conflict with writers, and the sessions that
-/// Hermod blocks on those tables.
-const LOCKS: &str = "WITH locks AS (SELECT l.*, c.relname, a.application_name = 'hermod' AS is_hermod FROM pg_locks l \
+/// Hermod blocks on those tables. Reading a sequence takes the same lock as `nextval`, which no
+/// writer waits for.
+const LOCKS: &str = "WITH locks AS (SELECT l.*, c.relname, c.relkind, a.application_name = 'hermod' AS is_hermod FROM pg_locks l \
         JOIN pg_stat_activity a USING (pid) JOIN pg_class c ON c.oid = l.relation JOIN pg_namespace n ON n.oid = c.relnamespace \
         WHERE n.nspname = '$SCHEMA' AND a.datname = current_database()) \
     SELECT format('HARM: Hermod takes a %s on %s', mode, relname) FROM locks \
         WHERE is_hermod AND mode NOT IN ('AccessShareLock', 'ShareUpdateExclusiveLock') \
+        AND (relkind, mode) <> ('S', 'RowExclusiveLock') \
     UNION SELECT format('WAIT: transaction %s waits for Hermod to get a %s on %s', w.virtualtransaction, w.mode, w.relname) \
         FROM locks w JOIN locks h ON h.is_hermod AND h.pid = ANY (pg_blocking_pids(w.pid)) WHERE NOT w.granted AND NOT w.is_hermod";
 

@@ -30,6 +30,33 @@ async fn i11_stalled_snapshot_yields_to_ddl_and_loses_no_rows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn i11_canary_reports_a_table_lock_but_not_the_reading_of_a_sequence() {
+    let server = start();
+    let fixture = CdcFixture::new(&server, &["t"], "CREATE TABLE t (id serial PRIMARY KEY)");
+    let name = &fixture.name;
+    let url = server.url();
+    let (session, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls)
+        .await
+        .unwrap();
+    let mut tasks = tokio::task::JoinSet::new();
+    tasks.spawn(connection);
+
+    let read_sequence = format!(
+        "SET application_name = 'hermod'; BEGIN; SELECT pg_sequence_last_value('{name}.t_id_seq')"
+    );
+    session.batch_execute(&read_sequence).await.unwrap();
+    assert_eq!(fixture.canary.take_violations(), [""; 0]);
+
+    let lock_table = format!("LOCK TABLE {name}.t IN ROW EXCLUSIVE MODE");
+    session.batch_execute(&lock_table).await.unwrap();
+    let violations = fixture.canary.take_violations();
+    assert_eq!(violations, ["Hermod takes a RowExclusiveLock on t"]);
+
+    session.batch_execute("ROLLBACK").await.unwrap();
+    fixture.canary.take_violations();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn i11_publication_setup_holds_no_lock_while_waiting_for_another() {
     let server = start();
     let tables = "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY)";
